@@ -1,6 +1,6 @@
-//! The composition root: puts one node together, and takes it apart in order.
+//! The composition root: assembles a node, and shuts it down in order.
 //!
-//! What lies around the node is handed to it ([`Ambient`]); tests boot the same function with another.
+//! The clock, disk and entropy are injected ([`Platform`]), so tests boot through the same code.
 
 mod bootstrap;
 mod components;
@@ -55,9 +55,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// How long the port for clients may take to end: it cuts calls off before.
+/// How long to wait for the client listener to stop. It cancels its remaining calls before that.
 const DRAIN_TIMEOUT: Duration = serve::DRAIN_TIMEOUT.saturating_add(Duration::from_secs(1));
-/// How long whoever still looks into the stores may take to let go of them.
+/// How long to wait for the last references to the stores to be dropped.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running node.
@@ -81,7 +81,7 @@ pub struct Node {
     _lock: DataDirLock,
 }
 
-/// What writes to the node's disk.
+/// The components that write to the node's disk.
 struct Writers {
     wal: Wal,
     journal: Journal,
@@ -89,24 +89,24 @@ struct Writers {
     materializer: Arc<Materializer>,
 }
 
-/// Where a node listens, how it reaches the others, and the desk of its seal.
+/// A node's listeners, TLS material, peer connections, clock and seal manager.
 struct Ports {
     peer_listener: PeerListener,
     client_listener: TcpListener,
     certificates: Arc<Certificates>,
     trust: PeerTrust,
     channels: PeerChannels,
-    /// What the node stamps records with.
+    /// The clock for record timestamps.
     clock: Arc<AgreedClock>,
     seal: Arc<SealManager>,
 }
 
 impl Node {
-    /// Starts a node whose seal opens by itself, and returns when it has applied what it knows to be committed; who leads is found out
-    /// later.
+    /// Starts a node that unseals automatically. Returns once it has applied the entries that it knows to be committed, without
+    /// waiting for a leader.
     ///
     /// # Errors
-    /// When something it needs is missing, damaged, or belongs to another node or cluster, or when people are needed to unseal it.
+    /// If something that it needs is missing, corrupt, or belongs to another node or cluster, or if it must be unsealed manually.
     pub async fn boot(config: Config, platform: Platform) -> Result<Node, BootError> {
         let base_error = || BootError { action: "unseal".into(), cause: String::new() };
         let file = read_seal(&config.seal.file).map_err(|cause| BootError { cause, ..base_error() })?;
@@ -124,7 +124,7 @@ impl Node {
         Node::boot_unsealed(config, platform, unsealed, listener, Arc::new(seal)).await
     }
 
-    /// Starts a node with its opened seal on a port that is bound already.
+    /// Starts an unsealed node on a client listener that is already bound.
     pub(crate) async fn boot_unsealed(
         config: Config,
         platform: Platform,
@@ -141,7 +141,7 @@ impl Node {
         let settings = config.clone();
         let clock = Arc::new(AgreedClock::new(platform.clock.clone()));
         let (host, tls, node_clock) = (platform.clone(), certificates.peer(), clock.clone());
-        // Logs are read: that does not belong on the threads that serve.
+        // Reading the logs blocks, so keep it off the async workers.
         let open_task = raft::offload(move || {
             let local = open_local(&settings, &host, unsealed)?;
             undo_promotion(&*host.disk, &settings.node.data).map_err(boot_error("undo an interrupted promotion"))?;
@@ -250,37 +250,36 @@ impl Node {
         })
     }
 
-    /// Its id.
+    /// The node id.
     #[must_use]
     pub fn id(&self) -> u64 {
         self.replica.id()
     }
 
-    /// Where clients reach it.
+    /// The address of the client listener.
     #[must_use]
     pub fn client_address(&self) -> std::net::SocketAddr {
         self.client_address
     }
 
-    /// What clients are served with, for callers in this process: all but their connection, with its TLS, is as it is for others.
+    /// The gRPC routes, for in-process callers, which bypass the network and TLS.
     #[must_use]
     pub fn routes(&self) -> tonic::service::Routes {
         self.routes.clone()
     }
 
-    /// Its replica, for tests and tools that look deeper than a client may.
+    /// The Raft replica, for tests and tools that inspect internals.
     #[must_use]
     pub fn replica(&self) -> &Replica {
         &self.replica
     }
 
-    /// Whether it has applied the founding of its cluster and knows a leader.
+    /// Whether it has applied the cluster's initialization and knows a leader.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.published.view().state.is_initialized() && self.replica.leader().is_some()
     }
 
-    /// How it is.
     pub(crate) fn health(&self) -> Arc<Health> {
         self.health.clone()
     }
@@ -298,7 +297,7 @@ impl Node {
         self.published.view().state.members().level()
     }
 
-    /// Waits until a part of the node ends by itself, and says why: the node should then be stopped.
+    /// Waits until a component fails and returns the reason. The node should then be stopped.
     pub async fn wait_for_failure(&mut self) -> String {
         let mut role = self.replica.watch_role();
         let ended = |ended: Option<Result<Result<(), String>, tokio::task::JoinError>>| match ended {
@@ -310,7 +309,7 @@ impl Node {
             tokio::select! {
                 result = self.clients.join_next() => return ended(result),
                 result = self.tasks.join_next() => match result {
-                    // Founding ends well once; everything else goes on for as long as the node.
+                    // Background tasks such as the bootstrap may finish normally.
                     Some(Ok(Ok(()))) => {}
                     result => return ended(result),
                 },
@@ -326,40 +325,41 @@ impl Node {
         }
     }
 
-    /// Where it ended over a state that had come apart, or a database that is unusable, which starting again mends: what it is started
-    /// again with.
+    /// Returns the keys for a restart if the state has diverged or a database is unusable, which a restart repairs.
     pub(crate) fn keys_for_repair(&self) -> Option<Unsealed> {
         let lost = self.stores.upgrade().is_some_and(|stores| stores.is_unusable());
         (lost || self.digests.has_diverged()).then(|| self.seal_store.unsealed())
     }
 
-    /// Whether the node failed because its disk is full. `reason` is what [`failed`](Node::failed) returned: it may be a consequence only.
+    /// Whether the node failed because its disk is full. `reason` comes from [`wait_for_failure`](Node::wait_for_failure), and
+    /// may be only a symptom.
     pub(crate) fn ran_out_of_space(&self, reason: &str) -> bool {
         let Writers { wal, journal, materializer, .. } = &self.writers;
         let stores = [wal.failure(), journal.failure(), materializer.watch_failure().borrow().clone()];
         stores.iter().flatten().map(String::as_str).chain([reason]).any(crate::disk_full::is_cause_of)
     }
 
-    /// What frees space while it is paused, unless it must not write to the backup location.
+    /// The archiver that frees space while the node is paused, unless it must not write to the backup location.
     pub(crate) fn archiver(&self, config: &Config, platform: &Platform) -> Option<PausedArchiver> {
         let is_barred = self.published.view().state.recovery().is_test_copy() || self.digests.has_diverged();
         PausedArchiver::new(config, platform, self.writers.journal.clone()).filter(|_| !is_barred)
     }
 
-    /// The keys to start it again with.
+    /// The keys for a restart.
     pub(crate) fn unsealed(&self) -> Unsealed {
         self.seal_store.unsealed()
     }
 
-    /// Its part in a promotion of the standbys.
+    /// The component that promotes the standbys.
     pub(crate) fn promoter(&self) -> Arc<Promoter> {
         self.promoter.clone()
     }
 
-    /// Stops, and rewrites the data directory for a promotion. Returns why that failed, if it did: the node then starts as it was.
+    /// Stops, and rewrites the data directory for a promotion. If that fails, returns the reason, and the node restarts
+    /// unchanged.
     ///
     /// # Errors
-    /// As [`let_go`](Node::let_go).
+    /// As [`try_shutdown`](Node::try_shutdown).
     pub(crate) async fn promote(
         mut self,
         config: Config,
@@ -374,15 +374,15 @@ impl Node {
         Ok(written.map_err(|error| error.to_string())?.err().map(|error| error.to_string()))
     }
 
-    /// Stops in order: hands leadership over, answers the calls under way, then replication, then the stores.
+    /// Shuts down in order: transfers leadership, drains in-flight calls, stops replication, and closes the stores.
     pub async fn shutdown(self) {
         let _ = self.try_shutdown().await;
     }
 
-    /// As [`shutdown`](Node::shutdown), and says whether everything was let go of, so that the node can be opened again in this process.
+    /// Like [`shutdown`](Node::shutdown), but reports whether the stores were released, so that this process can reopen them.
     ///
     /// # Errors
-    /// When something still holds the stores; the process should then end.
+    /// If the stores are still in use. The process should then exit.
     pub(crate) async fn try_shutdown(mut self) -> Result<(), String> {
         self.stop_serving().await;
         self.close().await
@@ -391,7 +391,7 @@ impl Node {
     /// Stops serving clients and replicating. The stores stay open.
     pub(crate) async fn stop_serving(&mut self) {
         leadership::step_down(&self.replica).await;
-        // Calls that come now are sent to another node; those under way are answered.
+        // New calls are sent to another node; in-flight calls finish.
         self.gate.close();
         self.stop_clients.cancel();
         if tokio::time::timeout(DRAIN_TIMEOUT, drain(&mut self.clients)).await.is_err() {
@@ -409,7 +409,7 @@ impl Node {
         drain(&mut self.tasks).await;
     }
 
-    /// Closes the stores of a node that has [withdrawn](Node::withdraw).
+    /// Closes the stores after [`stop_serving`](Node::stop_serving).
     ///
     /// # Errors
     /// When something still holds the stores.
@@ -431,7 +431,7 @@ impl Node {
             tracing::warn!(%error, "the stores did not close cleanly");
         }
         tracing::info!(node = self.replica.id(), "node stopped");
-        // The replica holds the machine, and the machine the stores; the door of the health report holds them, too.
+        // The replica references the stores through the state machine, and so do the health checks.
         drop(self.replica);
         drop(self.health);
         drop(self.promoter);

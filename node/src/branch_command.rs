@@ -1,4 +1,6 @@
 //! `holdfastd export-branch` and `holdfastd set-aside`: the offline steps of `holdfast cluster rejoin`.
+//!
+//! A branch is the audit records that an old primary wrote after the standbys were promoted.
 
 use crate::{Failure, failed, prepare_offline, print_line, runtime, usage};
 use node::boot::Platform;

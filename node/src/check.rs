@@ -1,6 +1,6 @@
-//! `holdfastd check`: what would keep a node from starting or working, in plain words, each with what mends it.
+//! `holdfastd check`: finds problems that would keep a node from starting or working, each with its fix.
 //!
-//! Nothing is changed. A node that does not start prints the same.
+//! It changes nothing. A node that fails to start prints the failed checks too.
 
 mod members;
 mod owner;
@@ -21,27 +21,27 @@ use storage::identity::IdentityError;
 use storage::{DataDirLock, Disk, Identity};
 use storage_crypto::seal_file::{SealFile, SealKind};
 
-/// How something was found.
+/// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// As it should be.
+    /// The check passed.
     Good,
-    /// It works; somebody should look.
+    /// The node works, but needs attention.
     Warning,
     /// The node does not start or does not work.
     Failed,
 }
 
-/// One thing that was looked at.
+/// The report of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// What it is about: `disk`, `clock`.
+    /// What was checked, such as `disk` or `clock`.
     pub subject: &'static str,
-    /// How it is.
+    /// The result.
     pub verdict: Verdict,
     /// What was found.
     pub message: String,
-    /// What mends it; empty where nothing is to be done.
+    /// How to fix it; empty if no action is needed.
     pub fix: String,
 }
 
@@ -58,8 +58,8 @@ impl Finding {
         Finding { subject, verdict: Verdict::Failed, message: message.into(), fix: fix.into() }
     }
 
-    /// Whether it belongs to why a node did not start. The port for clients is the first that it takes: once it has it, that port and those that
-    /// followed are in use by the node itself.
+    /// Whether this finding may explain the startup error `why`. A port failure is ignored unless the error names that port or
+    /// the client port (which is bound first), because the node itself may be holding the port.
     #[must_use]
     pub fn explains(&self, why: &str) -> bool {
         let is_own_port =
@@ -80,7 +80,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Looks at the node itself: its files, its machine, its ports.
+/// Checks the local node: its files, host and ports.
 #[must_use]
 pub fn node(config: &Config, platform: &Platform) -> Vec<Finding> {
     let is_running = DataDirLock::is_held(&config.node.data);
@@ -114,7 +114,7 @@ fn read_node(config: &Config, platform: &Platform, is_running: bool) -> Vec<Find
     findings
 }
 
-/// Looks for the other members, from this machine, and compares clocks with them.
+/// Checks that the other members are reachable from this machine, and compares clocks with them.
 pub async fn members(config: &Config, platform: &Platform) -> Vec<Finding> {
     if config.scaling.is_read_node() { Vec::new() } else { members::check_all(config, platform).await }
 }
@@ -138,7 +138,7 @@ fn check_data_dir(config: &Config, disk: &dyn Disk, is_running: bool) -> Finding
     }
     match Identity::exists(disk, &config.node.data) {
         Ok(true) => {}
-        // A node of a kit without keys gets its identity with them.
+        // A node from a kit without keys has no identity until it is initialized.
         Ok(false) if config.node.data.join(node_core::seal::PLAN_FILE).exists() => {
             return Finding::good("data", format!("{directory} belongs to a new node that is not initialized yet"));
         }
@@ -161,7 +161,7 @@ fn check_data_dir(config: &Config, disk: &dyn Disk, is_running: bool) -> Finding
     }
 }
 
-/// With what the files of a file system go that does not last, by its kind as Linux numbers it.
+/// For an ephemeral file system, identified by its Linux magic number, describes when its files are lost.
 fn ephemeral_reason(kind: u32) -> Option<&'static str> {
     match kind {
         // tmpfs and ramfs.
@@ -215,7 +215,7 @@ fn check_seal(config: &Config, disk: &dyn Disk) -> Finding {
     }
 }
 
-/// Opens a seal by its key file, and the node's identity by that, as a start does.
+/// Opens the seal with its key file, and then the node's identity, as startup does.
 fn check_key_file(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
     let unsealed = match open_by_key_file(&config.seal.key_file, file) {
         Ok(unsealed) => unsealed,
@@ -237,7 +237,7 @@ fn check_key_file(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding 
         Err(error @ (IdentityError::Damaged { .. } | IdentityError::Newer { .. })) => {
             Finding::failed("seal", error.to_string(), "where that cannot be done, replace the node: holdfast cluster replace")
         }
-        // Data that is missing or does not read has a finding of its own.
+        // Missing or unreadable data has its own finding.
         _ => Finding::good("seal", format!("kind {}: unseals automatically", file.kind())),
     }
 }
@@ -320,7 +320,7 @@ fn ports(config: &Config) -> Vec<Finding> {
     all.map(probe).collect()
 }
 
-/// Warns of advertised addresses at which nobody can reach this node.
+/// Warns of advertised addresses that cannot be connected to.
 fn check_advertised(config: &Config) -> Vec<Finding> {
     let settings = [("advertise.client", &config.advertise.client), ("advertise.peer", &config.advertise.peer)];
     let wrong = settings.into_iter().filter_map(|(setting, address)| Some((setting, check_address(address.as_ref()?).err()?)));

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// How many nodes a development cluster has.
 pub const NODES: u64 = 3;
-/// How long the cluster may take until every node knows its founding.
+/// How long to wait until every node is initialized and knows a leader.
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Delay before the first node starts an election again while there is no leader.
 const ELECTION_RETRY: Backoff = Backoff::from_millis(250, 64_000);
@@ -43,7 +43,7 @@ pub struct DevOptions {
 /// Why a development cluster did not start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum DevError {
-    /// Its kit could not be made.
+    /// Its kit could not be created.
     #[error(transparent)]
     Kit(#[from] KitError),
     /// A node's settings could not be read.
@@ -57,7 +57,7 @@ pub enum DevError {
         /// Why.
         cause: BootError,
     },
-    /// The nodes started and no cluster came of it.
+    /// The nodes started, but did not become ready in time.
     #[error("the nodes found no leader within {READY_TIMEOUT:?}")]
     NoLeader,
     /// A request of the example data failed.
@@ -80,16 +80,16 @@ pub struct DevCluster {
 }
 
 impl DevCluster {
-    /// Starts the cluster in `directory`, with a new kit where there is none: the data of an earlier run is taken up again.
+    /// Starts the cluster in `directory`. Reuses the data of an earlier run, or else creates a kit.
     ///
     /// # Errors
-    /// When the kit cannot be made, a port is taken, or no cluster comes of it.
+    /// If the kit cannot be created, a port is in use, or no leader is elected.
     pub async fn start(directory: &Path, port: u16) -> Result<DevCluster, DevError> {
         let is_new = !directory.join("client.toml").exists();
         if is_new {
             kit::create(directory, &NodePlan::local(NODES, port))?;
         }
-        // A thread of low priority would starve on a busy machine, and only its owner connects here.
+        // Low-priority threads would starve on a busy machine, and a development cluster has no untrusted clients.
         node_core::unauthenticated::threads::keep_normal_priority();
         let (mut nodes, mut has_ui) = (Vec::new(), false);
         for id in 1..=NODES {
@@ -131,7 +131,7 @@ impl DevCluster {
         &self.nodes
     }
 
-    /// How to talk to it.
+    /// The startup message, with addresses and example commands.
     #[must_use]
     pub fn banner(&self) -> String {
         let directory = self.directory.display();
@@ -158,7 +158,7 @@ impl DevCluster {
         sample::load(&self.client().map_err(DevError::Sample)?).await.map_err(DevError::Sample)
     }
 
-    /// How to open the web UI.
+    /// The startup message on how to open the web UI.
     pub async fn web_banner(&self) -> String {
         if !self.has_ui {
             return "The web UI is disabled (setting ui.enabled).\n".to_owned();
@@ -189,7 +189,7 @@ impl DevCluster {
         RestClient::new(&self.directory, format!("https://{}", self.nodes[0].client_address()))
     }
 
-    /// Runs until `stop`. While the disk is full, all nodes pause; `say` is told about that.
+    /// Runs until `stop`. While the disk is full, all nodes pause, which is reported through `notify`.
     ///
     /// # Errors
     /// When a node fails for another reason, or cannot be opened again.
@@ -220,7 +220,7 @@ impl DevCluster {
         }
     }
 
-    /// Waits until a node ends by itself, and says which and why.
+    /// Waits until a node fails, and returns its id and the reason.
     async fn wait_for_failure(&mut self) -> String {
         let waits = self.nodes.iter_mut().map(|node| {
             let id = node.id();
@@ -241,8 +241,8 @@ fn load_config(directory: &Path, id: u64) -> Result<Config, DevError> {
     Ok(Config::load(&kit::node_directory(directory, id).join("holdfast.toml"), std::iter::empty(), &[])?)
 }
 
-/// All nodes share one process, so a silent leader is waiting for a processor, and an election would only add to the load. Timeouts that
-/// the settings file changes are kept.
+/// Lengthens the Raft timeouts, unless the settings file changes them. All nodes share one process, so a silent leader is only
+/// waiting for CPU time, and an election would add to the load.
 fn with_long_timeouts(config: ReplicationConfig) -> ReplicationConfig {
     let timeouts = |config: &ReplicationConfig| (config.heartbeat_ms, config.election_min_ms, config.election_max_ms);
     if timeouts(&config) != timeouts(&ReplicationConfig::default()) {

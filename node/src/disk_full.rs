@@ -20,7 +20,8 @@ const FULL_BYTES: u64 = 1 << 20;
 const ARCHIVE_RETRY: Duration = Duration::from_secs(3);
 /// Time between two checks of the free space.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// A node that pauses again within the longest delay needs more space than was free, so it waits longer each time.
+/// The backoff before resuming. A node that pauses again soon needs more space than was free, so it waits longer each time. The
+/// backoff resets once the node has run for the maximum delay.
 const RESUME_BACKOFF: Backoff = Backoff::from_millis(500, 60_000);
 
 /// The disk of one node's data directory.
@@ -48,13 +49,14 @@ impl DiskSpace {
         raft::offload(move || free_bytes(&directory).is_some_and(|free| free < FULL_BYTES)).await.unwrap_or(false)
     }
 
-    /// What the operator is told when the node pauses.
+    /// The message for the operator when the node pauses.
     pub(crate) fn pause_message(&self) -> String {
         let (directory, mebibytes) = (self.directory.display(), self.needed_bytes.div_ceil(1 << 20));
         format!("paused: No space left on device for {directory}. It resumes by itself when {mebibytes} MiB are free")
     }
 
-    /// Waits until the node has enough space to resume. Meanwhile `archiver` frees some, but a store that hangs delays nothing.
+    /// Waits until the node has enough space to resume. `archiver` frees space concurrently, so a hung backup location does not
+    /// delay resuming.
     pub(crate) async fn wait_for_space(&mut self, archiver: Option<PausedArchiver>) {
         // More than is needed, so that the node does not pause again at once.
         let (directory, wanted_bytes) = (self.directory.clone(), 2 * self.needed_bytes);

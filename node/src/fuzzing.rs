@@ -1,4 +1,4 @@
-//! Ways in for the fuzz targets (`chaos/fuzz`), and for nobody else: parsers that stand behind a login, a leader or a seal.
+//! Entry points only for the fuzz targets (`chaos/fuzz`): parsers that otherwise need a login, a leader or an unsealed node.
 
 use node_core::engine::applied_state::Record;
 use node_core::engine::proposer::Outcome;
@@ -34,44 +34,44 @@ pub use node_services::{
 
 pub use node_doors::vault::{check_identity_template, is_ldap_filter};
 
-/// The rules of a policy as they are asked for, and as they are shown again.
+/// Parses policy rules and converts them back to protobuf.
 ///
 /// # Errors
-/// As the service refuses them.
+/// If the rules are invalid.
 pub fn policy_rules(request: &[v1::Rule]) -> Result<(Vec<Rule>, Vec<v1::Rule>), Rejection> {
     let rules = policy_rules::parse(request)?;
     let message = rules.iter().map(policy_rules::rule_to_proto).collect();
     Ok((rules, message))
 }
 
-/// A rule for values as it is asked for, and as it is shown again.
+/// Parses a value rule and converts it back to protobuf.
 ///
 /// # Errors
-/// As the service refuses it.
+/// If the rule is invalid.
 pub fn value_rule(request: &v1::ValueRule) -> Result<(ValueRule, v1::ValueRule), Rejection> {
     let rule = value_rules::parse(request)?;
     let message = value_rules::to_proto(&rule);
     Ok((rule, message))
 }
 
-/// What of a rule a value breaks.
+/// Describes how a value violates a rule, if it does.
 #[must_use]
 pub fn rule_violation(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
     rules::violation(rule, plaintext, structured)
 }
 
-/// Where alerts are sent, as it is asked for: what is told of it.
+/// Parses an alert sink and returns its displayed destination.
 ///
 /// # Errors
-/// As the service refuses it.
+/// If the destination is invalid.
 pub fn parse_sink(request: &v1::PutSinkRequest) -> Result<String, Rejection> {
     Target::parse(request.to.as_ref()).map(|(_, _, destination)| destination)
 }
 
-/// Who a token of another issuer is about.
+/// Verifies a JWT and returns its subject.
 ///
 /// # Errors
-/// Why it does not count.
+/// If the key set or the token is invalid.
 pub fn verify_jwt(token: &str, keys: &[u8], claim: &str, wanted: &str, now: Stamp) -> Result<String, String> {
     let keys = key_sets::parse(keys)?;
     let issuer = Issuer {
@@ -94,37 +94,37 @@ pub fn verify_jwt(token: &str, keys: &[u8], claim: &str, wanted: &str, now: Stam
     jwt::verify(&issuer, token, &keys, now.as_clock_time()).map(|verified| verified.subject).map_err(|(_, why)| why)
 }
 
-/// Whether the keys of an issuer may be fetched from an address.
+/// Whether `url` is allowed as an issuer's JWKS URL.
 #[must_use]
 pub fn is_jwks_url(url: &str) -> bool {
     key_sets::check_address(url).is_ok()
 }
 
-/// The names in a client's certificate.
+/// The names in a client certificate.
 ///
 /// # Errors
-/// When it does not read.
+/// If it is invalid.
 pub fn names_in_certificate(der: &[u8]) -> Result<Vec<String>, String> {
     certificate::parse_login(der, None, [0; 32]).map(|login| login.names)
 }
 
-/// A record of a snapshot, decoded and encoded again; nothing where it is none.
+/// Decodes and re-encodes a snapshot record. Returns `None` if it does not decode.
 #[must_use]
 pub fn reencode_snapshot_record(bytes: &[u8]) -> Option<Vec<u8>> {
     codec::decode::<Record>(Kind::StateRow, bytes).ok().map(|record| record.encode())
 }
 
-/// A leader's answer, decoded and encoded again; nothing where it is none.
+/// Decodes and re-encodes a leader's reply. Returns `None` if it does not decode.
 #[must_use]
 pub fn reencode_outcome(bytes: &[u8]) -> Option<Vec<u8>> {
     let outcome: Outcome = codec::decode(Kind::Outcome, bytes).ok()?;
     Some(codec::encode(Kind::Outcome, &outcome))
 }
 
-/// How many members the file beside the data names.
+/// Counts the members in the address book file.
 ///
 /// # Errors
-/// When it does not read.
+/// If it cannot be read or parsed.
 pub fn members_in_file(disk: &dyn Disk, data: &Path) -> std::io::Result<usize> {
     address_book::read(disk, data).map(|members| members.len())
 }

@@ -1,7 +1,7 @@
 //! The `holdfast-leader` response header. A call takes less time at the leader, so clients with few calls in flight go there.
 //!
-//! A follower sends the leader's client address. The leader sends `self`, or `busy` to send clients back to their own nodes. Read nodes
-//! send nothing, because they exist to take calls off the voters.
+//! A follower sends the leader's client address. The leader sends `self`, or `busy` to make clients spread over the nodes again.
+//! Read nodes send nothing, because they exist to take calls off the voters.
 
 use raft::{Replica, is_read_node};
 use std::sync::Arc;
@@ -64,7 +64,7 @@ where
     }
 }
 
-/// The frequent calls whose success shows that the caller is authenticated. Others are not told the leader's address.
+/// The frequent calls whose success proves that the caller is authenticated. Other calls do not reveal the leader's address.
 fn needs_token(method: &Method, path: &str) -> bool {
     match path.strip_prefix("/holdfast.v1.Secrets/") {
         Some(name) => matches!(name, "Get" | "GetMany" | "Put" | "List"),

@@ -1,10 +1,10 @@
-//! One node of a Holdfast cluster, put together from `node-core`, `node-services` and `node-doors`.
+//! A Holdfast server node, assembled from `node-core`, `node-services` and `node-doors`.
 //!
-//! [`boot::Node::boot`] puts a node together from its [`config`] and its [`boot::Ambient`]: the real clock, disk and
-//! entropy, or a test's. [`kit`] lays out the files of a new cluster, [`dev`] runs one for developers.
+//! [`boot::Node::boot`] builds a node from its [`config`] and its [`boot::Platform`]: the real clock, disk and entropy, or a
+//! test's. [`kit`] generates the files of a new cluster, and [`dev`] runs a development cluster.
 //!
 //! # This crate never
-//! writes a secret into a log or an error, or decides anything: deciding is `node-domain`'s.
+//! writes a secret to a log or an error, or contains business rules: those are in `node-domain`.
 
 pub mod boot;
 pub mod check;

@@ -1,4 +1,4 @@
-//! Log lines on standard error: structured, for people or for machines, and never with a secret in them.
+//! Structured logging to standard error, as text or JSON. Log lines never contain secrets.
 
 mod queue;
 
@@ -11,21 +11,21 @@ use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::{EnvFilter, reload};
 
-/// How long a process that ends waits for whoever reads its last lines.
+/// How long an exiting process waits for its last lines to be written.
 const EXIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a thread that panics waits for its line: the process may abort right after.
+/// How long a panicking thread waits for its line to be written: the process may abort right after.
 const PANIC_FLUSH_TIMEOUT: Duration = Duration::from_millis(50);
 
-/// Where all lines go, once logging has started.
+/// The queue for all log lines, once logging has started.
 static QUEUE: OnceLock<LineQueue> = OnceLock::new();
-/// Set where lines are JSON.
+/// Set if the format is JSON.
 static IS_JSON: OnceLock<()> = OnceLock::new();
 /// Replaces the filter of log lines. Set once logging has started.
 static RELOAD_FILTER: OnceLock<Box<ReloadFilter>> = OnceLock::new();
 
 type ReloadFilter = dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync;
 
-/// Makes a writer for each line, which adds the line's priority where journald reads it.
+/// Creates a writer for each line, with a priority prefix when logging to journald.
 struct WriterFactory {
     queue: &'static LineQueue,
     is_journald: bool,
@@ -64,7 +64,7 @@ impl Write for QueueWriter {
 /// Starts logging for this process.
 ///
 /// # Errors
-/// When the level is none, or logging has started already.
+/// If the level is invalid, or logging has already started.
 pub fn start(config: &LogConfig) -> Result<(), String> {
     let (filter, queue) = (parse_filter(&config.level)?, QUEUE.get_or_init(LineQueue::stderr));
     let writer = WriterFactory { queue, is_journald: is_read_by_journald() };
@@ -103,7 +103,7 @@ fn parse_filter(level: &str) -> Result<EnvFilter, String> {
     parsed.map_err(|error| format!("setting log.level: {error}"))
 }
 
-/// Has panics logged like everything else: standard error may be a pipe that nobody reads, and whoever wrote there would wait for ever.
+/// Routes panics through the log queue. Writing directly could block forever if standard error is a pipe that is not read.
 pub fn set_panic_hook() {
     std::panic::set_hook(Box::new(|panic| {
         let thread = std::thread::current();
@@ -114,8 +114,8 @@ pub fn set_panic_hook() {
     }));
 }
 
-/// Writes why this process has failed, if it has, after all other lines, and does not wait for ever. Programs that read the log get it as
-/// they get the rest.
+/// Logs the fatal error, if any, as the last line, and flushes with a timeout. With JSON logging the error is JSON too, unless
+/// the filter disables errors.
 pub fn shutdown(why: Option<&str>) {
     let queue = QUEUE.get_or_init(LineQueue::stderr);
     match why {
@@ -153,23 +153,24 @@ fn with_priority(priority: &str, text: &[u8]) -> Vec<u8> {
     text.split_inclusive(|byte| *byte == b'\n').flat_map(|line| [priority.as_bytes(), line].concat()).collect()
 }
 
-/// Colors are for terminals: in a file or a journal they are noise that no search finds its way through.
+/// Colors are only for terminals: escape codes in a file or in journald break searches.
 fn has_colors() -> bool {
     let disabled = std::env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty());
     !disabled && std::io::stderr().is_terminal()
 }
 
-/// openraft tells every message at `info`, and each failure to reach a node many times a second; that a node is away, and back, is said
-/// once by our own transport, and why a node stops by the node itself. What an operator wants of openraft is its other warnings, unless he
-/// asks for more.
+/// Builds the filter directives for `level`.
 ///
-/// The driver of PostgreSQL tells each statement at `debug`, and those that set a password hold a proof of it. The reader of LDAP tells all bytes
-/// of an answer that it cannot read, up to 2 MB, and the node says itself what was wrong. No setting brings them back.
+/// openraft logs every message at `info`, and each connection failure many times a second. Our transport logs once when a node
+/// goes down or recovers, and the node logs why it stops. So only openraft's other warnings are kept, unless `level` mentions it.
+///
+/// The PostgreSQL driver logs each statement at `debug`, including password verifiers. The LDAP decoder logs up to 2 MB of an
+/// invalid response, which the node reports itself. These are suppressed at every level.
 fn directives(level: &str) -> String {
     const QUIET: &str = "openraft=warn,openraft::replication=error,openraft::core::heartbeat=off,\
         openraft::core::raft_core=error,openraft::engine::handler::replication_handler=error,openraft::raft::raft_inner=off";
     const SILENT: &str = "tokio_postgres=info,tokio_postgres::simple_query=info,ldap3_proto=off";
-    // The library would take `info` with a blank beside it for the name of a module, and log only that.
+    // `EnvFilter` would parse `info` with adjacent whitespace as a module name, and log only that.
     let level = expand_targets(&level.split_whitespace().collect::<String>());
     if level.contains("openraft") { format!("{level},{SILENT}") } else { format!("{level},{QUIET},{SILENT}") }
 }

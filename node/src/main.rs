@@ -28,7 +28,7 @@ static ALLOCATOR: node::memory::Allocator = node::memory::ALLOCATOR;
 
 /// Where packages put the settings of this machine's node.
 const SETTINGS: &str = "/etc/holdfast/holdfast.toml";
-/// Exit code for settings and usage, as clap has it.
+/// Exit code for configuration and usage errors, the same as clap's.
 const USAGE: u8 = 2;
 /// Exit code for everything else that goes wrong.
 const FAILED: u8 = 1;
@@ -266,7 +266,8 @@ fn runtime() -> Result<Runtime, Failure> {
     Runtime::start().map_err(failed)
 }
 
-/// Variables of this process; those of others may be no text. A key that systemd hands over is used where no variable names another.
+/// The environment variables, without those whose name is not UTF-8. A systemd credential `seal.key` is the default for
+/// `HOLDFAST_SEAL_KEY_FILE`.
 fn env_vars() -> impl Iterator<Item = (String, String)> {
     let key = std::env::var_os("CREDENTIALS_DIRECTORY").map(|directory| PathBuf::from(directory).join("seal.key"));
     let key = key.filter(|key| key.exists()).map(|key| ("HOLDFAST_SEAL_KEY_FILE".into(), key.into_os_string()));
@@ -297,9 +298,9 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
         manager.notify_stopping();
     };
     let result = runtime.block_on(serve(config.clone(), Platform::real(), stop, notify));
-    // What a start that was cut off has left reading a disk, or asking others, ends with the process.
+    // Do not wait for disk reads or peer requests that an interrupted startup left running.
     runtime.shutdown_background();
-    // Root may have started the node to see what ails it. What cannot be given to its user is named by `holdfastd check`.
+    // Root may have started the node to debug it. `holdfastd check` reports files that the node's user still cannot read.
     let _ = node::ownership::chown_to_owner(&config.node.data);
     result.map_err(|error| match error {
         ServerError::Boot(_) => startup_failure(&error.to_string(), &config),
@@ -310,7 +311,7 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
     })
 }
 
-/// Why a node did not start, with all that is wrong around it.
+/// Combines a startup error with the failed checks that may explain it.
 fn startup_failure(why: &str, config: &Config) -> Failure {
     let findings = node::check::node(config, &Platform::real());
     let findings: String =
@@ -335,7 +336,7 @@ fn check(path: &Path, set: &[String], offline: bool) -> Result<(), Failure> {
 fn prepare_offline(path: &Path, unseal_stdin: bool) -> Result<(Config, Vec<zeroize::Zeroizing<String>>), Failure> {
     let config = Config::load(path, env_vars(), &[]).map_err(usage)?;
     storage_backup::set_fallback_temp_dir(&config.node.data);
-    // People read this, whoever reads the node's log.
+    // Offline commands are interactive, so use text whatever the configured log format.
     node::logging::start(&LogConfig { format: LogFormat::Text, ..config.log.clone() }).map_err(usage)?;
     Ok((config, if unseal_stdin { read_unseal_input()? } else { Vec::new() }))
 }
@@ -375,7 +376,7 @@ fn inspect(path: &Path, unseal_stdin: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Shares or a passphrase, one a line.
+/// Reads unseal shares or a passphrase from standard input, one per line.
 fn read_unseal_input() -> Result<Vec<zeroize::Zeroizing<String>>, Failure> {
     let lines = std::io::stdin().lines().map(|line| line.map(|line| zeroize::Zeroizing::new(line.trim().to_owned())));
     let lines: Result<Vec<_>, _> = lines.collect();

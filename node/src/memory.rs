@@ -1,7 +1,7 @@
-//! What keeps secrets out of memory that others may come to see: freed memory is zeroed, and no core file is written.
+//! Memory hardening: freed memory is zeroed, and core dumps are disabled.
 //!
-//! Where a value or a key may be found all the same is written down in `ops/docs/reference/memory.md`, and searched for by
-//! `cluster-tests/tests/it/timed/memory.rs` in a core file of a node that was told not to protect itself.
+//! `ops/docs/reference/memory.md` lists where values and keys can still be found. `cluster-tests/tests/it/timed/memory.rs`
+//! searches for them in the core dump of a node with hardening turned off.
 
 mod allocator;
 mod spare_mappings;
@@ -11,8 +11,8 @@ pub use allocator::Allocator;
 use std::time::Duration;
 pub use trim::trim_if_due;
 
-/// How long an idle thread for blocking work waits before it ends. Idle threads take jobs in turn, so with the usual 10 s all threads of a
-/// burst would stay. Each holds megabytes that it has freed.
+/// How long an idle thread of the blocking pool lives. Idle threads take jobs in turn, so with Tokio's default of 10 s, every
+/// thread started by a burst would stay alive. Each retains megabytes of freed memory.
 pub const THREAD_KEEP_ALIVE: Duration = Duration::from_secs(1);
 
 /// The allocator itself, to be named as `#[global_allocator]`.
@@ -37,9 +37,9 @@ pub fn disable_huge_pages() {
     }
 }
 
-/// No core file, and no debugger of another process of the same user.
+/// Disables core dumps, and tracing by other processes of the same user.
 ///
-/// A system that refuses either keeps running: the refusal is in the log.
+/// A failure of either is only a warning.
 pub fn harden() {
     use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior, setrlimit};
     if let Err(error) = set_dumpable_behavior(DumpableBehavior::NotDumpable) {

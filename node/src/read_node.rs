@@ -51,7 +51,7 @@ impl ReadNode {
         Ok(Some(ReadNode { id: config.node.id, member: config.member(), api, has_joined: AtomicBool::new(false), _lock: lock }))
     }
 
-    /// Joins the cluster, unless it has. Returns the reason to stop once the cluster has removed this node.
+    /// Joins the cluster if this node has not joined yet. Returns the reason to stop once the cluster has removed this node.
     pub(crate) async fn stay_member(&self, replica: Replica) -> String {
         if !self.has_joined.load(Ordering::Relaxed) {
             retry("join the cluster", || self.api.add(self.id, &self.member)).await;
@@ -71,7 +71,7 @@ impl ReadNode {
         }
     }
 
-    /// Leaves the cluster. A request to join may have succeeded without an answer, so it asks in any case.
+    /// Leaves the cluster. Removal is attempted even if joining was never confirmed, since only the response may have been lost.
     pub(crate) async fn leave(&self) {
         let left = async {
             if self.has_joined.load(Ordering::Relaxed) {

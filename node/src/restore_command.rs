@@ -168,7 +168,7 @@ impl RestoreKit {
             NewKit { kit, out, node, overrides: set, variables: env_vars().collect(), settings_directory, allow_earlier_seal };
         let (mut report, notes) =
             block_on(new.restore(&Platform::real(), shares, options, &mut |_, _, _| ()))?.map_err(failed)?;
-        // The kit is still to be moved.
+        // Omit the token's path, because the kit will be moved afterwards.
         report.token_file = None;
         let summary = describe(&report, started.elapsed().as_secs_f64());
         print_line(
@@ -201,14 +201,14 @@ fn block_on<T>(work: impl Future<Output = T>) -> Result<T, Failure> {
     Ok(result)
 }
 
-/// A script that reads the JSON may expect a live cluster.
+/// Warns on standard error if the result became a test copy, since a script that reads the JSON may expect a live cluster.
 fn warn_of_test_copy(live_owner: Option<&str>) {
     if let Some(owner) = live_owner {
         let _ = writeln!(std::io::stderr(), "warning: {}", activation_hint(owner));
     }
 }
 
-/// As of when to restore.
+/// Parses the restore point.
 fn parse_point(at_revision: Option<u64>, at_time: Option<&str>) -> Result<RestorePoint, Failure> {
     let Some(time) = at_time else { return Ok(at_revision.map_or(RestorePoint::Newest, RestorePoint::Revision)) };
     let time: jiff::Timestamp =

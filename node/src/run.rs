@@ -1,7 +1,7 @@
-//! The server: one process that serves its client port through all phases of its seal.
+//! The server's main loop, which serves the client port through all seal phases.
 //!
-//! The port is bound once. While the node is uninitialized, sealed or starting, only health, reflection and the seal's service answer
-//! there; everything else is told so, as unavailable, and clients go on to another node.
+//! The port is bound once. While the node is uninitialized, sealed or starting, only health, reflection and the seal service
+//! respond. Other calls fail as unavailable, so that clients try another node.
 
 use crate::boot::Node;
 use crate::disk_full::{self, DiskSpace};
@@ -29,25 +29,25 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// How long a call to a sealed node may take once the node is to be one no more, or is to stop.
+/// How long in-flight calls to a sealed node may take once it is unsealed or stops.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long each half of stopping may take on a full disk. After that, a write is taken to be blocked for ever.
+/// How long each of the two shutdown steps may take on a full disk. After that, a write is assumed to be blocked forever.
 const STUCK_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Why the server ended by itself.
+/// Why the server stopped without being asked to.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
     /// It did not start.
     #[error(transparent)]
     Boot(#[from] BootError),
-    /// It ran, and a part of it failed.
+    /// A component failed after startup.
     #[error("node stopped: {0}")]
     Stopped(String),
     /// Its disk has space again, but only a new process can open the databases.
     #[error("a database did not close after the disk was full")]
     NeedsNewProcess,
-    /// It goes on as a new process, so that a fenced node holds neither keys nor its data directory.
+    /// It must restart as a new process, so that a fenced node holds neither keys nor its data directory.
     #[error("the node was fenced or unfenced")]
     FenceChanged,
 }
@@ -56,10 +56,10 @@ fn failed(action: &str, cause: impl std::fmt::Display) -> BootError {
     BootError { action: action.to_owned(), cause: cause.to_string() }
 }
 
-/// Serves one node until `stop`. `say` is told, in words for people, when the phase changes.
+/// Runs one node until `stop`. `notify` receives a human-readable message at each phase change.
 ///
 /// # Errors
-/// When the node does not start, or a part of it fails.
+/// If the node does not start, or a component fails.
 pub async fn serve(
     mut config: Config,
     platform: Platform,
@@ -69,7 +69,7 @@ pub async fn serve(
     let read_node = ReadNode::prepare(&mut config, &platform)?;
     warn_of_memory();
     let (data, mut stop) = (config.node.data.clone(), std::pin::pin!(stop.fuse()));
-    // A read node has no data to keep, and exits.
+    // Ignore the fence marker on a read node: it has no data to preserve, so it exits instead of staying fenced.
     let marker = || Marker::read(&data).ok().flatten().filter(|_| read_node.is_none());
     if let Some(marker) = marker() {
         return serve_fenced((&config, &platform), marker.reason, stop, notify).await;
@@ -115,13 +115,14 @@ async fn serve_phases(
     let (mut stop, listener) = (std::pin::pin!(stop), listen_for_clients(&config)?);
     let (seal, mut keys_rx) = open_seal(&config, &platform)?;
     let health = HealthPort::open(&config, &seal).await?;
-    // What a node that starts again by itself had been unsealed with.
+    // The keys are kept across an in-process restart.
     let (mut restart_keys, mut failed_promotion) = (None, None);
     let (mut disk, mut auto_unseal) = (DiskSpace::new(&config), true);
     let sealed_port = |members| SealedPort::open(&config, &listener, seal.clone(), health.state.without_node(), members);
     let mut sealed = sealed_port(MemberList::new(&config, &*platform.disk, None))?;
     loop {
-        // It may take long until somebody unseals it, a long log is read, or another member gives what is lacking. Nothing is promised before.
+        // Unsealing, reading a long log or fetching missing data can take long, so `stop` may cancel this. Nothing has been
+        // acknowledged yet.
         let startup = async {
             let unsealed = match restart_keys.take() {
                 Some(unsealed) => unsealed,
@@ -169,7 +170,7 @@ async fn serve_phases(
                 seal.begin_seal();
                 sealed = sealed_port(members)?;
                 node.try_shutdown().await.map_err(ServerError::Stopped)?;
-                // What is sealed on purpose is not unsealed by itself again.
+                // A node that was sealed on purpose must not auto-unseal.
                 auto_unseal = false;
                 seal.finish_seal().map_err(|cause| failed("the seal", cause))?;
             }
@@ -220,7 +221,7 @@ fn listen_for_clients(config: &Config) -> Result<std::net::TcpListener, BootErro
     network::listen(address).map_err(|error| failed(&format!("setting listen.client: listen on {address}"), error))
 }
 
-/// The seal's service, and the channel on which it hands over the keys.
+/// Creates the seal manager, and the channel on which it delivers the keys.
 fn open_seal(config: &Config, platform: &Platform) -> Result<(Arc<SealManager>, mpsc::Receiver<Unsealed>), BootError> {
     let (sender, keys_rx) = mpsc::channel(1);
     let seal = SealManager::new(config, platform, Some(sender)).map_err(|cause| failed("the seal", cause))?;
@@ -271,7 +272,8 @@ fn announce_pause(config: &Config, reason: &str, (disk, health_state): (&DiskSpa
     notify(&message);
 }
 
-/// Takes the nodes on a full disk out of the cluster, waits for space, and closes them. Returns `false` if `stop` came first.
+/// Stops the nodes on a full disk from serving and replicating, waits for space, and closes them. Returns `false` if `stop` came
+/// first.
 pub(crate) async fn pause(
     archiver: Option<PausedArchiver>,
     mut nodes: Vec<Node>,
@@ -290,7 +292,7 @@ pub(crate) async fn pause(
     if resumes && !is_closed { Err(ServerError::NeedsNewProcess) } else { Ok(resumes) }
 }
 
-/// The port for health, which answers through all phases; it ends when this is dropped.
+/// The health listener, which serves in all phases and stops on drop.
 struct HealthPort {
     state: HealthState,
     _stop: DropGuard,
@@ -322,7 +324,7 @@ fn warn_of_memory() {
     }
 }
 
-/// Waits until the seal is opened: by what lies beside it, by a service, or by people.
+/// Waits until the node is unsealed by a key file, a KMS or an operator.
 async fn unseal(
     config: &Config,
     seal: &Arc<SealManager>,
@@ -341,10 +343,10 @@ async fn unseal(
     }
 }
 
-/// Unseals without people, where the kind of seal allows it. What people can mend is shown by the seal's status, and the node waits; a
-/// key that is there and is the wrong one is a wrong setting.
+/// Tries to unseal with the key file. Without a KMS to fall back on, a missing file is reported in the seal status, and a wrong
+/// key is a configuration error.
 async fn try_auto_unseal(config: &Config, seal: &Arc<SealManager>, enabled: bool) -> Result<Option<Unsealed>, BootError> {
-    // A service is asked beside everything else: it may be away for long.
+    // The caller tries the KMS concurrently with manual unsealing, because it may be unavailable for long.
     let Some(file) = seal.sealed_file().filter(|_| enabled) else { return Ok(None) };
     match try_key_file(config, &file).await {
         None => Ok(None),
@@ -426,7 +428,7 @@ impl SealedPort {
         Ok(SealedPort { stop, task })
     }
 
-    /// Lets calls under way end, for a moment: somebody who watches the health here, or never ends a call, would hold the node for ever.
+    /// Drains in-flight calls only briefly: a health watch or a stalled client would otherwise block the node forever.
     async fn close(mut self) {
         self.stop.cancel();
         if tokio::time::timeout(CLOSE_TIMEOUT, &mut self.task).await.is_err() {

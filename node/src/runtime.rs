@@ -20,7 +20,7 @@ use tokio::time::Instant;
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);
 /// All workers resume when, on average, fewer than this many were idle during one check.
 const IDLE_MIN: f64 = 0.1;
-/// One worker is suspended when, on average, more than this many were idle during [`CALM`].
+/// One worker is suspended when, on average, more than this many were idle during [`IDLE_WINDOW`].
 const IDLE_MAX: f64 = 1.15;
 const IDLE_WINDOW: Duration = Duration::from_millis(100);
 /// How often a suspended worker wakes to return freed memory.
@@ -75,7 +75,7 @@ impl Deref for Runtime {
     }
 }
 
-/// The workers that wait for tasks. Suspended ones do not count.
+/// Accumulates the time that workers spend waiting for tasks, excluding suspended workers.
 #[derive(Clone, Copy)]
 struct IdleTime {
     workers: u32,

@@ -1,4 +1,4 @@
-//! The port for clients: TLS, the services, health and reflection, and plain HTTP beside them.
+//! The client listener: TLS, the gRPC services, health, reflection and the HTTP APIs.
 
 use crate::leader_hint::LeaderHint;
 use crate::timeline_header::TimelineHeader;
@@ -31,33 +31,33 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic_health::ServingStatus;
 
-/// Calls of one connection under way at once; more wait.
+/// Maximum concurrent calls per connection. Further calls wait.
 const CALLS_PER_CONNECTION_MAX: usize = 1024;
 /// Calls and open streams of one connection.
 const STREAMS_PER_CONNECTION_MAX: u32 = 1024;
-/// Connections at a time to a node that is not unsealed.
+/// Maximum concurrent connections to a node that is not unsealed.
 const SEALED_CONNECTIONS_MAX: u32 = 1024;
-/// How long calls under way may take when the port is to end.
+/// How long in-flight calls may take at shutdown.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// As `DRAIN`, for a node that is not unsealed.
+/// Like `DRAIN_TIMEOUT`, for a node that is not unsealed.
 const SEALED_DRAIN: Duration = Duration::from_millis(1500);
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
-/// How often gRPC's health service learns how the node is.
+/// How often the gRPC health status is updated.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
-/// The services that answer while the node is ready; the empty name is the node as a whole.
+/// The services reported as serving only while the node is ready. The empty name means the whole node.
 const PROBED_SERVICES: [&str; 5] =
     ["", "holdfast.v1.Secrets", "holdfast.v1.Login", "holdfast.v1.Audit", "holdfast.v1.Environments"];
 const WINDOW_BYTES: u32 = 4 << 20;
 
-/// How the port for clients is served.
+/// The services and settings of the client listener.
 pub(crate) struct ClientApi {
     pub(crate) routes: Routes,
     pub(crate) ctx: Arc<ServiceContext>,
     pub(crate) features: Arc<Features>,
     pub(crate) health: Arc<Health>,
-    /// Health for callers of plain HTTP.
+    /// The status that the HTTP health endpoints report.
     pub(crate) health_state: HealthState,
-    /// Connections at a time.
+    /// Maximum concurrent connections.
     pub(crate) connections_max: u32,
     pub(crate) seal: SealService,
     pub(crate) vault: VaultConfig,
@@ -65,7 +65,7 @@ pub(crate) struct ClientApi {
 }
 
 impl ClientApi {
-    /// These services, and what plain HTTP needs beside them.
+    /// Builds the gRPC routes and collects the dependencies of the HTTP APIs.
     pub(crate) fn new(
         services: Services,
         promoter: &Arc<Promoter>,
@@ -91,7 +91,7 @@ impl ClientApi {
     }
 }
 
-/// Serves clients until `stop`, and then until the calls under way are answered.
+/// Serves clients until `stop`, and then drains in-flight calls.
 pub(crate) async fn clients(
     listener: TcpListener,
     tls: Arc<ClientTls>,
@@ -186,8 +186,7 @@ fn with_reflection(routes: Routes) -> Routes {
     Routes::from(router)
 }
 
-/// What gRPC's own health service says of each service, kept as the node is. The cluster's service answers as long as the node runs; the
-/// others only while it is ready.
+/// Keeps the gRPC health statuses current. `Cluster` is serving as long as the node runs, the others only while it is ready.
 async fn report_health(reporter: tonic_health::server::HealthReporter, health: Arc<Health>) {
     let mut ticker = tokio::time::interval(PROBE_INTERVAL);
     ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -1,4 +1,4 @@
-//! What systemd is told: that the node has started, how it is, and that it still works (`Type=notify`, `WatchdogSec`).
+//! Sends readiness, status and watchdog notifications to systemd (`Type=notify`, `WatchdogSec`).
 
 use std::ffi::OsStr;
 use std::io;
@@ -7,28 +7,28 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-/// The service manager that started this process, if one wants to know.
+/// The notification socket of the service manager, if there is one.
 #[derive(Clone)]
 pub struct ServiceManager(Option<SocketAddr>);
 
 impl ServiceManager {
-    /// As the environment says.
+    /// Reads the socket address from `NOTIFY_SOCKET`.
     #[must_use]
     pub fn from_env() -> ServiceManager {
         ServiceManager(std::env::var_os("NOTIFY_SOCKET").and_then(|path| address(&path).ok()))
     }
 
-    /// The node has started, and is so now. It may wait for people: it answers them.
+    /// Reports readiness and a status line. A sealed node is ready too, because it responds to operators.
     pub fn notify_ready(&self, status: &str) {
         self.send(&format!("READY=1\nSTATUS={}", status.replace('\n', " ")));
     }
 
-    /// The node stops.
+    /// Reports that the node is stopping.
     pub fn notify_stopping(&self) {
         self.send("STOPPING=1");
     }
 
-    /// Says again and again that this runtime still works, twice in the time that was asked for. Never ends.
+    /// Pings the watchdog twice per `WATCHDOG_USEC`. Never returns.
     pub async fn keep_alive(self) {
         let timeout = std::env::var("WATCHDOG_USEC").ok().and_then(|us| us.parse().ok()).map(Duration::from_micros);
         let Some(period) = timeout.filter(|timeout| !timeout.is_zero()) else { return std::future::pending().await };
@@ -38,7 +38,7 @@ impl ServiceManager {
         }
     }
 
-    /// Nobody is held up by a manager that does not listen.
+    /// Sends without blocking, in case the manager is not reading.
     fn send(&self, message: &str) {
         let Some(manager) = &self.0 else { return };
         let result = UnixDatagram::unbound().and_then(|socket| {

@@ -1,5 +1,6 @@
-//! Signals to the server. SIGTERM, SIGINT and SIGQUIT stop it in good order, and so do SIGPWR, by which LXC stops a container, and SIGXCPU, which
-//! comes before a limit of processor time ends the process. SIGHUP has it read its settings again. Others that would end the process do nothing.
+//! Signal handling. SIGTERM, SIGINT and SIGQUIT shut the server down gracefully, as do SIGPWR (LXC stopping a container) and
+//! SIGXCPU (the soft CPU time limit). SIGHUP reloads the settings. Unused signals such as SIGUSR1, which would terminate the
+//! process, are ignored.
 
 use crate::logging;
 use futures::future::{join_all, select_all};
@@ -8,11 +9,11 @@ use rustix::process::Signal;
 use std::sync::Arc;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Waits until somebody asks this process to stop.
+/// Waits for a shutdown signal.
 pub async fn wait_for_shutdown() {
     let uncommon = [Signal::POWER, Signal::XCPU].map(signal_kind);
     let streams = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::quit()].into_iter().chain(uncommon).map(signal);
-    // A signal that cannot be waited for never comes.
+    // Skip signals for which no handler can be installed.
     let mut streams: Vec<_> = streams.filter_map(Result::ok).collect();
     if streams.is_empty() {
         return std::future::pending().await;
@@ -24,7 +25,7 @@ fn signal_kind(signal: Signal) -> SignalKind {
     SignalKind::from_raw(signal.as_raw())
 }
 
-/// Handles the signals that must not end this process. `known` are the settings in use, and `read` reads them again.
+/// Handles the signals that must not terminate the process. `current` is the configuration in use, and `read` reloads it.
 pub async fn watch_nonfatal(current: Config, read: impl Fn() -> Result<Config, ConfigError> + Send + Sync + 'static) {
     // The system sends SIGXFSZ when a write would exceed the largest file size that this process may have. The write fails as well, and its
     // caller reports that. The handler stays, although nobody waits for the signal.
@@ -59,7 +60,7 @@ async fn reload(mut current: Config, read: Arc<impl Fn() -> Result<Config, Confi
     }
 }
 
-/// Applies the settings that can change while the node runs. Returns what the log says, with the settings that need a restart.
+/// Applies the settings that can change at runtime. Returns a log message that lists those that need a restart.
 fn apply_settings(current: &mut Config, new: &Config) -> String {
     if current.log.level != new.log.level {
         match logging::change_level(&new.log.level) {

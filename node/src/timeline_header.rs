@@ -1,6 +1,8 @@
-//! Tells clients this node's timeline, and refuses those that have used a successor of it.
+//! Tells clients this node's timeline (the history since its last restore, recovery or promotion), and refuses clients that have
+//! already used a timeline that replaced it.
 //!
-//! A client's header is no proof, so it affects only its own request and never fences the node. A test copy neither sends nor checks it.
+//! A client's header is unauthenticated, so it affects only that request and never fences the node. A test copy neither sends nor
+//! checks the header.
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, ready};
@@ -55,7 +57,8 @@ where
         let engine = self.engine.clone();
         Either::Right(Box::pin(async move {
             let mut response = response.await?;
-            // Only now: the first requests of an epoch arrive before the record that starts it is applied.
+            // Compute the header after the response, because the first requests of an epoch arrive before the record that starts
+            // it is applied.
             if let Some(value) = own_header(&engine) {
                 response.headers_mut().insert(HEADER, value);
             }

@@ -21,7 +21,8 @@ macro_rules! kinds {
             $(#[doc = $word] $kind,)*
         }
 
-        /// Every kind. The handler of a listed method submits one command, and has no effect after it: a dry run depends on that.
+        /// All object kinds. Dry runs require that each listed method's handler submits one command and has no side effects after
+        /// that.
         pub const OBJECTS: &[ObjectMethods] =
             &[$(ObjectMethods { kind: ObjectKind::$kind, word: $word, read_and_write: $read_and_write, others: &$others },)*];
     };

@@ -1,4 +1,4 @@
-//! The wire contract of Holdfast: what clients speak ([`v1`]) and what nodes speak among themselves ([`peer::v1`]).
+//! Holdfast's gRPC definitions: the client API ([`v1`]) and the node-to-node API ([`peer::v1`]).
 //!
 //! # This crate never
 //! holds logic: only what the `.proto` files say, how their calls reach tonic, a `Debug` without content for messages that carry secrets,
@@ -24,13 +24,13 @@ pub const FINAL_METADATA: &str = "holdfast-final";
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 
-/// The contract for clients.
+/// The client API.
 #[allow(missing_docs, unreachable_pub, clippy::all)]
 pub mod v1 {
     tonic::include_proto!("holdfast.v1");
 }
 
-/// The contract among nodes.
+/// The node-to-node API.
 pub mod peer {
     /// Version 1.
     #[allow(missing_docs, unreachable_pub, clippy::all)]

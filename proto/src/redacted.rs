@@ -1,4 +1,4 @@
-//! `Debug` for messages that carry secrets: it names them and shows nothing.
+//! Redacting `Debug` implementations for messages that carry secrets.
 
 use std::fmt;
 

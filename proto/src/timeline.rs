@@ -1,7 +1,8 @@
-//! The header `holdfast-timeline`, by which clients stay away from a timeline that was replaced.
+//! The `holdfast-timeline` header, which lets clients avoid a superseded timeline. A timeline is the history that a restore,
+//! recovery or standby promotion starts.
 //!
-//! A live cluster that was restored, recovered or promoted sends it with each response. Clients repeat the newest one of each cluster in their
-//! requests, separated by commas.
+//! A live cluster on such a timeline sends the header with each response. Clients repeat the newest value of each cluster in
+//! their requests, separated by commas.
 
 use std::fmt;
 

@@ -4,7 +4,8 @@
 
 /// The common name of every CA that a kit generates begins with this.
 pub const KIT_CA_NAME: &str = "holdfast cluster authority";
-/// In the health indicator of a certificate for clients that the kit did not issue. `cluster invite` looks for it.
+/// The text by which a health indicator reports that the client-facing certificate was not issued by the kit. `cluster invite`
+/// matches on it.
 pub const FROM_ANOTHER_CA: &str = "is from another CA";
 /// The client trusts only a kit's CA, and would reject the public certificate.
 pub const KIT_CA_HINT: &[u8] = b"holdfast-kit-ca";

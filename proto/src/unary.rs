@@ -1,9 +1,10 @@
-//! Calls with one message and one answer, which nearly all are. The generated clients and servers hand them to these functions.
+//! Type-erased unary gRPC calls, used by the generated clients and servers.
 //!
-//! tonic's framing is generic over both messages, so it would be compiled anew for each of some 200 methods, in every program that uses
-//! them. Here it sees bytes that came, and a message of any type to be sent: it is compiled once. `build.rs` puts these functions in.
+//! tonic's framing is generic over both message types, so every program would compile it again for each of some 200 methods. Here
+//! it sees only received bytes and a boxed outgoing message, and is compiled once. `build.rs` patches these functions into the
+//! generated code.
 //!
-//! So a message is decoded when its stream has ended, not when it has arrived.
+//! As a result, a message is decoded when its stream ends, not when it arrives.
 
 use bytes::{Buf, Bytes};
 use prost::Message;
@@ -14,8 +15,8 @@ use tonic::codegen::{Body as HttpBody, BoxFuture, StdError, http};
 use tonic::server::UnaryService;
 use tonic::{Request, Response, Status, client, server};
 
-/// What each direction of a call allocates before it knows its message. tonic's default is 8 KiB, which the server has to zero when it frees
-/// it. A larger message gets a buffer of its own size.
+/// Initial buffer size for each direction of a call. tonic's default is 8 KiB, which the server has to zero when it frees it. A
+/// larger message gets a buffer of its own size.
 const BUFFER_BYTES: usize = 256;
 
 fn buffer_settings() -> BufferSettings {
@@ -23,7 +24,7 @@ fn buffer_settings() -> BufferSettings {
     BufferSettings::new(BUFFER_BYTES, 32 << 10)
 }
 
-/// A message of any type that is to be sent.
+/// A type-erased outgoing message.
 pub(crate) trait Outgoing: Send + Sync {
     fn write_to(&self, buffer: &mut EncodeBuf<'_>);
 }
@@ -39,7 +40,7 @@ fn erase<T: Message + 'static>(message: T) -> Box<dyn Outgoing> {
     Box::new(message)
 }
 
-/// Bytes that are not the message are an internal error, as the [codes of gRPC](https://grpc.io/docs/guides/status-codes/) have it.
+/// Decodes a message. A failure is `INTERNAL`, as the [gRPC status codes](https://grpc.io/docs/guides/status-codes/) specify.
 fn decode_message<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
     match T::decode(bytes) {
         Ok(message) => Ok(message),
@@ -92,7 +93,7 @@ impl Decoder for Untyped {
     }
 }
 
-/// Sends a request, and returns its answer.
+/// Sends a unary request and returns the response.
 pub(crate) async fn ask<T, Q, A>(
     grpc: &mut client::Grpc<T>,
     request: Request<Q>,
@@ -126,7 +127,7 @@ impl UnaryService<Bytes> for Method {
     }
 }
 
-/// Reads a request, and has `method` answer it.
+/// Decodes a unary request and dispatches it to `method`.
 pub(crate) async fn serve<S, Q, B>(
     grpc: &mut server::Grpc<Untyped>,
     mut method: S,

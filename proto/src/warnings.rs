@@ -48,7 +48,7 @@ impl PutResponse {
 }
 
 impl RevokeTokenResponse {
-    /// The warning that leases end with the token, if any do.
+    /// The warning that revoking the token has also revoked its leases, if it had any.
     #[must_use]
     pub fn warning_text(&self) -> Option<String> {
         let count = self.leases_ended;

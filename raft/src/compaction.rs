@@ -1,7 +1,7 @@
 //! Decides when a snapshot is due and takes it, so that the log stays short.
 //!
-//! openraft stops a node whose snapshot fails. A full disk must not do that, so the file is written here first; only when it is
-//! durable is openraft told to build one, and given the finished file. A failure is logged and tried again.
+//! openraft stops a node if its snapshot fails. A full disk must not do that, so the file is written here first. Only once it is
+//! durable is openraft triggered to build a snapshot, and given the finished file. A failure is logged and retried.
 
 use std::{
     io,
@@ -28,7 +28,7 @@ use crate::{
     state_machine::{StateMachine, blocking},
 };
 
-/// Answered with the index that the new snapshot holds, none where nothing has been applied yet.
+/// Receives the last index in the new snapshot, or `None` if nothing has been applied yet.
 pub(crate) type Request = oneshot::Sender<io::Result<Option<u64>>>;
 
 pub(crate) struct Compaction {
@@ -36,11 +36,11 @@ pub(crate) struct Compaction {
     wal: Wal,
     machine: Arc<dyn Machine>,
     config: ReplicaConfig,
-    /// The first entry that somebody else needs; `u64::MAX` where nobody does.
+    /// The first entry that a log hold protects from purging; `u64::MAX` without a hold.
     held: Arc<AtomicU64>,
     /// The last entry that openraft was asked to purge.
     purged: u64,
-    /// Checks for which the whole log still counts as held.
+    /// Remaining checks during which the whole log is treated as held.
     startup_checks: u32,
 }
 
@@ -56,7 +56,7 @@ impl Compaction {
         Compaction { raft, wal, machine, config, held, purged: 0, startup_checks }
     }
 
-    /// Runs until the replica stops or nobody can ask any more.
+    /// Runs until the replica stops or the request channel closes.
     pub(crate) async fn run(
         mut self,
         mut requests: mpsc::Receiver<Request>,
@@ -66,7 +66,7 @@ impl Compaction {
         let mut checks = time::interval(self.config.snapshot_check);
         checks.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
         let mut stopped = pin!(async move {
-            // An error means that nobody tells any more: the same.
+            // A closed channel also means that the replica has stopped.
             let _ = role.wait_for(|role| matches!(role, Role::Stopped { .. })).await;
         });
         loop {
@@ -75,7 +75,7 @@ impl Compaction {
                 request = requests.recv() => {
                     let Some(reply) = request else { return };
                     self.startup_checks = 0;
-                    // The asker may have gone.
+                    // The requester may be gone.
                     let _ = reply.send(self.take_snapshot().await);
                 }
                 _ = checks.tick() => {
@@ -114,7 +114,7 @@ impl Compaction {
         entries > 0 && (is_wanted || entries >= self.config.snapshot_entries || bytes >= bytes_max)
     }
 
-    /// Captures between two entries, writes beside the task that applies, then lets openraft pick up the file and purge.
+    /// Captures the state between two entries, writes it off the apply task, passes the file to openraft, and purges.
     async fn take_snapshot(&mut self) -> io::Result<Option<u64>> {
         let mut tries = 1;
         let (position, path) = loop {
@@ -145,7 +145,8 @@ impl Compaction {
         Ok(Some(index))
     }
 
-    /// A large snapshot takes many checks, and a held log must not grow beyond its limit meanwhile.
+    /// Awaits `work` and keeps purging periodically: a large snapshot spans many check intervals, and a held log must not exceed
+    /// its size limit meanwhile.
     async fn purge_during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {
@@ -156,7 +157,7 @@ impl Compaction {
         }
     }
 
-    /// Lets the log go as far as the newest snapshot, those who need more of it, and the space that they may take allow.
+    /// Purges the log as far as the newest snapshot, `entries_kept` and the hold allow. Size limits override the last two.
     async fn purge(&mut self) {
         let snapshot = self.snapshot_index();
         let kept_bytes = self.wal.bytes_after(snapshot).saturating_add(self.config.kept_bytes_max());
@@ -167,16 +168,16 @@ impl Compaction {
         if upto <= self.purged {
             return;
         }
-        // A replica that has stopped says so elsewhere.
+        // This fails only if the replica has stopped, which its role reports.
         if self.raft.trigger().purge_log(upto).await.is_ok() {
             self.purged = upto;
         }
     }
 }
 
-/// A hold is not stored, so its owner gets this many checks to renew it after a restart.
+/// A log hold is not persisted, so after a restart its owner gets this many check intervals to renew it.
 const STARTUP_CHECKS: u32 = 10;
 /// Maximum tries for one snapshot, each from a newer state.
 const TRIES_MAX: u32 = 5;
-/// openraft only opens the finished file.
+/// How long to wait for openraft to adopt a snapshot. It only has to open the finished file.
 const PICK_UP_TIMEOUT: Duration = Duration::from_secs(30);

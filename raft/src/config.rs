@@ -4,22 +4,22 @@ use std::{sync::Arc, time::Duration};
 
 use openraft::SnapshotPolicy;
 
-/// The largest payload that can be proposed. A batch is cut long before it.
+/// The largest payload that can be proposed. Batches stay far below it.
 pub const PAYLOAD_BYTES_MAX: usize = 8 << 20;
 
 /// An append message stops growing when its entries exceed this; so does one read of the log.
 pub(crate) const APPEND_BYTES_MAX: usize = 2 << 20;
 
-/// The largest message a node takes from another.
+/// The largest message accepted from a peer.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
 /// Entries that one append message may hold.
 const APPEND_ENTRIES_MAX: u64 = 1024;
 
-/// Entries folded between two publications of the state.
+/// Maximum entries applied between two publications of the state.
 pub(crate) const APPLY_BATCH_MAX: usize = 1024;
 
-/// One piece of a snapshot on the wire.
+/// The size of a snapshot chunk on the wire.
 pub(crate) const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 
 /// Connections that other nodes may have open here. Each keeps up to five: for votes and heartbeats, other short calls, appends, snapshots and
@@ -29,29 +29,30 @@ pub(crate) const PEER_CONNECTIONS_MAX: usize = 256;
 /// How long a TCP connection and its TLS handshake may take.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often a silent connection is asked whether it lives, and how long the answer may take. Without it a stream on a dead
-/// connection would never end and replication would wait for it.
+/// The ping interval and timeout of an idle connection. Without pings, replication would wait forever for a stream on a dead
+/// connection.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_millis(500);
 
 /// How often the accepting side pings a silent connection. It only frees what a dead connection holds: the caller's own pings decide when it
 /// reconnects.
 pub(crate) const ACCEPTED_KEEP_ALIVE: Duration = Duration::from_secs(2);
 
-/// How long the answer to a ping may take on a connection that carries much: it waits behind everything that is on its way, a second of
-/// it on a link of 2 Mbit/s. Votes and heartbeats have a connection of their own, so nobody waits for this to elect a leader.
+/// The ping timeout of a bulk connection, where pings queue behind the data in flight: a second's worth at 2 Mbit/s. Votes and
+/// heartbeats use a separate connection, so this does not delay elections.
 pub(crate) const BULK_PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the first answer on a new append stream may take, a connection and a TLS handshake included.
 pub(crate) const STREAM_SETUP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A leader without a quorum is silent for so many of the longest election timeouts, then asks again for as long. Raft needs two:
-/// a follower's lease on the leader, and one wait before it stands; the third leaves room for the votes.
+/// A leader without a quorum is silent for this many maximum election timeouts, then probes for as long. Raft needs two: the
+/// leader lease, and one timeout before a follower campaigns. The third allows time for the votes.
 const QUIET_ELECTIONS: u32 = 3;
 
-/// HTTP/2 windows: several full append messages may be on their way.
+/// HTTP/2 windows, large enough for several full append messages in flight.
 pub(crate) const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
-/// The longest HTTP/2 frame. A snapshot in frames of 16 KiB, as is usual, costs a core; a heartbeat may have to wait for one of these.
+/// The maximum HTTP/2 frame size. A snapshot in the usual 16 KiB frames costs a core, but a heartbeat may have to wait for one
+/// frame.
 pub(crate) const FRAME_BYTES: u32 = 128 << 10;
 
 const _: () = {
@@ -63,37 +64,37 @@ const _: () = {
     assert!(STREAM_WINDOW_BYTES <= CONNECTION_WINDOW_BYTES);
 };
 
-/// How one node replicates. Every node of a cluster should have the same.
+/// Replication settings. They should be the same on every node of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaConfig {
     /// Appears in log lines.
     pub cluster: String,
-    /// A leader speaks up at least this often.
+    /// The leader's heartbeat interval.
     pub heartbeat: Duration,
-    /// A follower that has heard nothing for a random time between these two stands for election, once the leader's lease,
-    /// which lasts `election_max`, has run out.
+    /// The election timeout is random between this and `election_max`. It starts once the leader lease, which lasts
+    /// `election_max`, has expired.
     pub election_min: Duration,
     /// See [`election_min`](Self::election_min).
     pub election_max: Duration,
     /// How long a read barrier waits for a quorum to confirm the leader.
     pub barrier_timeout: Duration,
-    /// A snapshot is taken after this many applied entries,
+    /// A snapshot is taken after this many applied entries, unless `snapshot_bytes` is reached first.
     pub snapshot_entries: u64,
-    /// or after this many bytes of log, whichever comes first.
+    /// A snapshot is taken after this many bytes of log, unless `snapshot_entries` is reached first.
     pub snapshot_bytes: u64,
-    /// How often it is looked whether a snapshot is due.
+    /// How often to check whether a snapshot is due.
     pub snapshot_check: Duration,
-    /// Entries kept in the log though a snapshot holds them, so that a node which was away shortly catches up by entries.
+    /// Entries retained although a snapshot covers them, so that a briefly absent node can catch up from the log.
     pub entries_kept: u64,
     /// Disk space of the log. It takes precedence over `snapshot_bytes`, `entries_kept` and [`hold_log`](crate::Replica::hold_log).
     /// Entries that no snapshot contains are never removed, so the log exceeds it while snapshots fail or cannot keep up.
     pub log_bytes_max: u64,
     /// A learner may be promoted when it lacks at most this many entries.
     pub learner_lag_max: u64,
-    /// How long a snapshot may take to be sent, verified and installed; openraft gives three quarters of it. A connection that is dead ends
-    /// much sooner: this is for one that lives and gets nowhere.
+    /// The timeout for sending, verifying and installing a snapshot; openraft allows three quarters of it. It is meant for a live
+    /// connection without progress, since a dead one fails much sooner.
     pub snapshot_install_timeout: Duration,
-    /// A leader whose log takes longer than this for one write hands over, and falls silent if nobody takes over.
+    /// If one log write takes longer than this, a leader stops its heartbeats and tries to transfer leadership.
     pub disk_stall: Duration,
 }
 
@@ -135,7 +136,7 @@ impl ReplicaConfig {
         self.log_bytes_max / 4 * 3
     }
 
-    /// The most that `entries_kept` may take. Every start reads them.
+    /// The size limit for the entries that `entries_kept` retains, since they are read at every startup.
     pub(crate) fn kept_bytes_max(&self) -> u64 {
         self.log_bytes_max / 16
     }
@@ -149,15 +150,15 @@ impl ReplicaConfig {
             install_snapshot_timeout: millis(self.snapshot_install_timeout),
             max_payload_entries: APPEND_ENTRIES_MAX,
             replication_lag_threshold: self.learner_lag_max,
-            // Ours counts bytes too, and a snapshot that fails does not stop the node: see `compaction`.
+            // `compaction` triggers snapshots: it also counts bytes, and a failure does not stop the node.
             snapshot_policy: SnapshotPolicy::Never,
-            // `compaction` purges, because it knows who else needs the log.
+            // The `compaction` module purges instead, because it also honors log holds.
             max_in_snapshot_log_to_keep: u64::MAX,
             purge_batch_size: 1,
             enable_pre_vote: Some(true),
-            // A node that led before it restarted asks again: what it remembers of `committed` may be old.
+            // A restarted leader must be re-elected, because its stored `committed` may be stale.
             enable_leader_restore: Some(false),
-            // Whoever is still reached by a leader that hears nobody must be free to elect another: it falls silent meanwhile.
+            // A leader that can send but not receive must pause, so that its followers can elect another.
             quorum_loss_probe_interval: Some(millis(self.election_max * QUIET_ELECTIONS)),
             backoff: Some("20ms 40ms 80ms ...200ms".to_owned()),
             ..openraft::Config::default()

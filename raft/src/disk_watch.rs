@@ -1,9 +1,9 @@
-//! A leader whose disk stalls must not go on leading: every write waits for it, while its heartbeats keep everybody else from standing.
+//! Gives up leadership when the disk stalls. Otherwise every write would wait for this node, while its heartbeats prevent an
+//! election.
 //!
-//! A hung disk never returns an error, so the log's writer is watched from outside. When one write takes longer than
-//! [`ReplicaConfig::disk_stall`](crate::ReplicaConfig::disk_stall), the node counts as stalled: it hands leadership to the voter
-//! that lacks the least and sends no heartbeats, so that the others elect when the hand-over does not reach anybody. It takes part
-//! again when its disk does.
+//! A hung disk returns no error, so the log's writer is monitored. When one write exceeds
+//! [`ReplicaConfig::disk_stall`](crate::ReplicaConfig::disk_stall), the node transfers leadership to the most up-to-date voter.
+//! It also stops its heartbeats, so that the others hold an election if the transfer fails. It resumes when the disk recovers.
 
 use std::time::Duration;
 
@@ -45,7 +45,8 @@ impl DiskWatch {
                     "the disk of the log stalls: this node will not be the leader until writes succeed again"
                 );
                 self.raft.runtime_config().heartbeat(false);
-                // Its vote would be stored only when the disk recovers, and could then depose the new leader.
+                // As a candidate, this node could store its vote only when the disk recovers, and might then depose the new
+                // leader.
                 self.raft.runtime_config().elect(false);
                 self.stalled.send_replace(true);
                 self.transfer_leadership().await;
@@ -60,7 +61,7 @@ impl DiskWatch {
         }
     }
 
-    /// Asks the voter that lacks the least to take over; does not wait, because nothing that this node writes would end.
+    /// Transfers leadership to the most up-to-date voter. Does not wait for the result, because local writes cannot complete.
     async fn transfer_leadership(&self) {
         let next = {
             let metrics = self.raft.metrics();
@@ -76,7 +77,7 @@ impl DiskWatch {
     }
 }
 
-/// The time until a write can first exceed `limit`: the one that is `under_way`, or one that begins now.
+/// The time until a write can first exceed `limit`: the current one, which has taken `elapsed`, or one that begins now.
 fn next_check(limit: Duration, elapsed: Option<Duration>, is_stalled: bool) -> Duration {
     if is_stalled {
         limit / CHECKS_PER_LIMIT

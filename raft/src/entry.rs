@@ -1,5 +1,5 @@
-//! A log entry as bytes, in the write-ahead log and between nodes: a small head in raft's own encoding, and the proposed
-//! payload as it came, so that reading an entry back shares the bytes it was read from.
+//! The encoding of log entries, in the write-ahead log and between nodes: a small header (`Head`), then the unchanged payload, so
+//! that decoding does not copy it.
 //!
 //! ```text
 //! on disk:  head length u32 little endian | head (an envelope of kind RaftEntry) | payload
@@ -22,7 +22,7 @@ enum Head {
     Membership(LogId, Membership),
 }
 
-/// The head of `entry`, and its payload, empty where nothing was proposed with it.
+/// Splits `entry` into its encoded header and its payload, which is empty for Raft's internal entries.
 pub(crate) fn split(entry: &Entry) -> (Vec<u8>, Bytes) {
     let (head, payload) = match &entry.payload {
         EntryPayload::Blank => (Head::Blank(entry.log_id), Bytes::new()),
@@ -32,10 +32,10 @@ pub(crate) fn split(entry: &Entry) -> (Vec<u8>, Bytes) {
     (codec::encode(Kind::RaftEntry, &head), payload)
 }
 
-/// Puts an entry together again.
+/// Reassembles an entry from the output of `split`.
 ///
 /// # Errors
-/// When the head is not one, or a payload comes with an entry that has none.
+/// If the header is malformed, or an internal entry has a payload.
 pub(crate) fn join(head: &[u8], payload: Bytes) -> io::Result<Entry> {
     let (log_id, payload) = match codec::decode(Kind::RaftEntry, head)? {
         Head::Proposed(log_id) => (log_id, EntryPayload::Normal(Payload(payload))),
@@ -46,7 +46,7 @@ pub(crate) fn join(head: &[u8], payload: Bytes) -> io::Result<Entry> {
     Ok(Entry { log_id, payload })
 }
 
-/// `entry` as one record of the write-ahead log.
+/// Encodes `entry` as one record of the write-ahead log.
 pub(crate) fn encode(entry: &Entry) -> Bytes {
     let (head, payload) = split(entry);
     let mut record = BytesMut::with_capacity(4 + head.len() + payload.len());
@@ -56,10 +56,10 @@ pub(crate) fn encode(entry: &Entry) -> Bytes {
     record.freeze()
 }
 
-/// Reads a record of the write-ahead log; the payload shares `record`.
+/// Decodes a record of the write-ahead log. The payload shares the memory of `record`.
 ///
 /// # Errors
-/// When the record is not one.
+/// If the record is malformed.
 pub(crate) fn decode(record: &Bytes) -> io::Result<Entry> {
     let head_end = head_end(record)?;
     join(&record[4..head_end], record.slice(head_end..))

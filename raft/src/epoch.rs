@@ -1,22 +1,22 @@
-//! Which timeline a node's data belongs to. A restore starts a new one, and what is left of an older one must not mix with it.
+//! The epoch of a node's data. A restore starts a new epoch, and nodes with data from an older one must not take part.
 
 use std::sync::{
     Arc,
     atomic::{AtomicU32, Ordering},
 };
 
-/// The epoch of a node's data as it is now; 0 while it has none. Clones share it.
+/// The current epoch of a node's data, or 0 if it has no data. Clones share the value.
 #[derive(Clone, Debug, Default)]
 pub struct Epoch(Arc<AtomicU32>);
 
 impl Epoch {
-    /// The epoch of data that is there.
+    /// Creates a handle with the epoch of the existing data.
     #[must_use]
     pub fn new(epoch: u32) -> Epoch {
         Epoch(Arc::new(AtomicU32::new(epoch)))
     }
 
-    /// The data is of this epoch from now on.
+    /// Updates the epoch.
     pub fn set(&self, epoch: u32) {
         self.0.store(epoch, Ordering::Release);
     }
@@ -27,10 +27,10 @@ impl Epoch {
         self.0.load(Ordering::Acquire)
     }
 
-    /// Whether a message from data of epoch `theirs` may be listened to. Whoever has no data belongs to every epoch.
+    /// Checks that a message from a peer at `remote` epoch may be accepted. A node without data is compatible with every epoch.
     ///
     /// # Errors
-    /// The refusal, in words for the operator of whichever of the two was left behind.
+    /// If the epochs differ. The message is for the operator of the outdated node.
     pub fn check_peer(&self, sender: u64, remote: u32) -> Result<(), String> {
         let local = self.get();
         if local == 0 || remote == 0 || local == remote {

@@ -1,4 +1,4 @@
-//! Ways in for the fuzz targets (`chaos/fuzz`), and for nobody else: what is made of bytes from the log and from other nodes.
+//! Entry points for the fuzz targets (`chaos/fuzz`) only: the decoders for log records and peer messages.
 
 use bytes::Bytes;
 use openraft::raft::{SnapshotResponse, TransferLeaderRequest, VoteResponse};
@@ -14,34 +14,34 @@ use crate::{
     types::{LogId, SnapshotMeta, TypeConfig, Vote},
 };
 
-/// A record of the log, decoded and encoded again; nothing where it is none.
+/// Decodes and re-encodes a log record. Returns `None` if it is malformed.
 #[must_use]
 pub fn roundtrip_entry(record: &[u8]) -> Option<Vec<u8>> {
     let entry = entry::decode(&Bytes::copy_from_slice(record)).ok()?;
     Some(entry::encode(&entry).to_vec())
 }
 
-/// A vote as the log keeps it, decoded and encoded again; nothing where it is none.
+/// Decodes and re-encodes a stored vote. Returns `None` if it is malformed.
 #[must_use]
 pub fn roundtrip_vote(bytes: &[u8]) -> Option<Vec<u8>> {
     let vote: Vote = codec::decode(Kind::RaftVote, bytes).ok()?;
     Some(codec::encode(Kind::RaftVote, &vote))
 }
 
-/// A place in the log, decoded and encoded again; nothing where it is none.
+/// Decodes and re-encodes a log id. Returns `None` if it is malformed.
 #[must_use]
 pub fn roundtrip_log_id(bytes: &[u8]) -> Option<Vec<u8>> {
     let log_id: LogId = codec::decode(Kind::RaftLogId, bytes).ok()?;
     Some(codec::encode(Kind::RaftLogId, &log_id))
 }
 
-/// How many entries another node's message holds, or nothing where it does not read.
+/// Returns the number of entries in an append message, or `None` if it is malformed.
 #[must_use]
 pub fn count_append_entries(message: RaftAppend) -> Option<usize> {
     decode_append(message).ok().map(|append| append.entries.len())
 }
 
-/// A message of another node that is no append: as how many of the messages that there are it reads.
+/// Decodes `message` as each of the other message types, and returns how many attempts succeed.
 #[must_use]
 pub fn count_decodable(message: &RaftMessage) -> usize {
     let decoded = [

@@ -1,16 +1,16 @@
-//! Replicates opaque payloads among the nodes of a cluster, in front of a [`Machine`] that folds them.
+//! Replicates opaque payloads among the nodes of a cluster, and applies them to a [`Machine`].
 //!
-//! [openraft](https://docs.rs/openraft) decides; this crate gives it a durable log ([`log_store`], over `storage`'s write-ahead
-//! log), a state machine with snapshots in files ([`state_machine`]), a network ([`transport`]), and a handle that speaks this
-//! project's words ([`Replica`]).
+//! [openraft](https://docs.rs/openraft) implements consensus. This crate gives it a durable log ([`log_store`], over `storage`'s
+//! write-ahead log), a state machine with snapshots in files ([`state_machine`]) and a network ([`transport`]), and wraps it in
+//! [`Replica`].
 //!
 //! ```text
 //! Replica::propose → openraft → LogStore → fsync on a quorum → StateMachine → Machine::apply → the proposal's answer
 //! ```
 //!
 //! # This crate never
-//! knows what a payload means, looks inside a snapshot, answers a proposal before a quorum holds it durably and this node has
-//! applied it, or sends or takes a message between nodes without mutual TLS (but for the in-memory transport of tests).
+//! interprets a payload or a snapshot, completes a proposal successfully before it is durable on a quorum and applied on this
+//! node, or exchanges messages between nodes without mutual TLS (except in the in-memory test transport).
 
 mod compaction;
 mod config;

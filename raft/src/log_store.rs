@@ -2,7 +2,7 @@
 //!
 //! Votes, appends, truncations and purges go through the log's one queue in the order openraft issues them. An entry is
 //! readable when `append` returns and its callback fires after the sync; a callback that is never reached reports an error,
-//! because [`Done`] does so when it is dropped. `committed` is saved without a sync: after a power cut it may be older, never
+//! because [`Completion`] does so when it is dropped. `committed` is saved without a sync: after a power cut it may be older, never
 //! wrong, and raft re-applies from there.
 
 use std::{
@@ -35,7 +35,7 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// The log that `wal` holds.
+    /// Wraps `wal`.
     #[must_use]
     pub fn new(wal: Wal) -> LogStore {
         LogStore { wal }
@@ -49,7 +49,7 @@ impl LogStore {
         self.wal.last().map(|(_, record)| Ok(entry::decode(&record)?.log_id)).transpose()
     }
 
-    /// The indexes of `range` that the log has.
+    /// Clamps `range` to the indexes in the log. The end is exclusive.
     fn clamp_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let from = match range.start_bound() {
             Bound::Included(index) => *index,
@@ -75,11 +75,11 @@ impl LogStore {
         self.wal.read(from, to, bytes_max)?.iter().map(|(_, record)| entry::decode(record)).collect()
     }
 
-    /// Waits until the log has done what `request` asked for.
+    /// Submits `request` and waits until it is durable.
     async fn write_durably(&self, request: impl FnOnce(&Wal, Completion)) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         let done = Completion::new(move |result| {
-            // Whoever asked may be gone when the node shuts down.
+            // The receiver may be gone during shutdown.
             let _ = sender.send(result);
         });
         request(&self.wal, done);
@@ -100,7 +100,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         self.wal.vote().map(|vote| Ok(codec::decode(Kind::RaftVote, &vote)?)).transpose()
     }
 
-    /// In pieces, so that no single read of the log is long.
+    /// Reads in batches, so that no single read of the log takes long.
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster, and how that changes.
+//! Cluster membership and its changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +17,13 @@ use crate::{
 /// Why the membership did not change.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
-    /// Only the leader changes it.
+    /// Only the leader can change the membership.
     #[error("this node is not the leader; node {} is", .leader.map_or("?".to_owned(), |id| id.to_string()))]
     NotLeader {
         /// The leader, where one is known.
         leader: Option<u64>,
     },
-    /// The cluster has been founded already, or this node has data.
+    /// The cluster is already initialized, or this node has data.
     #[error("this node already belongs to a cluster")]
     AlreadyInitialized,
     /// A node with this id is a member; ids are never used twice.
@@ -32,28 +32,28 @@ pub enum MembershipError {
     /// No node with this id is a member.
     #[error("node {0} is not a member: add it as a learner first")]
     NotMember(u64),
-    /// A read node was to become a voter.
+    /// A read node cannot become a voter.
     #[error("node {0} is a read node, which cannot become a voter: add an ordinary node instead")]
     ReadNode(u64),
-    /// The learner lacks too many entries to vote.
+    /// The learner lags too far behind to vote.
     #[error("node {id} is {lag} log entries behind; to become a voter it may be at most {lag_max} behind")]
     Behind {
         /// The learner.
         id: u64,
-        /// Entries it lacks.
+        /// Its lag, in entries.
         lag: u64,
-        /// How many it may lack.
+        /// The maximum allowed lag.
         lag_max: u64,
     },
-    /// Another reason of raft's: a change is in progress, or nobody would be left.
+    /// Raft refused for another reason: for example, a change is in progress or no voter would remain.
     #[error("membership was not changed: {0}")]
     Refused(String),
-    /// Leadership was not handed over in time; this node may still lead.
+    /// The leadership transfer timed out. This node may still be the leader.
     #[error("node {to} did not take over within {waited_ms} ms")]
     NotTransferred {
-        /// Who should have.
+        /// The intended leader.
         to: u64,
-        /// How long it was given.
+        /// The timeout.
         waited_ms: u64,
     },
     /// The node has stopped.
@@ -61,7 +61,7 @@ pub enum MembershipError {
     Stopped(String),
 }
 
-/// One member, as the newest membership in the log has it.
+/// One member, according to the newest membership in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberState {
     /// Its node id.
@@ -85,25 +85,25 @@ fn check_may_vote(id: u64) -> Result<(), MembershipError> {
     if is_read_node(id) { Err(MembershipError::ReadNode(id)) } else { Ok(()) }
 }
 
-/// Makes `change` also finish a change of voters whose leader was lost halfway. Otherwise two majorities would stay required.
+/// Extends `change` to also finish a voter change that lost its leader halfway. Otherwise two majorities would stay required.
 fn leave_joint_consensus(change: ChangeMembers<u64, Member>) -> ChangeMembers<u64, Member> {
     ChangeMembers::Batch(vec![change, ChangeMembers::AddVoterIds(BTreeSet::new())])
 }
 
 impl Replica {
-    /// Every member by id, as the newest membership in the log has it: another leader may still take that one back.
+    /// All members by id, according to the newest membership in the log, which may be uncommitted.
     #[must_use]
     pub fn members(&self) -> BTreeMap<u64, MemberState> {
         member_states(self.raft().server_metrics().borrow_watched().membership_config.membership())
     }
 
-    /// Ids of the members that vote, as [`members`](Replica::members) has them.
+    /// The ids of the voters among [`members`](Replica::members).
     #[must_use]
     pub fn voters(&self) -> BTreeSet<u64> {
         self.members().into_values().filter(|member| member.voter).map(|member| member.id).collect()
     }
 
-    /// Every member by id, once this node knows that the newest membership in its log is committed; none before.
+    /// All members by id, or `None` until this node knows that the newest membership in its log is committed.
     #[must_use]
     pub fn committed_members(&self) -> Option<BTreeMap<u64, MemberState>> {
         let metrics = self.raft().metrics();
@@ -112,16 +112,16 @@ impl Replica {
         is_committed.then(|| member_states(metrics.membership_config.membership()))
     }
 
-    /// Founds a cluster of `members`, all voters. Once in its life, on one node, which must be among them. It stands for election at once:
-    /// nobody can lead yet for whom it would have to wait.
+    /// Bootstraps a cluster with `members` as voters. Call it once, on one of them. Starts an election immediately, since there
+    /// is no leader to wait for.
     ///
     /// # Errors
-    /// When this node has a log or a vote already, or is not among them.
+    /// If this node already has a log or a vote, or is not in `members`.
     pub async fn initialize(&self, members: BTreeMap<u64, Member>) -> Result<(), MembershipError> {
         let raft = self.raft().clone();
         let initialized = self.run_to_completion(async move {
             raft.initialize(members).await?;
-            // Where too few answer yet, nothing comes of it, and the next election has its usual time.
+            // If no quorum is reachable yet, the next election follows the usual timeout.
             raft.trigger().elect(true).await.map_err(RaftError::<TypeConfig, InitializeError<TypeConfig>>::Fatal)
         });
         initialized.await.map_err(MembershipError::Stopped)?.map_err(|error| match error {
@@ -136,7 +136,7 @@ impl Replica {
         let _ = self.raft().trigger().elect(true).await;
     }
 
-    /// Adds a node that follows without a vote. Returns when the cluster has agreed, not when the node has caught up.
+    /// Adds a learner. Returns when the change is committed, not when the node has caught up.
     ///
     /// The caller keeps ids unique for ever: a node that lost its data must come back under a new id, because an old id
     /// with an empty log can lose what was committed.
@@ -150,7 +150,7 @@ impl Replica {
         self.change(ChangeMembers::AddNodes(BTreeMap::from([(id, member)])), true).await
     }
 
-    /// Writes down where a member is reached from now on. Its vote stays as it is. To a member that is there already nothing happens.
+    /// Updates a member's addresses and zone, but not its voting status. Does nothing if they are unchanged.
     ///
     /// # Errors
     /// When this node does not lead, the node is unknown, or a change is in progress.
@@ -162,7 +162,7 @@ impl Replica {
         }
     }
 
-    /// Gives a learner a vote.
+    /// Promotes a learner to a voter.
     ///
     /// # Errors
     /// When this node does not lead, the node is unknown or lacks too many entries, or a change is in progress.
@@ -173,8 +173,8 @@ impl Replica {
         self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id])), true).await
     }
 
-    /// Takes a voter's vote: it stays as a learner, which goes on following. To a learner nothing happens. A leader that does it to itself
-    /// steps down when the others know; better it hands over first.
+    /// Demotes a voter to a learner; a learner is unaffected. A leader that demotes itself steps down once the change commits, so
+    /// prefer to transfer leadership first.
     ///
     /// # Errors
     /// When this node does not lead, the node is unknown, it is the last voter, or a change is in progress.
@@ -195,7 +195,7 @@ impl Replica {
         }
     }
 
-    /// Makes exactly `voters` vote; a voter that is not among them stays as a learner.
+    /// Replaces the set of voters. Former voters remain as learners.
     ///
     /// # Errors
     /// When this node does not lead, one of them is no member, or a change is in progress.
@@ -217,12 +217,12 @@ impl Replica {
         if is_joint { self.change(ChangeMembers::AddVoterIds(BTreeSet::new()), true).await } else { Ok(()) }
     }
 
-    /// Gives `by`, a learner that has caught up, the vote of `old`, in one change, so that there is never one vote fewer; then removes `old`
-    /// for good.
+    /// Swaps voter `old` for the caught-up learner `successor` in one change, so that the number of voters never drops. Then
+    /// removes `old`.
     ///
     /// # Errors
-    /// When this node does not lead, one of them is unknown, `by` lacks too many entries, or a change is in progress. When only the removal
-    /// failed, `old` has no vote any more.
+    /// If this node is not the leader, either node is unknown, `successor` lags too far, or a change is in progress. If only the
+    /// removal failed, `old` is already a learner.
     pub async fn replace(&self, old: u64, successor: u64) -> Result<(), MembershipError> {
         let members = self.members();
         let outgoing = members.get(&old).ok_or(MembershipError::NotMember(old))?;
@@ -235,7 +235,7 @@ impl Replica {
         self.remove(old).await
     }
 
-    /// Removes a node for good, whether it votes or not. A leader may remove itself: it steps down when the others know.
+    /// Permanently removes a voter or learner. A leader may remove itself, and steps down once the change commits.
     ///
     /// # Errors
     /// When this node does not lead, the node is unknown, it is the last voter, or a change is in progress.
@@ -246,7 +246,7 @@ impl Replica {
         self.change(change, false).await
     }
 
-    /// Hands leadership to `to` and returns when this node sees it lead.
+    /// Transfers leadership to `to`, and returns when this node sees it as the leader.
     ///
     /// # Errors
     /// When this node does not lead, `to` has no vote, or it did not take over in time.
@@ -269,7 +269,7 @@ impl Replica {
         transferred.map(drop).map_err(|_| MembershipError::NotTransferred { to, waited_ms: timeout.as_millis() as u64 })
     }
 
-    /// Whether this node leads, but has not committed an entry of its own yet.
+    /// Whether this node is the leader, but has not yet committed an entry in its term.
     fn is_new_leader(&self) -> bool {
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();

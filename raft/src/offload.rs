@@ -1,14 +1,14 @@
-//! Work that waits for a disk, off the threads that serve.
+//! Moves blocking disk work off the async worker threads.
 
 use futures::future::{Either, Ready, TryFutureExt, ready};
 use std::any::Any;
 use storage::workers;
 use tokio::task::{self, JoinError, JoinHandle};
 
-/// What any work makes. tokio's tasks are generic, and would be compiled for each caller.
+/// A type-erased result, so that tokio's generic task code is not compiled for each caller.
 type AnyOutput = Box<dyn Any + Send>;
 
-/// Runs `work` where it may block; in a simulation, whose one thread has nobody to wait for, at once.
+/// Runs `work` on the blocking pool, or inline in a single-threaded simulation.
 pub fn offload<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> impl Future<Output = Result<T, JoinError>> + Send + Unpin {

@@ -1,4 +1,4 @@
-//! What the position in a snapshot's header says, for who has to find a way back before raft can start.
+//! Interprets the log position in a snapshot's header, for recovery before Raft starts.
 
 use std::{collections::BTreeMap, io};
 
@@ -6,28 +6,29 @@ use storage::wal::{Completion, Wal};
 
 use crate::{entry, state_machine::decode_position, types::Member};
 
-/// The last log entry that a snapshot holds; none where it holds nothing.
+/// The index of the last log entry in a snapshot, or `None` if it has none.
 ///
 /// # Errors
-/// When the position is not one.
+/// If `position` is malformed.
 pub fn snapshot_index(position: &[u8]) -> io::Result<Option<u64>> {
     Ok(decode_position(position)?.last_log_id.map(|log_id| log_id.index))
 }
 
-/// The members of the cluster when the snapshot was made.
+/// The members of the cluster when the snapshot was taken.
 ///
 /// # Errors
-/// When the position is not one.
+/// If `position` is malformed.
 pub fn snapshot_members(position: &[u8]) -> io::Result<BTreeMap<u64, Member>> {
     let position = decode_position(position)?;
     Ok(position.last_membership.membership().nodes().map(|(id, member)| (*id, member.clone())).collect())
 }
 
-/// Makes the log fit a snapshot that came from another member while raft did not run: where the log holds another entry at the
-/// snapshot's last index, that entry and all behind it were never committed, and go. What the snapshot does not reach stays. Blocking.
+/// Reconciles the log with a snapshot fetched from a peer while Raft was not running. If the log has a different entry at the
+/// snapshot's last index, all entries are removed: the earlier ones are covered by the snapshot, and the rest were never
+/// committed. Blocking.
 ///
 /// # Errors
-/// When the log does not read, or does not take the change.
+/// If the log cannot be read or truncated.
 pub fn reconcile_log(wal: &Wal, position: &[u8]) -> io::Result<()> {
     let Some(last) = decode_position(position)?.last_log_id else { return Ok(()) };
     let Some(first) = wal.first_index().filter(|first| *first <= last.index) else { return Ok(()) };

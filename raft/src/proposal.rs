@@ -1,4 +1,4 @@
-//! Putting a payload into the log: at once, in order, and with an answer to await.
+//! Proposes payloads: queues them synchronously and in order, and returns a future for the result.
 
 use std::{
     fmt,
@@ -27,31 +27,31 @@ use crate::{
     types::{Payload, TypeConfig, Vote},
 };
 
-/// Why a payload has no answer.
+/// Why a proposal failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// It did not enter the log: another node leads.
+    /// Not appended: this node is not the leader.
     #[error("this node is not the leader{}", leader_hint(*leader))]
     NotLeader {
         /// The leader, where one is known.
         leader: Option<u64>,
     },
-    /// It did not enter the log: this node leads, but has not heard from a quorum of late, or never since it was elected.
+    /// Not appended: this node is the leader, but has not heard from a quorum recently, or at all since its election.
     #[error("this node is the leader but cannot reach a quorum")]
     NoQuorum,
-    /// It did not enter the log: as much as may wait is waiting.
+    /// Not appended: the queue is full.
     #[error("too many writes are queued for the log, try again")]
     Busy,
-    /// It did not enter the log: it is too large for one.
+    /// Not appended: the payload is too large for an entry.
     #[error("payload has {bytes} bytes, at most {PAYLOAD_BYTES_MAX} fit a log entry")]
     TooLarge {
         /// Its size.
         bytes: usize,
     },
-    /// It may or may not commit; asking again is safe only with something in the payload that makes the second time harmless.
+    /// The proposal may or may not commit. Retrying is safe only if the payload is idempotent.
     #[error("outcome unknown: {0}")]
     Unknown(String),
-    /// It did not enter the log: the node has stopped.
+    /// Not appended: the node has stopped.
     #[error("this node has stopped: {0}")]
     Stopped(String),
 }
@@ -60,7 +60,7 @@ fn leader_hint(leader: Option<u64>) -> String {
     leader.map_or_else(|| " and knows no leader".to_owned(), |id| format!(", node {id} is"))
 }
 
-/// A payload on its way. Dropping it takes nothing back.
+/// A pending proposal. Dropping it does not cancel it.
 pub struct Proposal(State);
 
 enum State {
@@ -110,11 +110,11 @@ fn to_propose_error(error: ClientWriteError<TypeConfig>) -> ProposeError {
     }
 }
 
-/// Where payloads enter the log.
+/// Submits payloads to Raft.
 #[derive(Clone)]
 pub(crate) struct Proposer {
     raft: Raft,
-    /// Set while one payload waits for room in raft's queue; later ones are refused so that none overtakes it.
+    /// Set while one payload waits for space in Raft's queue. Later ones are refused, so that none overtakes it.
     queue_full: Arc<AtomicBool>,
 }
 
@@ -137,7 +137,7 @@ impl Proposer {
         }
         let (responder, reply) = ProgressResponder::complete_only();
         let raft = self.raft.clone();
-        // Without `unconstrained` a task that has used up its budget would be told to wait though there is room.
+        // Without `unconstrained`, a task that has used up its budget would get `Pending` although the queue has space.
         let mut enqueue = Box::pin(coop::unconstrained(async move {
             let mut write = raft.write(Payload(payload)).responder(responder);
             if let Some(vote) = vote {

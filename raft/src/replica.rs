@@ -1,4 +1,4 @@
-//! One node's replica: starts raft over a log, a machine and a transport, and is the handle to all of it.
+//! One node's Raft replica: starts Raft over a log, a state machine and a transport, and provides the handle to it.
 
 use std::{
     future::Future,
@@ -72,21 +72,21 @@ struct Inner {
 /// Why a replica did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The intervals contradict each other.
+    /// The settings are inconsistent.
     #[error("replication settings: {0}")]
     Config(#[from] openraft::ConfigError),
     /// The machine's snapshot cannot be used.
     #[error("cannot read the position of the newest snapshot: {0}")]
     Snapshot(#[source] io::Error),
-    /// The log or the state is not what raft left behind.
+    /// Raft failed to start from the stored log and state.
     #[error("cannot start Raft: {0}")]
     Raft(String),
 }
 
-/// Why a read cannot be linearized here and now.
+/// Why this node cannot serve a linearizable read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// Only the leader can say.
+    /// Only the leader can confirm a read.
     #[error("this node is not the leader")]
     NotLeader {
         /// The leader, where one is known.
@@ -115,14 +115,14 @@ impl Replica {
         Box::pin(Replica::start(id, config, wal, machine, transport))
     }
 
-    /// Starts the replica of node `id`. Returns when every entry known to be committed is applied again; leadership and the
-    /// rest arrive later, see [`watch_role`](Replica::watch_role).
+    /// Starts the replica of node `id`. Returns once every entry known to be committed has been reapplied. The role is determined
+    /// later: see [`watch_role`](Replica::watch_role).
     ///
-    /// `machine` must stand where its newest snapshot says. A replica without a cluster waits to be founded
-    /// ([`initialize`](Replica::initialize)) or to hear from a leader that added it.
+    /// `machine` must hold the state of its newest snapshot. A replica without a cluster waits for
+    /// [`initialize`](Replica::initialize), or for a leader that has added it.
     ///
     /// # Errors
-    /// When the settings contradict each other, or log and snapshot do not belong together.
+    /// If the settings are inconsistent, or the log and the snapshot do not match.
     pub async fn start<T>(
         id: u64,
         config: ReplicaConfig,
@@ -140,7 +140,7 @@ impl Replica {
         let log = LogStore::new(wal.clone());
         let raft = Raft::new(id, settings, transport, log, state_machine).await;
         let raft = raft.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
-        // Raft publishes where it stands before it answers anything.
+        // Wait for Raft's initial metrics, which it publishes before it answers any request.
         raft.with_raft_state(|_| ()).await.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
 
         let (role_sender, role) = watch::channel(role::from_metrics(&raft.server_metrics().borrow_watched()));
@@ -174,24 +174,23 @@ impl Replica {
         Ok(Replica { inner: Arc::new(inner) })
     }
 
-    /// This node.
+    /// This node's id.
     #[must_use]
     pub fn id(&self) -> u64 {
         self.inner.id
     }
 
-    /// How it was set up.
+    /// The replication settings.
     #[must_use]
     pub fn config(&self) -> &ReplicaConfig {
         &self.inner.config
     }
 
-    /// Puts `payload` into the log. It is queued when this returns, so two calls in order enter the log in order, and any
-    /// number may be on their way; await the proposal for its index and reply, which come after it was committed, folded
-    /// and published.
+    /// Proposes `payload`. It is queued before this returns, so successive calls are appended in order, and many may be in
+    /// flight. The proposal resolves to the index and reply once the entry is committed, applied and published.
     ///
-    /// There is no timeout: on a leader without a quorum the answer waits until there is one again, or until another
-    /// leader's log has replaced the entry.
+    /// There is no timeout: on a leader that has lost its quorum, it waits until the quorum returns or another leader overwrites
+    /// the entry.
     ///
     /// # Errors
     /// Through the proposal: see [`ProposeError`](crate::ProposeError).
@@ -204,13 +203,13 @@ impl Replica {
         self.inner.proposer.propose(payload, Some(Vote::new_committed(term, self.id())))
     }
 
-    /// Who leads, as far as this node knows.
+    /// The current leader, as far as this node knows.
     #[must_use]
     pub fn leader(&self) -> Option<Leader> {
         role::leader(&self.raft().metrics().borrow_watched())
     }
 
-    /// What this node is, as it changes. The last value is [`Role::Stopped`].
+    /// Watches this node's role. The last value is [`Role::Stopped`].
     #[must_use]
     pub fn watch_role(&self) -> watch::Receiver<Role> {
         self.inner.role.clone()
@@ -222,11 +221,11 @@ impl Replica {
         self.inner.role.borrow().is_leader()
     }
 
-    /// Confirms with a quorum that this node leads, and waits until it has applied all that was committed when it asked.
-    /// Returns the index that a linearizable read must have seen, and that is applied.
+    /// Confirms this node's leadership with a quorum, and waits until every entry that was committed at the time of the call is
+    /// applied. Returns the read index.
     ///
     /// # Errors
-    /// When this node does not lead, or no quorum answers within [`ReplicaConfig::barrier_timeout`].
+    /// If this node is not the leader, or no quorum responds within [`ReplicaConfig::barrier_timeout`].
     pub async fn read_barrier(&self) -> Result<u64, ReadError> {
         let option = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(self.inner.config.barrier_timeout);
         match self.raft().ensure_linearizable(option).await {
@@ -241,44 +240,45 @@ impl Replica {
         }
     }
 
-    /// Index of the last entry folded into the state and published; none where there is none.
+    /// The index of the last applied and published entry, if any.
     #[must_use]
     pub fn applied_index(&self) -> Option<u64> {
         *self.inner.applied.borrow()
     }
 
-    /// The same, as it moves.
+    /// Watches [`applied_index`](Replica::applied_index).
     #[must_use]
     pub fn watch_applied(&self) -> watch::Receiver<Option<u64>> {
         self.inner.applied.clone()
     }
 
-    /// News for other nodes of what has committed: all that this node has applied. Empty where it has applied nothing.
+    /// Encodes a commit notice for other nodes: the last applied log id, or nothing if there is none.
     ///
-    /// A node that hears it takes it for a heartbeat, and starts no election for a while. So only a leader that has just heard from a quorum may
-    /// send it. A leader whose disk stalls, or that hands over, has to be silent.
+    /// A receiver treats it as a heartbeat and postpones elections. So only a leader that has just heard from a quorum may send
+    /// it, and not while its disk is stalled or it is transferring leadership.
     #[must_use]
     pub fn commit_notice(&self) -> Bytes {
         let log_id = *self.inner.last_applied.lock();
         log_id.map_or_else(Bytes::new, |log_id| codec::encode(Kind::RaftLogId, &log_id).into())
     }
 
-    /// Takes in [`commit_news`](Replica::commit_news) of node `leader`, so that raft need not send it in a message of its own. News of another
-    /// node's lead is ignored, as is what cannot be read. Nothing is lost by that: raft tells what has committed, too, a little later.
+    /// Processes a [`commit_notice`](Replica::commit_notice) from `leader`, which saves a separate Raft message. A malformed
+    /// notice, or one for another leader's entry, is ignored. That is safe, because Raft also sends the commit index shortly
+    /// afterwards.
     pub fn apply_commit_notice(&self, leader: u64, notice: &[u8]) {
         let committed = codec::decode::<LogId>(Kind::RaftLogId, notice).ok();
         let Some(committed) = committed.filter(|committed| committed.leader_id.node_id == leader) else { return };
         if self.inner.lost_log.borrow().is_some() || role::is_stopped(self.raft()) {
             return;
         }
-        // An append of nothing, as heartbeats are.
+        // An empty append, like a heartbeat.
         let vote = Vote::new_committed(committed.leader_id.term, leader);
         let request = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: Some(committed) };
         let raft = self.raft().clone();
         tokio::spawn(async move { raft.append_entries(request).await });
     }
 
-    /// Keeps the log from entry `first` on for somebody who still needs it, within [`ReplicaConfig::log_bytes_max`]; `None` lets go.
+    /// Protects the log from entry `first` on against purging, within [`ReplicaConfig::log_bytes_max`]. `None` releases the hold.
     pub fn hold_log(&self, first: Option<u64>) {
         self.inner.held.store(first.unwrap_or(u64::MAX), Ordering::Release);
     }
@@ -289,10 +289,10 @@ impl Replica {
         self.inner.wal.bytes_after(index)
     }
 
-    /// Takes a snapshot now and lets the log be purged to it. Returns the index it holds, none where nothing has been applied.
+    /// Takes a snapshot now, which allows purging the log. Returns its last index, or `None` if nothing has been applied.
     ///
     /// # Errors
-    /// When it could not be written; the node goes on with its longer log.
+    /// If the snapshot cannot be written. The node continues with its longer log.
     pub async fn trigger_snapshot(&self) -> io::Result<Option<u64>> {
         let (sender, receiver) = oneshot::channel();
         let stopped = || io::Error::other("this node has stopped");
@@ -300,11 +300,11 @@ impl Replica {
         receiver.await.map_err(|_| stopped())?
     }
 
-    /// Removes the log up to an entry that the newest snapshot holds, though others may want it still: they get the snapshot. Returns when
-    /// it is gone.
+    /// Purges the log through `index`, which the newest snapshot must cover, and waits until that is done. Nodes that still need
+    /// those entries get the snapshot.
     ///
     /// # Errors
-    /// When the node stops, or the entries are not gone in time.
+    /// If the node stops, or the purge times out.
     pub async fn purge_through(&self, index: u64) -> Result<(), String> {
         let raft = self.raft();
         raft.trigger().purge_log(index).await.map_err(|fatal| fatal.to_string())?;
@@ -312,7 +312,7 @@ impl Replica {
         raft.wait(Some(PURGE_TIMEOUT)).metrics(is_purged, "purged").await.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Where this node stands now, as a snapshot of its state would say.
+    /// This node's current position, encoded as in a snapshot header.
     #[must_use]
     pub fn position(&self) -> Vec<u8> {
         let metrics = self.raft().metrics();
@@ -323,14 +323,14 @@ impl Replica {
         })
     }
 
-    /// Where replication stands.
+    /// The current replication status.
     #[must_use]
     pub fn status(&self) -> ReplicaStatus {
         status::from_metrics(&self.raft().metrics().borrow_watched())
     }
 
-    /// How long the cluster has been silent for this node: since a quorum answered it, where it leads; since it heard the leader, where it
-    /// does not. None where it has heard of no leader yet, or has stopped.
+    /// The time since a quorum last acknowledged this leader, or since this follower last heard from its leader. `None` if no
+    /// leader is known or the node has stopped.
     pub async fn since_last_contact(&self) -> Option<Duration> {
         let status = self.status();
         if status.leader == Some(self.id()) {
@@ -341,7 +341,7 @@ impl Replica {
         last_contact.ok()?.map(|instant| instant.elapsed())
     }
 
-    /// Waits until replication stands as wanted, and returns where it stands.
+    /// Waits until the status satisfies `predicate`, and returns it.
     ///
     /// # Errors
     /// When the node stops first.
@@ -350,15 +350,15 @@ impl Replica {
         reached.map(|metrics| status::from_metrics(&metrics)).map_err(|_| role::stop_reason(self.raft()))
     }
 
-    /// The receiving half, for a transport to hand messages to.
+    /// The receiving half, to which a transport delivers messages.
     #[must_use]
     pub fn inbox(&self) -> Inbox {
         let Inner { id, machine, wal, lost_log, stalled, .. } = &*self.inner;
         Inbox::new(*id, self.raft().clone(), Arc::clone(machine), wal.clone(), Arc::clone(lost_log), stalled.clone())
     }
 
-    /// Whether a leader told this node that its log ends before what it had acknowledged. The node takes nothing from that leader any
-    /// more, and is to stop for good.
+    /// Watches for the discovery that this node has lost log entries that it had acknowledged. It then rejects Raft requests, and
+    /// must stop permanently.
     #[must_use]
     pub fn watch_lost_log(&self) -> watch::Receiver<Option<LostLog>> {
         self.inner.lost_log.subscribe()
@@ -370,13 +370,13 @@ impl Replica {
         self.inner.wal.failure()
     }
 
-    /// Whether the disk of its log stalls, as it changes: a node that leads should then decide nothing more.
+    /// Watches whether the log's disk is stalled. A leader should then stop deciding requests.
     #[must_use]
     pub fn watch_stalled(&self) -> watch::Receiver<bool> {
         self.inner.stalled.clone()
     }
 
-    /// Stops raft and everything started with it. The log is left to whoever opened it.
+    /// Stops Raft and its tasks. The caller remains responsible for closing the log.
     pub async fn shutdown(&self) {
         if let Err(reason) = self.raft().try_shutdown().await {
             tracing::warn!(%reason, "raft did not stop cleanly");

@@ -1,4 +1,4 @@
-//! What a node is in its cluster, derived from openraft's metrics.
+//! A node's Raft role, derived from openraft's metrics.
 
 use openraft::{
     RaftMetrics, ServerState, alias::WatchReceiverOf, async_runtime::watch::WatchReceiver, errors::Fatal,
@@ -11,43 +11,43 @@ use crate::{
     types::{Member, TypeConfig},
 };
 
-/// What this node is.
+/// This node's Raft role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It leads in `term`. It does so once: a node with a higher id may take over within the term, and this one then leads
-    /// again in a later term only. Whether a quorum still follows it, a [read barrier](crate::Replica::read_barrier) tells.
+    /// The leader. A node leads at most once per term: if a node with a higher id takes over within the term, this one can lead
+    /// again only in a later term. Use a [read barrier](crate::Replica::read_barrier) to confirm that it still has a quorum.
     Leader {
         /// The term it leads in.
         term: u64,
     },
-    /// It follows, and votes.
+    /// A voter that is not the leader.
     Follower {
-        /// The node it follows, none while it has heard of no leader.
+        /// The leader, if known.
         leader: Option<u64>,
     },
-    /// It follows without a vote, or is no member yet.
+    /// A non-voter, or a node that is not a member yet.
     Learner {
-        /// The node it follows, none while it has heard of no leader.
+        /// The leader, if known.
         leader: Option<u64>,
     },
-    /// It stands for election.
+    /// A candidate in an election.
     Candidate,
-    /// It has stopped for good, and why.
+    /// Permanently stopped.
     Stopped {
-        /// The fault, in words; "stopped" when it was asked to.
+        /// The error message, or "stopped" after a requested shutdown.
         reason: String,
     },
 }
 
 impl Role {
-    /// Whether it is that of the leader.
+    /// Whether this is [`Role::Leader`].
     #[must_use]
     pub fn is_leader(&self) -> bool {
         matches!(self, Role::Leader { .. })
     }
 }
 
-/// The node that leads, as this one knows it.
+/// The leader, as known to this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leader {
     /// Its node id.
@@ -61,7 +61,7 @@ pub struct Leader {
 pub(crate) fn from_metrics(metrics: &RaftServerMetrics<TypeConfig>) -> Role {
     let leader = metrics.current_leader;
     match metrics.state {
-        // Openraft publishes the vote when it is durable, and the term in it is the one it leads in only from then on.
+        // openraft publishes the vote only once it is durable. Before that, its term is not the one that this node leads in.
         ServerState::Leader if metrics.vote.leader_id.node_id == metrics.id => Role::Leader { term: metrics.vote.leader_id.term },
         ServerState::Leader | ServerState::Candidate => Role::Candidate,
         ServerState::Follower => Role::Follower { leader },
@@ -76,14 +76,14 @@ pub(crate) fn leader(metrics: &RaftMetrics<TypeConfig>) -> Option<Leader> {
     Some(Leader { id, member, term: metrics.current_term })
 }
 
-/// Keeps `role` current until raft stops, and then says why it did.
+/// Keeps `role` up to date until Raft stops, and then publishes the reason.
 pub(crate) async fn track(raft: Raft, role: watch::Sender<Role>) {
     publish(raft.server_metrics(), raft.metrics(), &role).await;
     set(&role, Role::Stopped { reason: stop_reason(&raft) });
 }
 
-/// Publishes a role once both channels show it. Openraft updates `full` after `server`, and whoever acts on a new role reads `full`.
-/// Waiting on `full` alone would wake this task several times for each entry.
+/// Publishes a role once both channels show it. openraft updates `full` after `server`, and code that reacts to a new role reads
+/// `full`. Waiting on `full` alone would wake this task several times for each entry.
 async fn publish(
     mut server: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
     mut full: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
@@ -97,7 +97,7 @@ async fn publish(
                 (full.state, full.vote, full.current_leader) != (server.state, server.vote, server.current_leader),
             )
         };
-        // Raft publishes that it stops before it publishes why.
+        // Skip `Stopped`: Raft reports the shutdown before its reason, so `track` publishes that role later.
         if !is_behind && !matches!(current, Role::Stopped { .. }) {
             set(role, current);
         }
@@ -125,7 +125,7 @@ pub(crate) fn is_stopped(raft: &Raft) -> bool {
     raft.metrics().borrow_watched().running_state.is_err()
 }
 
-/// Why raft stopped, in words.
+/// A message that explains why Raft stopped.
 pub(crate) fn stop_reason(raft: &Raft) -> String {
     match &raft.metrics().borrow_watched().running_state {
         Ok(()) => "raft ended without a reason: it panicked".to_owned(),

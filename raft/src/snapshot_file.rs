@@ -1,4 +1,4 @@
-//! A snapshot between two nodes is a handle to a file, never its bytes in memory.
+//! The snapshot type passed to Raft: a file handle, so that snapshots are never held in memory.
 
 use std::{
     fmt, io,
@@ -46,7 +46,7 @@ impl SnapshotFile {
     /// Reads up to `bytes_max` from `offset`; empty at the end. Blocking.
     ///
     /// # Errors
-    /// When the disk does not give it back.
+    /// On an I/O error.
     pub fn read(&self, offset: u64, bytes_max: usize) -> io::Result<Bytes> {
         let wanted = self.length.saturating_sub(offset).min(bytes_max as u64);
         let mut bytes = vec![0; usize::try_from(wanted).unwrap_or(bytes_max)];

@@ -1,5 +1,5 @@
-//! openraft's state machine over a [`Machine`]: keeps the position (last log id, membership) beside the machine's state, and
-//! writes it into every snapshot so that the two are never apart.
+//! Adapts a [`Machine`] to openraft. Tracks the position (last log id and membership) and writes it into every snapshot, so that
+//! it always matches the state.
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -20,20 +20,20 @@ use crate::{
     types::{Entry, LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, TypeConfig},
 };
 
-/// openraft's state machine. Owned by the one task that applies.
+/// openraft's state machine, owned by the apply task.
 pub struct StateMachine {
     machine: Arc<dyn Machine>,
     /// Last log id applied, and the membership as of it.
     position: SnapshotMeta,
     applied: watch::Sender<Option<u64>>,
-    /// The same, for news to other nodes.
+    /// The last applied log id, for commit notices.
     last_applied: Arc<Mutex<Option<LogId>>>,
-    /// A snapshot that has been written and that openraft has yet to hear of.
+    /// A written snapshot that openraft has not picked up yet.
     offered: Option<(SnapshotMeta, PathBuf)>,
 }
 
 impl StateMachine {
-    /// Stands where the machine's newest snapshot says.
+    /// Starts at the position of the machine's newest snapshot.
     ///
     /// # Errors
     /// When the snapshot's position cannot be read.
@@ -47,25 +47,25 @@ impl StateMachine {
         Ok(StateMachine { machine, position, applied, last_applied, offered: None })
     }
 
-    /// The index applied last, as it moves.
+    /// Watches the last applied index.
     #[must_use]
     pub fn watch_applied(&self) -> watch::Receiver<Option<u64>> {
         self.applied.subscribe()
     }
 
-    /// The entry applied last. An answer to its proposer leaves after this has changed.
+    /// The last applied log id. It is updated before the entry's proposer gets its reply.
     pub(crate) fn last_applied(&self) -> Arc<Mutex<Option<LogId>>> {
         Arc::clone(&self.last_applied)
     }
 
-    /// Captures the state where it stands; none where nothing has been applied.
+    /// Captures the current state, or returns `None` if nothing has been applied.
     pub(crate) fn capture(&self) -> Option<(SnapshotMeta, SnapshotWrite)> {
         let last = self.position.last_log_id?;
         let write = self.machine.capture(last.index, encode_position(&self.position));
         Some((self.position.clone(), write))
     }
 
-    /// Takes a written snapshot, for openraft to pick up when it is next told to build one.
+    /// Stores a written snapshot for openraft's next snapshot build.
     pub(crate) fn offer(&mut self, position: SnapshotMeta, path: PathBuf) {
         self.offered = Some((position, path));
     }
@@ -74,7 +74,7 @@ impl StateMachine {
         Builder { machine: Arc::clone(&self.machine), position, write: Mutex::new(Some(write)) }
     }
 
-    /// Folds a run of entries and publishes it; answers leave after that.
+    /// Applies a batch of entries, publishes the result, and then sends the replies.
     fn apply_batch(&mut self, batch: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
         if batch.is_empty() {
             return Ok(());
@@ -136,15 +136,15 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             batch.push(entry);
             if batch.len() == APPLY_BATCH_MAX {
                 self.apply_batch(std::mem::take(&mut batch))?;
-                // A node that catches up must still hear its leader.
+                // Yield, so that a node that is catching up still processes heartbeats.
                 task::yield_now().await;
             }
         }
         self.apply_batch(batch)
     }
 
-    /// Gives the snapshot that `compaction` has written; none otherwise. `force` is openraft's at the start, when the log is
-    /// purged and no snapshot is found: then the capture is written here and now.
+    /// Returns the snapshot that `compaction` has written, if any. openraft sets `force` at startup if the log is purged and
+    /// there is no snapshot; the builder then writes a new one.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder> {
         match self.offered.take() {
             Some((position, path)) => Some(self.builder(position, Box::new(|| Ok(path)))),
@@ -201,7 +201,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     }
 }
 
-/// Runs `work` where it may block.
+/// Runs `work` on the blocking pool.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
     offload(work).await.map_err(io::Error::other)?
 }

@@ -1,4 +1,4 @@
-//! A look at replication for operators and metrics.
+//! Replication status, for operators and metrics.
 
 use std::time::Duration;
 
@@ -6,14 +6,14 @@ use openraft::{Instant, RaftMetrics, alias::SerdeInstantOf};
 
 use crate::types::{LogId, TypeConfig};
 
-/// Where one node stands. Indexes are those of the log; none where there is none yet.
+/// One node's replication status. Entries are given by log index, or `None` if there is none yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaStatus {
     /// This node.
     pub id: u64,
     /// The term it is in.
     pub term: u64,
-    /// Who leads, as far as it knows.
+    /// The leader, if known.
     pub leader: Option<u64>,
     /// Last entry in its log.
     pub last_log: Option<u64>,
@@ -21,20 +21,21 @@ pub struct ReplicaStatus {
     pub committed: Option<u64>,
     /// Last entry that it knows the cluster to have committed, whether it has it or not.
     pub cluster_committed: Option<u64>,
-    /// Last entry folded into its state.
+    /// Last entry applied to its state.
     pub applied: Option<u64>,
     /// Last entry in its newest snapshot.
     pub snapshot: Option<u64>,
     /// Last entry removed from its log.
     pub purged: Option<u64>,
-    /// On a leader: how long ago it sent what a quorum has answered. When it grows, the leader is losing its cluster.
+    /// On a leader: the age of the newest message that a quorum has acknowledged. It grows when the leader is losing its quorum.
     pub quorum_acknowledged: Option<Duration>,
-    /// On a leader: everybody else.
+    /// On a leader: all other members.
     pub followers: Vec<FollowerStatus>,
 }
 
 impl ReplicaStatus {
-    /// On a leader: of those that `may`, the other member that lacks the least, and answered it last.
+    /// On a leader: the eligible member with the least lag, among those that have responded. The most recent acknowledgement
+    /// breaks ties.
     #[must_use]
     pub fn best_successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
         let candidates = self.followers.iter().filter(|follower| is_eligible(follower.id) && follower.acknowledged.is_some());
@@ -51,7 +52,7 @@ pub struct FollowerStatus {
     pub matched: Option<u64>,
     /// Entries in the leader's log that it is not known to have.
     pub lag: u64,
-    /// How long ago the leader sent what it answered last; none when it has not answered this leader yet.
+    /// The age of the newest message that it has acknowledged, or `None` if it has not responded to this leader.
     pub acknowledged: Option<Duration>,
 }
 

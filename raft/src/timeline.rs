@@ -1,11 +1,11 @@
-//! The first log of a timeline that does not go on from a quorum: after a restore, or after a majority was lost.
+//! Bootstraps the log of a new timeline: the history that a cluster starts after a restore or a permanent loss of quorum.
 //!
-//! All of it is written while nothing runs. The node that holds it has a snapshot in a term of its own, and the first entry after it. The
-//! other members are empty, vote for it, and get the snapshot like any node that lacks the log.
+//! The log is written offline. The bootstrap node has a snapshot in a new term, and the first entry after it. The other members
+//! start empty, vote for the bootstrap node, and receive the snapshot like any lagging node.
 //!
-//! That entry is not committed yet, and must not be lost. So the snapshot names the others as learners, and a second entry makes them
-//! voters: a node that can be elected has the first entry. This change needs no joint consensus, because the only earlier voter has it
-//! before it starts.
+//! That entry is not committed yet, and must not be lost. So the snapshot names the others as learners, and a second entry makes
+//! them voters: any electable node has the first entry. This change needs no joint consensus, because the only earlier voter has
+//! the change in its log before it starts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,7 +25,7 @@ use crate::{
 
 type LeaderId = <TypeConfig as openraft::RaftTypeConfig>::LeaderId;
 
-/// What a position says.
+/// A decoded snapshot position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogPosition {
     /// Term of the last entry.
@@ -34,16 +34,16 @@ pub struct LogPosition {
     pub leader: u64,
     /// Its index.
     pub index: u64,
-    /// The members, as of it.
+    /// The members as of that entry.
     pub members: BTreeMap<u64, Member>,
-    /// Those of them that vote.
+    /// The ids of the voting members.
     pub voters: BTreeSet<u64>,
 }
 
 /// Reads a position that [`Machine::capture`](crate::Machine::capture) was given.
 ///
 /// # Errors
-/// When it is not one.
+/// If it is malformed.
 pub fn read_position(position: &[u8]) -> io::Result<LogPosition> {
     let meta = decode_position(position)?;
     let (term, index) = meta.last_log_id.map_or((0, 0), |log_id| (log_id.committed_leader_id().term(), log_id.index));
@@ -53,10 +53,11 @@ pub fn read_position(position: &[u8]) -> io::Result<LogPosition> {
     Ok(LogPosition { term, leader, index, members, voters: membership.voter_ids().collect() })
 }
 
-/// The position that a timeline starts at: one entry and one term after `before`, with `members`, of which only node `id` votes.
+/// Returns the start position of a new timeline: one entry and one term after `before`, with `members`, of which only node `id`
+/// votes.
 ///
 /// # Errors
-/// When `before` is no position, or there are no members.
+/// If `before` is malformed, or there are no members.
 pub fn next_position(before: &[u8], id: u64, members: BTreeMap<u64, Member>) -> io::Result<Vec<u8>> {
     let before = read_position(before)?;
     let leader = <LeaderId as RaftLeaderId>::new(before.term + 1, id).to_committed();
@@ -66,11 +67,11 @@ pub fn next_position(before: &[u8], id: u64, members: BTreeMap<u64, Member>) -> 
     Ok(encode_position(&SnapshotMeta { last_log_id: Some(log_id), last_membership }))
 }
 
-/// Writes to an empty log what follows a snapshot at `position`: the vote of the node that leads there, the entry that carries
-/// `payload`, and one that makes all members voters. Blocking; durable on return.
+/// Initializes an empty log after a snapshot at `position`: writes the vote for that position's leader, an entry with `payload`,
+/// and one that makes all members voters. Blocking; durable on return.
 ///
 /// # Errors
-/// When the log is not empty, `position` is not one, or the disk fails.
+/// If the log is not empty, `position` is malformed, or the disk fails.
 pub fn begin(wal: &Wal, position: &[u8], payload: Bytes) -> io::Result<()> {
     let meta = decode_position(position)?;
     let log_id = meta.last_log_id.ok_or_else(no_entry)?;
@@ -112,19 +113,19 @@ fn write_durably(request: impl FnOnce(Completion)) -> io::Result<()> {
     receiver.recv().map_err(|_| io::Error::other("the write-ahead log has stopped"))?
 }
 
-/// Index of the last entry that a log says is committed; it may have been more.
+/// The commit index stored in the log. The actual one may be higher.
 ///
 /// # Errors
-/// When what stands there is no log id.
+/// If the stored log id is malformed.
 pub fn committed_index(wal: &Wal) -> io::Result<Option<u64>> {
     let committed = wal.committed().map(|bytes| codec::decode::<LogId>(Kind::RaftLogId, &bytes)).transpose()?;
     Ok(committed.map(|log_id| log_id.index))
 }
 
-/// The position at the end of a log that follows a snapshot at `snapshot`, whether what is in it is committed or not.
+/// Returns the position of the last entry, committed or not, in a log that follows position `snapshot`.
 ///
 /// # Errors
-/// When `snapshot` is no position, or the log cannot be read.
+/// If `snapshot` is malformed, or the log cannot be read.
 pub fn last_position(wal: &Wal, snapshot: Option<&[u8]>) -> io::Result<Vec<u8>> {
     let mut position = snapshot.map(decode_position).transpose()?.unwrap_or_default();
     let mut next = position.last_log_id.map_or(0, |log_id| log_id.index + 1).max(wal.first_index().unwrap_or(0));
@@ -144,7 +145,7 @@ pub fn last_position(wal: &Wal, snapshot: Option<&[u8]>) -> io::Result<Vec<u8>> 
 /// How much of a log is read at once.
 const READ_BYTES: usize = 4 << 20;
 
-/// Reads what was proposed, from the log of a node.
+/// Reads proposed payloads from a node's log.
 #[derive(Clone)]
 pub struct LogPayloads {
     wal: Wal,
@@ -153,21 +154,21 @@ pub struct LogPayloads {
 /// Why a part of the log cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum LogPayloadsError {
-    /// It is not there any more.
+    /// The entry has been purged.
     #[error("the log starts at entry {first}, entry {wanted} is gone")]
     Purged {
-        /// The first entry that is there.
+        /// The oldest entry in the log.
         first: u64,
-        /// The one that was asked for.
+        /// The requested entry.
         wanted: u64,
     },
-    /// The disk failed, or what it holds is damaged.
+    /// An I/O error or corruption.
     #[error("cannot read the log: {0}")]
     Io(#[from] io::Error),
 }
 
 impl LogPayloads {
-    /// Of the log that `wal` holds.
+    /// Reads from `wal`.
     #[must_use]
     pub fn new(wal: Wal) -> LogPayloads {
         LogPayloads { wal }
@@ -179,11 +180,11 @@ impl LogPayloads {
         self.wal.last().map(|(index, _)| index)
     }
 
-    /// The next entries after index `after`, each with what was proposed with it, until they exceed `bytes_max`; at least one, unless
-    /// there is none. Blocking.
+    /// Reads the entries after index `after` with their payloads, up to `bytes_max` but at least one if any exists. Raft's
+    /// internal entries have no payload. Blocking.
     ///
     /// # Errors
-    /// When they are gone, or cannot be read.
+    /// If they have been purged, or cannot be read.
     pub fn read_after(&self, after: u64, bytes_max: usize) -> Result<Vec<(u64, Option<Bytes>)>, LogPayloadsError> {
         let wanted = after + 1;
         let (Some(first), Some(last)) = (self.wal.first_index(), self.last_index()) else { return Ok(Vec::new()) };

@@ -1,4 +1,4 @@
-//! The types that openraft is instantiated with, and short names for what it makes of them.
+//! The type configuration for openraft, and aliases for the resulting types.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ openraft::declare_raft_types!(
     pub TypeConfig: D = Payload, R = Reply, NodeId = u64, Node = Member
 );
 
-/// A proposed payload. Cloning it counts a reference.
+/// A proposed payload. Reference-counted, so cloning is cheap.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payload(pub Bytes);
 
@@ -31,14 +31,14 @@ impl fmt::Debug for Payload {
     }
 }
 
-/// A node as the membership knows it.
+/// A node's entry in the membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// `host:port` where other nodes reach it.
     pub peer_address: String,
     /// `host:port` where clients reach it.
     pub client_address: String,
-    /// Where it stands: two members of one zone may fail together. Empty where nobody said.
+    /// Its failure domain: members of one zone may fail together. Empty if not configured.
     pub zone: String,
 }
 

@@ -1,4 +1,4 @@
-//! The disk as this crate sees it: a trait, the real one, and a twin in memory that loses what was not synced.
+//! The file system abstraction: a trait, the real implementation, and an in-memory fake that loses unsynced data.
 //!
 //! Everything but sled goes through a [`Disk`], so that a simulation can cut the power, fill the disk or fail a sync at any call.
 
@@ -14,11 +14,10 @@ use std::{
 };
 
 const EIO: i32 = 5;
-/// What a system says of a disk that does not give back, or did not keep, what was written. The last two are EBADMSG and EUCLEAN: the file
-/// system finds its own structures damaged.
+/// The error numbers of a failing disk. The last two are EBADMSG and EUCLEAN, which report file system corruption.
 const FAILURE_ERRNOS: [i32; 3] = [EIO, 74, 117];
 
-/// Whether an error says that the disk has failed over some bytes, rather than that a file is not there or that there is no room.
+/// Whether an error indicates a disk failure or corruption, as opposed to a missing file or a full disk.
 #[must_use]
 pub fn is_disk_failure(error: &io::Error) -> bool {
     error.raw_os_error().is_some_and(|code| FAILURE_ERRNOS.contains(&code))
@@ -31,97 +30,97 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
     Some(found.f_bavail.saturating_mul(found.f_frsize))
 }
 
-/// Directories and files, by path.
+/// File system operations.
 ///
-/// A change of names (create, rename, remove) is durable only after [`Disk::sync_dir`] of the directory; bytes are durable
-/// only after [`DiskFile::sync_data`].
+/// A create, rename or remove is durable only after [`Disk::sync_dir`] on the directory. File contents are durable only after
+/// [`DiskFile::sync_data`].
 pub trait Disk: Send + Sync {
-    /// Creates `dir` and its parents, if they are not there, and makes their names durable.
+    /// Durably creates `dir` and any missing parents.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
 
     /// The names in `dir`, sorted.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn list(&self, dir: &Path) -> io::Result<Vec<String>>;
 
     /// Opens an existing file to read and write.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
 
     /// Creates a file that must not exist yet.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn create_new(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Gives a file another name, replacing whatever had it.
+    /// Renames a file, replacing any file at `to`.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Removes a file.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes the names in `dir` durable.
+    /// Makes the directory entries of `dir` durable.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
     /// Whether there is a file at `path`.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 }
 
 /// An open file.
 pub trait DiskFile: Send + Sync {
-    /// Reads at `offset` until `bytes` are full or the file ends; says how many were read.
+    /// Reads at `offset` until `bytes` is full or the file ends. Returns the number of bytes read.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<usize>;
 
     /// Writes all of `bytes` at `offset`.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// Makes everything written so far durable (`fdatasync`). After an error nothing is known about what was written, and a
-    /// second try may lie: the caller must give the file up.
+    /// Makes all writes so far durable (`fdatasync`). After an error their state is unknown, and a retry may falsely succeed, so
+    /// the caller must stop using the file.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// Cuts the file, or extends it with zeros.
+    /// Truncates the file, or extends it with zeros.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
     /// The length in bytes.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn len(&self) -> io::Result<u64>;
 
     /// Whether the length is zero.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
@@ -130,7 +129,7 @@ pub trait DiskFile: Send + Sync {
 /// Reads exactly `bytes.len()` bytes at `offset`.
 ///
 /// # Errors
-/// `UnexpectedEof` where the file ends before.
+/// `UnexpectedEof` if the file is too short, or any I/O error.
 pub fn read_exact_at(file: &dyn DiskFile, bytes: &mut [u8], offset: u64) -> io::Result<()> {
     let read = file.read_at(bytes, offset)?;
     if read == bytes.len() { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
@@ -139,7 +138,7 @@ pub fn read_exact_at(file: &dyn DiskFile, bytes: &mut [u8], offset: u64) -> io::
 /// Reads a whole file of at most `limit` bytes.
 ///
 /// # Errors
-/// When it is longer, or as the operating system says.
+/// If it is longer, or on an I/O error.
 pub fn read_all(file: &dyn DiskFile, limit: u64) -> io::Result<Vec<u8>> {
     let len = file.len()?;
     if len > limit {
@@ -150,10 +149,10 @@ pub fn read_all(file: &dyn DiskFile, limit: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Replaces the file at `path` so that after a power cut either the old or the new contents are there, and durable on return.
+/// Atomically and durably replaces the file at `path`.
 ///
 /// # Errors
-/// As the operating system says; the old file is still there then.
+/// On an I/O error. As after a power cut, the file then has either its old or its new contents.
 pub fn replace(disk: &dyn Disk, path: &Path, contents: &[u8]) -> io::Result<()> {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".partial");
@@ -168,15 +167,15 @@ pub fn replace(disk: &dyn Disk, path: &Path, contents: &[u8]) -> io::Result<()> 
     disk.sync_dir(path.parent().unwrap_or(Path::new(".")))
 }
 
-/// Creates `dir` and its missing parents on the machine's disk, open to their owner alone. One that is there keeps its mode.
+/// Creates `dir` and its missing parents on the real file system, with mode 0700. Existing directories keep their mode.
 ///
 /// # Errors
-/// As the operating system says.
+/// On an I/O error.
 pub fn create_private_dirs(dir: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir)
 }
 
-/// The machine's disk. What it creates is open to its owner alone.
+/// The real file system. New files and directories are accessible only to their owner.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealDisk;
 
@@ -185,7 +184,7 @@ impl Disk for RealDisk {
         if dir.is_dir() {
             return Ok(());
         }
-        // A parent that was there need not be readable, and its own name is durable.
+        // Sync only the parents of new directories. Higher ancestors are already durable, and may not be readable.
         let is_new = |parent: &Path| !parent.as_os_str().is_empty() && !parent.is_dir();
         let parents: Vec<&Path> = dir.ancestors().take_while(|ancestor| is_new(ancestor)).filter_map(Path::parent).collect();
         create_private_dirs(dir)?;

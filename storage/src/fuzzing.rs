@@ -1,5 +1,5 @@
-//! Ways in for the fuzz targets (`chaos/fuzz`), and for nobody else: what stands behind checksums and seals, which bytes made up at
-//! random never get past.
+//! Entry points for the fuzz targets (`chaos/fuzz`) only. They reach the parsers behind checksums and encryption, which random
+//! input never gets past.
 
 use bytes::Bytes;
 use storage_crypto::{Entropy, Key};
@@ -13,40 +13,40 @@ use crate::{
     wal,
 };
 
-/// One frame to be sealed as if the log or the journal had written it.
+/// A frame to encrypt as if the log or the journal had written it.
 pub struct SealedFrame<'a> {
-    /// How many records it says it holds.
+    /// The record count in its header.
     pub count: u32,
-    /// The number of the first of them.
+    /// The number of its first record.
     pub first: u64,
-    /// The frame below which everything is durable, as it says.
+    /// The watermark in its header: all frames below this number are durable.
     pub watermark: u64,
-    /// What is sealed.
+    /// The plaintext.
     pub body: &'a [u8],
 }
 
-/// The records of the body of a frame of the log, encoded again; nothing where it holds none.
+/// Decodes the body of a log frame and encodes it again. Returns `None` if it is invalid.
 #[must_use]
 pub fn reencode_log_body(body: &[u8]) -> Option<Vec<u8>> {
     wal::roundtrip_body(Bytes::copy_from_slice(body))
 }
 
-/// The block in the body of a frame of the journal; nothing where it is none.
+/// Decodes the body of a journal frame. Returns `None` if it is invalid.
 #[must_use]
 pub fn decode_block(first_seq: u64, count: u32, body: &[u8]) -> Option<Block> {
     let block = Block::decode(first_seq, count, body).ok()?;
-    // Whether the links fit is another question; asking it must not fail either.
+    // The hash chain may be invalid, but verifying it must not panic.
     drop(block.records());
     Some(block)
 }
 
-/// The body of the frame that holds a block.
+/// Encodes a block as the body of a frame.
 #[must_use]
 pub fn encode_block(block: &Block) -> Vec<u8> {
     block.encode()
 }
 
-/// Segment `id` of the log or of the journal, whose first frame is number `number` and carries over `carried`, and holds these frames.
+/// Builds segment `id` of the log or the journal: a start frame numbered `number` that contains `carried`, followed by `frames`.
 pub fn segment(
     is_log: bool,
     (key, owner): (&Key, Owner),

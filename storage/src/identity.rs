@@ -1,4 +1,4 @@
-//! Who a data directory belongs to: `identity.json`, with the node's storage key wrapped by the ring's identity key, and a lock.
+//! A data directory's lock, and its `identity.json`: the node's ids, and its storage key wrapped by the keyring's identity key.
 
 use std::{
     fs::{File, OpenOptions, TryLockError},
@@ -25,23 +25,23 @@ const KEY_VERSION: u32 = 1;
 /// Why a data directory was not opened.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// There is no identity.
+    /// The identity file does not exist.
     #[error(
         "{path} is missing: this is not the data directory of a node; copy data/ of the node's kit there if the node is new, or \
          check the path; a node that has lost its data must rejoin under a new node id",
         path = path.display()
     )]
     Missing {
-        /// Where it was looked for.
+        /// The expected path.
         path: PathBuf,
     },
-    /// There is one already.
+    /// The identity file already exists.
     #[error("{path} is there already: the directory belongs to a node; use an empty one", path = path.display())]
     Exists {
         /// The file.
         path: PathBuf,
     },
-    /// The directory is another cluster's.
+    /// The directory belongs to another cluster.
     #[error("{path} belongs to cluster {found}, expected {expected}: check the configured path", path = path.display())]
     OtherCluster {
         /// The file.
@@ -51,7 +51,7 @@ pub enum IdentityError {
         /// The cluster that was expected.
         expected: String,
     },
-    /// A release that does not exist yet for this one.
+    /// The file has the format of a newer release.
     #[error("{path} was written by a newer Holdfast (format {format}, this one reads up to {FORMAT})", path = path.display())]
     Newer {
         /// The file.
@@ -65,12 +65,12 @@ pub enum IdentityError {
         /// The file.
         path: PathBuf,
     },
-    /// The file is not what was written.
+    /// The file is corrupt or was modified.
     #[error("{path} is damaged or was changed ({why}): restore it from a backup of this node", path = path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// How it shows.
+        /// A description of the corruption.
         why: String,
     },
     /// Another process has the directory open.
@@ -79,14 +79,14 @@ pub enum IdentityError {
         /// The directory.
         path: PathBuf,
     },
-    /// The disk refused.
+    /// An I/O operation failed.
     #[error("{action} {path}: {source}", path = path.display())]
     Io {
-        /// What was being tried.
+        /// The operation that failed.
         action: &'static str,
-        /// On which file or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// What the operating system said.
+        /// The underlying error.
         source: io::Error,
     },
 }
@@ -96,16 +96,16 @@ fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Iden
     move |source| IdentityError::Io { action, path, source }
 }
 
-/// Who a node is.
+/// A node's ids, zone and storage key.
 #[derive(Debug)]
 pub struct Identity {
     /// The cluster's id.
     pub cluster: [u8; 16],
     /// The node's id; never used again, not even after the node is gone.
     pub node: u64,
-    /// Where the node stands, for placement.
+    /// The node's failure domain.
     pub zone: String,
-    /// Seals everything this node writes to its own disk.
+    /// Encrypts the data that this node writes to its own disk.
     pub storage_key: Key,
 }
 
@@ -123,7 +123,7 @@ impl Identity {
     /// Writes the identity of a new node, with a fresh storage key. Durable on return.
     ///
     /// # Errors
-    /// When the directory has an identity already, or the disk refuses.
+    /// If the directory already has an identity, or on an I/O error.
     pub fn create(
         disk: &dyn Disk,
         dir: &Path,
@@ -156,7 +156,7 @@ impl Identity {
     /// Whether a directory has an identity.
     ///
     /// # Errors
-    /// When the disk refuses to say.
+    /// On an I/O error.
     pub fn exists(disk: &dyn Disk, dir: &Path) -> Result<bool, IdentityError> {
         let path = dir.join(FILE);
         disk.exists(&path).map_err(io_error("looking for", &path))
@@ -165,7 +165,7 @@ impl Identity {
     /// Reads a node's identity. With `expected_cluster`, another cluster's is refused.
     ///
     /// # Errors
-    /// See [`IdentityError`]: missing, another cluster's, a newer format, the wrong identity key and damage are told apart.
+    /// If the file is missing, damaged, of a newer format or from another cluster, or the key is wrong. See [`IdentityError`].
     pub fn open(
         disk: &dyn Disk,
         dir: &Path,
@@ -175,10 +175,10 @@ impl Identity {
         Identity::parse(&dir.join(FILE), &Identity::read_raw(disk, dir)?, identity_key, expected_cluster)
     }
 
-    /// The identity as it lies in `dir`, for whoever has the identity key and is to read what this node has written.
+    /// Reads the identity file without decrypting it. With it and the identity key, another node can decrypt this node's files.
     ///
     /// # Errors
-    /// When there is none, or the disk refuses.
+    /// If the file is missing, or on an I/O error.
     pub fn read_raw(disk: &dyn Disk, dir: &Path) -> Result<Vec<u8>, IdentityError> {
         let path = dir.join(FILE);
         if !disk.exists(&path).map_err(io_error("looking for", &path))? {
@@ -188,7 +188,7 @@ impl Identity {
         disk::read_all(&*opened, FILE_BYTES_MAX).map_err(io_error("reading", &path))
     }
 
-    /// As [`open`](Identity::open), of bytes that came from `path`.
+    /// Like [`open`](Identity::open), for bytes that were already read from `path`.
     ///
     /// # Errors
     /// As [`open`](Identity::open).
@@ -214,13 +214,13 @@ impl Identity {
         Ok(Identity { cluster, node: file.node_id, zone: file.zone, storage_key })
     }
 
-    /// What seals its journal.
+    /// Derives the key that encrypts this node's journal.
     #[must_use]
     pub fn journal_key(&self) -> Key {
         self.storage_key.derive("holdfast/v1/storage/journal", &self.cluster)
     }
 
-    /// Whose data this is, for everything that binds to it.
+    /// The cluster and node ids that this node's encrypted data is bound to.
     #[must_use]
     pub fn owner(&self) -> Owner {
         Owner { cluster: self.cluster, node: self.node }
@@ -228,7 +228,7 @@ impl Identity {
 }
 
 impl IdentityFile {
-    /// The format is looked at first, so that a newer file is named as such whatever else it holds.
+    /// Checks the format first, so that a file from a newer release is reported as such, whatever its other fields are.
     fn parse(path: &Path, json: &[u8]) -> Result<IdentityFile, IdentityError> {
         let damaged = |why: String| IdentityError::Damaged { path: path.to_owned(), why };
         let value: serde_json::Value = serde_json::from_slice(json).map_err(|error| damaged(error.to_string()))?;
@@ -248,7 +248,7 @@ impl IdentityFile {
     }
 }
 
-/// Keeps a data directory to one process: held from before anything is opened until after everything is closed.
+/// An exclusive lock on a data directory. Acquire it before opening anything there, and hold it until everything is closed.
 #[derive(Debug)]
 pub struct DataDirLock {
     _file: File,
@@ -262,7 +262,7 @@ impl DataDirLock {
         file.is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
     }
 
-    /// Takes the lock, which the operating system gives back when the process ends, however it ends.
+    /// Takes the lock. The operating system releases it when the process exits or crashes.
     ///
     /// # Errors
     /// [`IdentityError::InUse`] when another process holds it.

@@ -1,7 +1,8 @@
-//! The journal: every record's leaf by its sequence number, chained, append-only, in sealed segments, one compressed block per batch.
+//! The journal (audit log): append-only, hash-chained records in encrypted segments, with one compressed block per batch. A
+//! record's canonical bytes are its *leaf*.
 //!
-//! Appending hands a block to a thread and returns: a block can be read at once and is durable after the next [`Journal::sync`].
-//! Reading recomputes the hash chain inside each block, so that a record is never returned with a link that it does not have.
+//! Appending queues a block for the writer thread. It is readable at once, and durable after the next [`Journal::sync`].
+//! [`Journal::read`] recomputes the chain within each block, so it never returns a record with a wrong chain hash.
 
 mod archive;
 mod block;
@@ -31,18 +32,18 @@ use crate::{
     wal::Completion,
 };
 
-/// How the journal is kept.
+/// Options for opening a journal.
 #[derive(Clone)]
 pub struct JournalOptions {
     /// Bytes in a segment. A longer block gets a longer segment for itself.
     pub segment_bytes: u64,
-    /// Leaf bytes of the newest blocks that stay in memory for those who follow the journal.
+    /// Leaf bytes of the newest blocks that are cached for readers that tail the journal.
     pub cache_bytes: usize,
     /// Leaf bytes that may wait for the writer before [`Journal::append`] blocks its caller.
     pub queue_bytes_max: usize,
-    /// How long the writer waits for more blocks to write with the first; zero: not at all, and each block is written by itself.
+    /// How long the writer waits for more blocks to batch. With zero, each block is written separately and at once.
     pub batch_delay: Duration,
-    /// Where nonces come from.
+    /// The source of nonces.
     pub entropy: Arc<dyn Entropy>,
 }
 
@@ -58,14 +59,14 @@ impl Default for JournalOptions {
     }
 }
 
-/// Where the journal ends. All zero where it has never held anything.
+/// The journal's range of records and latest chain hash. All zero for a journal that was never used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct JournalHead {
     /// The oldest record that is kept.
     pub first_seq: u64,
-    /// The number that the next record will have; 0 where any may be the first.
+    /// The number of the next record; 0 if the first block may start anywhere.
     pub next_seq: u64,
-    /// The link after the last record.
+    /// The chain hash after the last record.
     pub chain: [u8; 32],
 }
 
@@ -96,20 +97,20 @@ pub struct JournalStats {
     pub queued_bytes: u64,
 }
 
-/// Why the journal did not do what was asked.
+/// An error from a journal operation.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// The directory was not opened, or a segment in it does not read.
+    /// The directory could not be opened, or a segment could not be read.
     #[error(transparent)]
     Segment(#[from] SegmentError),
-    /// A record does not have the link that its place in the chain gives it.
+    /// A block is corrupt, or the hash chain is broken.
     #[error("journal record {seq} in {path} is not what was written: {why}; the journal was changed or is damaged", path = path.display())]
     Corrupt {
-        /// The first record of which nothing can be said any more.
+        /// The first record that cannot be trusted.
         seq: u64,
         /// The file that holds it, or the journal's directory for a block in memory.
         path: PathBuf,
-        /// How it shows.
+        /// A description of the corruption.
         why: String,
     },
     /// A block does not follow the last one.
@@ -125,9 +126,9 @@ pub enum JournalError {
     /// A record older than the oldest that is kept.
     #[error("journal record {seq} is not kept here, the journal starts at {first_seq}")]
     NotKept {
-        /// What was asked for.
+        /// The requested record.
         seq: u64,
-        /// The oldest there is.
+        /// The oldest retained record.
         first_seq: u64,
     },
     /// An earlier write or sync failed, or the journal is closed.
@@ -136,7 +137,7 @@ pub enum JournalError {
 }
 
 impl JournalError {
-    /// The file that is damaged, where that is what is wrong.
+    /// The path of the corrupt file, if this error reports corruption.
     #[must_use]
     pub fn damaged_path(&self) -> Option<&Path> {
         match self {
@@ -162,8 +163,8 @@ impl Journal {
     /// Only the newest segment is read; older ones are checked when they are read from.
     ///
     /// # Errors
-    /// When something that had been durable is damaged or missing, was sealed with another key or by a newer release, or the
-    /// disk refuses. Nothing is truncated then.
+    /// If durable data is corrupt or missing, was encrypted with another key or written by a newer release, or on an I/O error.
+    /// Nothing is truncated then.
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -176,8 +177,8 @@ impl Journal {
         Ok((Journal(Arc::new(inner)), head))
     }
 
-    /// Appends a block. It can be read at once; it is durable after the next [`Journal::sync`]. The first block of an empty journal may
-    /// start anywhere; every other has to start at the head, with the head's link.
+    /// Appends a block. It is readable at once, and durable after the next [`Journal::sync`]. The first block of a new journal
+    /// may start anywhere; every other must continue the head's sequence number and chain hash.
     ///
     /// Blocks the caller while more than `queue_bytes_max` wait to be written.
     ///
@@ -206,23 +207,23 @@ impl Journal {
         }
     }
 
-    /// Records from `from_seq` on, without a gap, until either limit is reached; at least one if there is one. Empty at the head.
+    /// Reads consecutive records from `from_seq` until either limit is reached. Returns at least one, or none at the head.
     ///
     /// # Errors
-    /// When `from_seq` is older than what is kept, or what is stored is not what was written.
+    /// If `from_seq` is no longer retained, or the data is corrupt.
     pub fn read(&self, from_seq: u64, max_records: usize, max_bytes: usize) -> Result<Vec<StoredRecord>, JournalError> {
         self.0.read(from_seq, max_records, max_bytes)
     }
 
-    /// Reads the whole journal block by block and checks every checksum, seal and link. Says where the verified journal ends.
+    /// Reads the whole journal and verifies every checksum, authentication tag and chain hash. Returns the verified head.
     ///
     /// # Errors
-    /// At the first record that is not what was written.
+    /// At the first corrupt record.
     pub fn verify(&self) -> Result<JournalHead, JournalError> {
         self.0.verify()
     }
 
-    /// Where the journal ends, blocks that are not durable yet included.
+    /// The current head, including blocks that are not durable yet.
     #[must_use]
     pub fn head(&self) -> JournalHead {
         self.0.head()
@@ -240,9 +241,9 @@ impl Journal {
         self.0.failure()
     }
 
-    /// Discards every record, as after the installation of a snapshot on a node whose journal is empty or went another way. The next
-    /// block has to start at `first_seq` with `chain`. What there was stays on disk as `*.superseded`, and can be
-    /// [put back](Journal::put_back). Durable on return.
+    /// Discards every record, as after installing a snapshot on a node with an empty or diverged journal. The next block must
+    /// start at `first_seq` with `chain`. The old segments stay on disk as `*.superseded`, and can be
+    /// [restored](Journal::restore_quarantined). Durable on return.
     ///
     /// # Errors
     /// When a write or sync fails; after a crash in between, either the old journal or the new one is there.
@@ -261,7 +262,7 @@ impl Journal {
         self.0.shrink_cache(keep_bytes)
     }
 
-    /// Writes and syncs what is queued, and ends the thread.
+    /// Writes and syncs the queued blocks, and stops the writer thread.
     pub fn close(self) {
         self.0.close();
     }

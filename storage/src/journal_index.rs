@@ -1,12 +1,12 @@
-//! An index of the journal: which records are about a secret, a principal, a token, a request, and how often.
+//! A search index of the journal: finds and counts records by secret, principal, token or request.
 //!
-//! Records are gathered by *chapters* of 65,536 that follow one another. A chapter lists its [deeds](Deed): who did what to what, by which
-//! token, with which outcome. Behind each deed stand the places of its records. The newest chapter is in memory and follows the journal;
-//! older ones are rows in sled, a few hundred for each chapter, sealed as all rows are.
+//! The index is partitioned into *chapters* of 65,536 consecutive records. A chapter lists each distinct [`Activity`] (actor,
+//! token, operation, subject and outcome) with the offsets of its records. The newest chapter is in memory and tails the journal.
+//! Each older one is a few hundred encrypted rows in sled.
 //!
-//! The journal is the truth. Whatever the index lacks is read there: chapters that are not built yet, or whose rows are lost or damaged. A
-//! chapter counts only while its first and last link are those of the journal, and every row of it has to be there. What the index finds
-//! is read from the journal, and must be what was asked for.
+//! The journal is the source of truth, and is scanned for chapters that are not built yet, lost or corrupt. A chapter is valid
+//! only while its chain hashes match the journal's and all its rows exist. Search hits are read from the journal and checked
+//! against the filter.
 
 mod activity;
 mod activity_row;
@@ -39,18 +39,18 @@ use std::sync::Arc;
 use storage_crypto::Key;
 use stored_chapter::StoredChapter;
 
-/// Records of a chapter. Places in it are numbers of 16 bits.
+/// Records per chapter, so that an offset within one has 16 bits.
 pub const CHAPTER_RECORDS: u64 = 1 << 16;
 
-/// How the index is kept.
+/// Options for creating an index.
 pub struct IndexOptions {
-    /// Where its database lies. Whatever else is there is removed when the database does not open.
+    /// The database directory. If the database cannot be opened, the whole directory is deleted.
     pub directory: PathBuf,
-    /// What seals its rows.
+    /// The key that encrypts the rows.
     pub key: Key,
-    /// Whose it is.
+    /// The cluster and node that the rows are bound to.
     pub owner: Owner,
-    /// Records of a chapter, at most [`CHAPTER_RECORDS`]. Tests have shorter ones.
+    /// Records per chapter, at most [`CHAPTER_RECORDS`]. Tests use fewer.
     pub chapter_records: u64,
     /// The page cache that its database shares with others.
     pub cache: Arc<crate::PageCache>,
@@ -70,23 +70,23 @@ pub struct JournalIndex {
 
 /// The chapter that the next record belongs to.
 struct NewestChapter {
-    /// See [`Journal::standing`]: after a reset everything is gathered anew.
+    /// The journal's reset count when the chapter was started. After another reset it is rebuilt.
     resets: Option<u64>,
     chapter: MemoryChapter,
 }
 
-/// How far the index has come.
+/// How much of the journal is indexed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IndexProgress {
     /// Records that the journal holds.
     pub records: u64,
-    /// Those of them that are indexed; never more than `records`.
+    /// The number of indexed records; never more than `records`.
     pub indexed: u64,
     /// How often rows were found to be lost, damaged or wrong, since the node started.
     pub corruptions: u64,
 }
 
-/// A chapter that can be asked.
+/// A chapter that can be queried.
 enum Source<'a> {
     Newest(MutexGuard<'a, NewestChapter>),
     Pending(Arc<MemoryChapter>),
@@ -94,7 +94,7 @@ enum Source<'a> {
 }
 
 impl JournalIndex {
-    /// An index of `journal`. Nothing is opened or built before somebody [works](JournalIndex::work) on it.
+    /// Creates an index of `journal`. Nothing is opened or built until [`step`](JournalIndex::step) is called.
     #[must_use]
     pub fn new(journal: Journal, options: IndexOptions) -> JournalIndex {
         let IndexOptions { directory, key, owner, chapter_records, cache } = options;
@@ -110,7 +110,7 @@ impl JournalIndex {
         }
     }
 
-    /// How far it has come.
+    /// Returns how much of the journal is indexed.
     #[must_use]
     pub fn progress(&self) -> IndexProgress {
         let newest = {
@@ -119,7 +119,7 @@ impl JournalIndex {
         };
         let (resets, head) = self.journal.resets_and_head();
         let catalog = self.catalog.lock();
-        // Each chapter counts once: when following falls behind, its chapter is also built as an older one.
+        // Count each chapter once: if tailing falls behind, its chapter is also built as an older one.
         let indexed_in = |number: u64| {
             let span = self.span(number, &head);
             if catalog.find(number, resets, &span).is_some() {
@@ -134,7 +134,7 @@ impl JournalIndex {
         IndexProgress { records: head.next_seq - head.first_seq, indexed, corruptions: catalog.corruptions }
     }
 
-    /// The chapters that a journal has records of. The last one may have none yet.
+    /// The numbers of the chapters that cover the journal. The last one may still be empty.
     fn chapters(&self, head: &JournalHead) -> Range<u64> {
         if head.is_empty() { 0..0 } else { head.first_seq / self.chapter_records..head.next_seq / self.chapter_records + 1 }
     }
@@ -145,12 +145,12 @@ impl JournalIndex {
         first.max(head.first_seq)..(first + self.chapter_records).min(head.next_seq)
     }
 
-    /// The chapter, if the index has all of what the journal holds of it.
+    /// Returns the chapter if it is completely indexed.
     fn source(&self, number: u64) -> Option<Source<'_>> {
         if number == self.journal.head().next_seq / self.chapter_records {
             let newest =
                 self.catch_up().inspect_err(|error| tracing::debug!(%error, "the newest records are not indexed")).ok()?;
-            // Unless it was filled just now.
+            // Catching up may have filled the chapter and started the next.
             if newest.chapter.number == number {
                 return Some(Source::Newest(newest));
             }
@@ -169,14 +169,14 @@ impl JournalIndex {
         }
     }
 
-    /// The newest chapter, brought to the head of the journal.
+    /// Indexes up to the journal's head, and returns the newest chapter.
     fn catch_up(&self) -> Result<MutexGuard<'_, NewestChapter>, JournalError> {
         let mut newest = self.newest.lock();
         while self.index_next_block(&mut newest)? {}
         Ok(newest)
     }
 
-    /// Gathers the records of one more block; whether there was one.
+    /// Indexes the next block. Returns false if there is none.
     fn index_next_block(&self, newest: &mut NewestChapter) -> Result<bool, JournalError> {
         let (resets, head) = self.journal.resets_and_head();
         let number = head.next_seq / self.chapter_records;
@@ -204,7 +204,7 @@ impl JournalIndex {
         Ok(true)
     }
 
-    /// Adds the records of a block that come next in a chapter, up to its end.
+    /// Adds the block's records that the chapter lacks, stopping before record `end`.
     fn add_block(&self, chapter: &mut MemoryChapter, block: &crate::Block, end: u64) -> Result<(), JournalError> {
         let next = chapter.span.end;
         let leaves = (block.first_seq..end).zip(&block.leaves).skip_while(|(seq, _)| *seq < next);
@@ -214,7 +214,7 @@ impl JournalIndex {
         Ok(())
     }
 
-    /// Rows of a chapter are not what they should be: it is read from the journal until it is built anew.
+    /// Marks a chapter as corrupt. Queries scan the journal for it until it is rebuilt.
     fn mark_corrupt(&self, number: u64, why: &str) {
         if number < self.journal.first_seq() / self.chapter_records {
             // Its rows were removed together with its records.
@@ -224,14 +224,14 @@ impl JournalIndex {
         self.catalog.lock().mark_corrupt(number);
     }
 
-    /// A record that cannot be read as one.
+    /// Builds the error for a record that cannot be decoded.
     fn decode_error(&self, seq: u64, error: &LeafError) -> JournalError {
         JournalError::Corrupt { seq, path: self.catalog.lock().directory.clone(), why: error.to_string() }
     }
 }
 
 impl Source<'_> {
-    /// Visits each deed that fits, unless rows are not what they should be: then it visits none.
+    /// Visits each matching activity. If a row is corrupt, it fails without visiting any.
     fn for_each_match(&self, filter: &RecordFilter, visit: impl FnMut(IndexEntry<'_>)) -> Result<(), String> {
         match self {
             Source::Newest(newest) => newest.chapter.for_each_match(filter, visit),

@@ -1,4 +1,4 @@
-//! How a row lies in sled: its key hashed, its value sealed, nothing readable but the table it belongs to.
+//! The layout of rows in sled: the key is hashed and the value encrypted, so only the table is readable.
 //!
 //! ```text
 //! sled key    table u8 | keyed BLAKE3 of the row's key, first 16 bytes        table = first byte of the row's key
@@ -6,7 +6,7 @@
 //! 0xFE        format u32, in the clear
 //! 0xFF        sealed( marker u64 )
 //! ```
-//! Reserved keys have one byte, rows have seventeen: they never meet.
+//! Reserved keys have one byte and row keys have seventeen, so they cannot collide.
 
 use storage_crypto::{Binding, Entropy, Key, OpenError, Purpose, sealed};
 
@@ -21,10 +21,10 @@ const KEY_BYTES: usize = 1 + HASH_BYTES;
 const KEY_CONTEXT: &str = "holdfast/v1/materialized keys";
 const ROW_CONTEXT: &str = "holdfast/v1/materialized rows";
 
-/// Where a row lies.
+/// The key under which sled stores a row.
 pub(crate) type SledKey = [u8; KEY_BYTES];
 
-/// The keys of one database, and how its rows are bound.
+/// The cryptographic keys of one database, and the identity that its rows are bound to.
 pub(crate) struct Keyspace {
     hash_key: Key,
     row_key: Key,
@@ -38,7 +38,7 @@ impl Keyspace {
         Keyspace { hash_key, row_key, owner, name: name.to_owned() }
     }
 
-    /// Where the row with this key lies. The first byte is the table, and stays in the clear; an empty key is in table 0.
+    /// Derives a row's sled key. The first byte is the table and stays in the clear; an empty key is in table 0.
     pub(crate) fn sled_key(&self, key: &[u8]) -> SledKey {
         let mut sled_key = [0; KEY_BYTES];
         sled_key[0] = key.first().copied().unwrap_or(0);
@@ -52,7 +52,7 @@ impl Keyspace {
         blob
     }
 
-    /// Seals a row at the end of `blob`.
+    /// Encrypts a row and appends it to `blob`.
     pub(crate) fn seal_row_into(&self, sled_key: &[u8], key: &[u8], value: &[u8], entropy: &dyn Entropy, blob: &mut Vec<u8>) {
         let mut row = Vec::with_capacity(4 + key.len() + value.len());
         row.extend_from_slice(&u32::try_from(key.len()).expect("keys are names, far below 4 GiB").to_be_bytes());
@@ -61,7 +61,7 @@ impl Keyspace {
         sealed::seal_into(&self.row_key, 1, &self.binding(sled_key), &row, entropy, blob);
     }
 
-    /// The key and the value of the row at `place`.
+    /// Decrypts the row stored under `sled_key` into its key and value.
     pub(crate) fn open_row(&self, sled_key: &[u8], blob: &[u8]) -> Result<(Vec<u8>, Vec<u8>), OpenError> {
         let mut key = sealed::open_bulk(&self.row_key, &self.binding(sled_key), blob)?;
         let (len, _) = key.split_first_chunk().ok_or(OpenError::DamagedOrMoved)?;

@@ -1,12 +1,14 @@
-//! What is durable on one node: the write-ahead log, the journal, materialized state, snapshots, and the node's identity.
+//! A node's durable storage: the write-ahead log, the journal (audit log), materialized state, snapshots, and the node's
+//! identity.
 //!
-//! Truth is the newest snapshot, the [`wal`] after it and the [`journal`]; [`materialized`] state (sled) is written behind and can always
-//! be rebuilt from that truth. Everything on disk is sealed with keys that are handed in, starts with a format version and is checksummed; what is
-//! durable when a call returns is said in its documentation. Everything but sled goes through a [`Disk`].
+//! The source of truth is the newest snapshot, the [`wal`] after it, and the [`journal`]. The [`materialized`] state (sled) is
+//! written asynchronously and can always be rebuilt from them. Everything on disk is encrypted with keys from the caller, starts
+//! with a format version and is checksummed. Each function documents what is durable when it returns. All I/O except sled's goes
+//! through a [`Disk`].
 //!
 //! # This crate never
-//! knows what a secret is, opens a socket, reads a clock, or truncates what it once called durable: damage is refused, with
-//! everything left as it was found.
+//! interprets secrets, opens a socket, reads the wall clock, or truncates data that it reported as durable: corruption is an
+//! error, and the files are left untouched.
 
 #![forbid(unsafe_code)]
 

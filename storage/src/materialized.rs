@@ -1,8 +1,8 @@
-//! Materialized state: sealed rows in sled, written behind the log, always rebuildable from it.
+//! Materialized state: encrypted rows in sled, written after the log and always rebuildable from it.
 //!
 //! `sled 0.34.7` is not durable at a power cut: its `flush` calls `sync_file_range`, and 36 of 40 random cuts lost data or left a
-//! database that did not open. So nothing here is believed durable before [`Database::make_durable`], and a database that does not open is
-//! [`MaterializedError::Unusable`]: the caller moves it aside and rebuilds it.
+//! database that did not open. So nothing is considered durable before [`Database::make_durable`], and a database that does not
+//! open is [`MaterializedError::Unusable`]: the caller moves it aside and rebuilds it.
 
 mod backend;
 mod bulk_load;
@@ -39,23 +39,23 @@ use crate::{
     segment::Owner,
 };
 
-/// How long a database may be held by what is left of the one before it, and how often that is looked at.
+/// How long to wait for a previous instance to release the file lock, and how often to check.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 const UNLOCK_POLL: Duration = Duration::from_millis(5);
-/// How long a database may take to close: what sled has not written yet is in the log, too.
+/// How long a database may take to close. Anything that sled has not written by then is also in the log.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Whether a database did not close in that time. What all databases of a process share in sled is locked from then on.
+/// Set when a close times out. sled's process-wide state stays locked from then on.
 static IS_STUCK: AtomicBool = AtomicBool::new(false);
 
-/// How a database is kept.
+/// Options for opening a database.
 #[derive(Clone)]
 pub struct DatabaseOptions {
     /// The memory budget that it shares with other databases.
     pub cache: Arc<PageCache>,
-    /// Where nonces come from.
+    /// The source of nonces.
     pub entropy: Arc<dyn Entropy>,
-    /// Whether rows lie in memory, for a node whose disk and threads are simulated: the directory is no more than what the database is called in
-    /// errors, it is empty when it is opened, and nothing is left of it when it is dropped. All else is as on a disk.
+    /// Stores rows in memory, for simulated nodes. The database starts empty and is lost on drop, and its directory only names it
+    /// in errors.
     pub in_memory: bool,
 }
 
@@ -70,30 +70,30 @@ impl Default for DatabaseOptions {
 pub struct RowOp {
     /// The row's key.
     pub key: Vec<u8>,
-    /// Its new value, nothing to remove it.
+    /// The new value, or `None` to remove the row.
     pub value: Option<Vec<u8>>,
 }
 
-/// Why a database did not do what was asked.
+/// An error from a database operation.
 #[derive(Debug, thiserror::Error)]
 pub enum MaterializedError {
-    /// sled did not open, failed, panicked, or did not become durable: what it holds is lost, and can be rebuilt.
+    /// sled failed to open, operate or sync, or it panicked. The contents are lost, but can be rebuilt.
     #[error("database {path} is unusable: {why}; move it aside and rebuild it from the log", path = path.display())]
     Unusable {
         /// Its directory.
         path: PathBuf,
-        /// What sled said.
+        /// The cause.
         why: String,
     },
-    /// A row is not what was written.
+    /// A row is corrupt.
     #[error("a row of database {path} cannot be decrypted: {why}; move it aside and rebuild it from the log", path = path.display())]
     Damaged {
         /// The database's directory.
         path: PathBuf,
-        /// How it shows.
+        /// A description of the corruption.
         why: String,
     },
-    /// A release that does not exist yet for this one.
+    /// The database was written by a newer release.
     #[error("database {path} was written by a newer holdfast (format {format}, this one reads up to {FORMAT})", path = path.display())]
     Newer {
         /// Its directory.
@@ -101,25 +101,26 @@ pub enum MaterializedError {
         /// Its format.
         format: u32,
     },
-    /// The disk refused.
+    /// An I/O operation failed.
     #[error("{action} {path}: {source}", path = path.display())]
     Io {
-        /// What was being tried.
+        /// The operation that failed.
         action: &'static str,
-        /// On which file or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// What the operating system said.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
-/// One sled database in a directory of its own, or one in memory.
+/// An encrypted key-value database, backed by a sled directory or by memory.
 pub struct Database {
     backend: Backend,
     dir: PathBuf,
     keyspace: Keyspace,
     entropy: Arc<dyn Entropy>,
-    /// The newest marker applied; also keeps [`Database::make_durable`] and [`Database::apply`] apart.
+    /// The marker (the caller's position) of the last applied changes. The lock also serializes [`Database::make_durable`] and
+    /// [`Database::apply`].
     applied: Mutex<Option<u64>>,
 }
 
@@ -163,12 +164,12 @@ impl Database {
         }
     }
 
-    /// Applies changes and the marker that stands for them, all or nothing. Not durable before [`Database::make_durable`].
+    /// Atomically applies changes together with their position marker. Not durable before [`Database::make_durable`].
     ///
     /// # Errors
     /// When sled fails; the database has to be rebuilt then.
     pub fn apply(&self, ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
-        // Spares a closed database from being reopened.
+        // Avoids reopening an evicted database.
         if ops.is_empty() && self.is_evicted() && self.marker() == Some(marker) {
             return Ok(());
         }
@@ -181,8 +182,8 @@ impl Database {
         Ok(())
     }
 
-    /// Applies any number of changes one by one, in the order of their places, and then the marker. In another order sled would write each page
-    /// many times, and readers would have to wait for a batch as large as this. After a crash, some changes may be there without the marker.
+    /// Applies changes one by one in sled key order, then the marker. Any other order would make sled write each page many times,
+    /// and a single large batch would block readers. After a crash, some changes may be present without the marker.
     ///
     /// # Errors
     /// When sled fails; the database has to be rebuilt then.
@@ -198,16 +199,16 @@ impl Database {
         self.apply(Vec::new(), marker)
     }
 
-    /// Lays one sealed row down, and leaves the marker as it is.
+    /// Writes one encrypted row without changing the marker.
     fn insert(&self, sled_key: &SledKey, blob: &[u8]) -> Result<(), MaterializedError> {
-        // All rows of the database come in order.
+        // A bulk load writes all rows of the database in key order.
         self.catch_errors(|| self.backend.set(sled_key, Some(blob.into()), usize::MAX))
     }
 
-    /// The value of the row with this key.
+    /// Returns the value of the row with this key.
     ///
     /// # Errors
-    /// When sled fails, or the row is not what was written.
+    /// If sled fails, or the row is corrupt.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, MaterializedError> {
         let sled_key = self.keyspace.sled_key(key);
         let Some(blob) = self.catch_errors(|| self.backend.get(&sled_key))? else { return Ok(None) };
@@ -243,7 +244,7 @@ impl Database {
         })
     }
 
-    /// The marker of the newest changes applied, durable or not; nothing in a database that has none.
+    /// The marker of the last applied changes, durable or not. `None` if there is none yet.
     #[must_use]
     pub fn marker(&self) -> Option<u64> {
         *self.applied.lock()
@@ -252,7 +253,7 @@ impl Database {
     /// Makes everything applied so far durable, reads the marker back, and returns it.
     ///
     /// # Errors
-    /// When a sync fails or the marker read back is another. Nothing is known about the database then: rebuild it.
+    /// If a sync fails or the marker read back differs. The database is then in an unknown state and must be rebuilt.
     pub fn make_durable(&self) -> Result<Option<u64>, MaterializedError> {
         self.check_free_space(0)?;
         let applied = self.applied.lock();
@@ -271,7 +272,7 @@ impl Database {
         }
     }
 
-    /// Whether the page cache has closed it, which makes it durable.
+    /// Whether the page cache has closed this database. An evicted database is already durable.
     fn is_evicted(&self) -> bool {
         matches!(&self.backend, Backend::Sled(handle) if handle.is_evicted())
     }
@@ -286,7 +287,7 @@ impl Database {
         self.keyspace.open_marker(&blob).map(Some).map_err(|error| self.damaged(&error.to_string()))
     }
 
-    /// A change as it lies.
+    /// Converts a change to its stored form: the sled key and the encrypted row.
     fn seal_op(&self, sled_key: SledKey, op: RowOp) -> (IVec, Option<IVec>) {
         let blob = op.value.map(|value| self.keyspace.seal_row(&sled_key, &op.key, &value, &*self.entropy).into());
         (IVec::from(&sled_key), blob)
@@ -310,16 +311,16 @@ impl Database {
 }
 
 impl Drop for Database {
-    /// Where the disk is full, sled waits for ever to write what is left. A node that ends must not wait with it.
+    /// Closes with a timeout: on a full disk sled blocks forever on its last writes, which must not block shutdown.
     fn drop(&mut self) {
         let Backend::Sled(handle) = std::mem::replace(&mut self.backend, Backend::Memory(Mutex::default())) else { return };
         let (closed, receiver) = mpsc::channel::<()>();
-        // Where there is no thread to be had, it is closed here.
+        // If the thread cannot be spawned, the handle is dropped here.
         let _ = thread::Builder::new().name("close".to_owned()).spawn(move || {
             handle.close();
             drop(closed);
         });
-        // The thread says so by its end, also where sled panics. Behind one that is stuck, no other closes.
+        // The sender is dropped when the thread exits, even on a panic. Once one database is stuck, no other can close.
         let timeout = if IS_STUCK.load(Relaxed) { Duration::ZERO } else { CLOSE_TIMEOUT };
         if receiver.recv_timeout(timeout) == Err(mpsc::RecvTimeoutError::Timeout) {
             IS_STUCK.store(true, Relaxed);
@@ -334,17 +335,17 @@ pub fn is_stuck() -> bool {
     IS_STUCK.load(Relaxed)
 }
 
-/// Whether something on the disk is not what was written. Where there is no space, or no handle, all that was there still is.
+/// Whether the error indicates data loss. Running out of space or file descriptors does not.
 fn is_data_loss(error: &io::Error) -> bool {
     is_disk_failure(error) || matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
 }
 
-/// Threads of sled hold its file for a moment after it was closed: a node that starts again in the same process would take its own
-/// database for somebody else's. Whoever else holds it shows when it is opened.
+/// Waits for the file lock, which sled's threads hold briefly after a close. Otherwise a node that restarts within one process
+/// would find its own database locked. Any other lock holder is reported when the database is opened.
 fn wait_for_unlock(dir: &Path) {
     let deadline = Instant::now() + UNLOCK_TIMEOUT;
     while Instant::now() < deadline {
-        // What cannot be opened is for sled to name.
+        // Leave open errors for sled to report.
         let Ok(file) = File::open(dir.join("db")) else { return };
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => thread::sleep(UNLOCK_POLL),
@@ -353,7 +354,7 @@ fn wait_for_unlock(dir: &Path) {
     }
 }
 
-/// sled panics where a file is not what it expects, most of all after a power cut.
+/// Runs `work` and converts sled's errors and panics. sled panics on malformed files, especially after a power cut.
 fn catch_sled_errors<T>(dir: &Path, work: impl FnOnce() -> sled::Result<T>) -> Result<T, MaterializedError> {
     let unusable = |why| MaterializedError::Unusable { path: dir.to_owned(), why };
     match catch_unwind(AssertUnwindSafe(work)) {

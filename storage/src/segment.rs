@@ -1,15 +1,15 @@
-//! Sealed frames in pre-written segments: what the write-ahead log and the journal have in common.
+//! Encrypted frames in preallocated segment files: the format shared by the write-ahead log and the journal.
 //!
 //! ```text
-//! segment file  {number:016x}.seg: zero-filled when made, then frames from offset 0, each on a multiple of 8
-//!               (one without records, for its watermark alone, on a multiple of 512)
+//! segment file  {number:016x}.seg: zero-filled on creation, then frames from offset 0, each on a multiple of 8
+//!               (a watermark-only frame on a multiple of 512)
 //! frame         magic "HFF1" | crc32 of all that follows and of the segment's number | length u32 | count u32 | number u64
 //!               | first u64 | offset u64 | watermark u64 | body, sealed and bound to cluster, node, segment and this header
-//! first frame   body = format u8 | capacity u64 | what the log or the journal carries over from the segment before
+//! first frame   body = format u8 | capacity u64 | state carried over from the previous segment
 //! ```
-//! Numbers are big endian. `number` counts frames across segments without a gap. `watermark` is the number below which every frame
-//! was durable when this one was written: it is what tells a torn tail, which is dropped, from damage to something that was
-//! acknowledged, which is not. See `segment/recovery.rs`.
+//! Integers are big endian. `number` counts frames across segments without a gap. Every frame numbered below `watermark` was
+//! durable when this one was written. That distinguishes a torn tail, which is dropped, from corruption of acknowledged data,
+//! which is an error. See `segment/recovery.rs`.
 
 pub(crate) mod allocator;
 pub(crate) mod appender;
@@ -24,7 +24,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Whose data a directory holds; every frame and row is bound to it.
+/// The node that owns a data directory. Every frame and row is bound to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owner {
     /// The cluster's id.
@@ -33,7 +33,7 @@ pub struct Owner {
     pub node: u64,
 }
 
-/// Bytes in a segment unless the options say otherwise (measured: `wal.md`, 64 MB segments stall the writer for 40 ms).
+/// The default segment size (measured: `wal.md`, 64 MB segments stall the writer for 40 ms).
 pub const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The number of the first segment that a node ever writes.
@@ -42,27 +42,27 @@ pub(crate) const FIRST_SEGMENT: u64 = 1;
 const EXTENSION: &str = ".seg";
 const TEMP_EXTENSION: &str = ".making";
 
-/// No segment, frame, entry or record has a higher number: at a million in a second it takes 146,000 years to get there. What says so was not
-/// written by a log, and counting on from it must not fail.
+/// Upper bound for segment, frame, entry and record numbers; at a million per second it takes 146,000 years to reach. Higher
+/// numbers are rejected as invalid, so that incrementing cannot overflow.
 pub(crate) const NUMBER_MAX: u64 = 1 << 62;
 
 /// The newest format of segments that this release reads and writes.
 pub const FORMAT: u8 = 1;
 
-/// Why a directory of segments was not opened. Nothing in it was changed.
+/// An error from opening a segment directory. No data in it was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum SegmentError {
-    /// The disk refused.
+    /// An I/O operation failed.
     #[error("{action} {path}: {source}", path = path.display())]
     Io {
-        /// What was being tried.
+        /// The operation that failed.
         action: &'static str,
-        /// On which file or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// What the operating system said.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Something that had been durable is damaged or missing.
+    /// Durable data is corrupt or missing.
     #[error(
         "{path} is damaged at offset {offset}: {why}; nothing was changed: keep the directory, remove this node from the cluster and \
          let it join again with an empty directory under a new node id",
@@ -71,18 +71,18 @@ pub enum SegmentError {
     Corrupt {
         /// The damaged file.
         path: PathBuf,
-        /// Where in it.
+        /// The byte offset in the file.
         offset: u64,
-        /// How it shows.
+        /// A description of the corruption.
         why: String,
     },
     /// The frames were sealed with another key.
     #[error("{path} was sealed with another storage key: it belongs to another node's identity", path = path.display())]
     WrongKey {
-        /// The first file that did not open.
+        /// The first file that failed to decrypt.
         path: PathBuf,
     },
-    /// A release that does not exist yet for this one.
+    /// The segment was written by a newer release.
     #[error("{path} was written by a newer holdfast (format {format}, this one reads up to {FORMAT})", path = path.display())]
     Newer {
         /// The file.
@@ -111,18 +111,18 @@ pub(crate) fn temp_path(dir: &Path, id: u64) -> PathBuf {
     dir.join(format!("{id:016x}{TEMP_EXTENSION}"))
 }
 
-/// The number in the name of a segment. A name with a number that no log gets to is another file's.
+/// Parses the id from a segment's file name. Returns `None` for other names, and for ids above `NUMBER_MAX`.
 pub(crate) fn segment_id(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(EXTENSION)?;
     let id = (digits.len() == 16).then(|| u64::from_str_radix(digits, 16).ok())?;
     id.filter(|id| *id <= NUMBER_MAX)
 }
 
-/// What the first frame of a segment says about the segment itself.
+/// The body of a segment's first frame.
 pub(crate) struct SegmentStart<'a> {
-    /// The length that the file was made with; it is never shorter later.
+    /// The file's length at creation. It never shrinks.
     pub(crate) capacity: u64,
-    /// What the log or the journal carries over.
+    /// State that the log or the journal carries over from the previous segment.
     pub(crate) carryover: &'a [u8],
 }
 

@@ -8,10 +8,10 @@
 //! end        kind u8 = 2 | length u32 | sealed( records u64 | chunks u64 | BLAKE3 of the file before )   | crc32
 //! signature  kind u8 = 3 | length u32 | public key 32 | Ed25519( context | BLAKE3 of the file before )   | crc32
 //! ```
-//! Every chunk is sealed with a key derived from the snapshot key and the header, and bound to its number and kind: a chunk that was cut,
-//! changed, moved or taken from another snapshot does not open, and no record of it is returned. Nothing follows the signature, which
-//! whoever has no key can check ([`check`]): what the file says it is, and that no byte of it changed since it was signed.
-//! Memory does not grow with the file, neither when it is written nor when it is read.
+//! Every chunk is encrypted with a key derived from the snapshot key and the header, and bound to its number and kind. A chunk
+//! that was truncated, modified, moved or copied from another snapshot fails to decrypt, and none of its records is returned. The
+//! signature comes last and covers the whole file; [`check`] verifies it without the snapshot key. Reading and writing use
+//! constant memory.
 
 mod header;
 mod reader;
@@ -33,15 +33,13 @@ pub use self::{
 };
 use crate::disk::{self, Disk, DiskFile};
 
-/// The newest format of snapshots that this release reads and writes: from 3 on there are records of secrets that change by themselves, from 4
-/// on of the journal's archive, from 5 on of entities, certificate authorities and what is signed for SSH, from 6 on of values that somebody keeps
-/// by cancelling their rotation, from 7 on of decisions whose role ids the journal masks, from 8 on of Vault policies that are stored as written,
-/// from 9 on of owners, from 10 on of timeline roles, witnesses and invitations,
-/// from 11 on of standby members, from 12 on of what identity providers stated about people, from 13 on of deleted environments,
-/// from 14 on of exposures, from 15 on of final answers, from 16 on of fingerprints of credentials, from 17 on of more change requests,
-/// from 18 on of operations on folders.
+/// The newest snapshot format that this release reads and writes. Each format added records: 3 automatic rotation, 4 the
+/// journal's archive, 5 entities, certificate authorities and SSH signing, 6 values retained by cancelling their rotation, 7
+/// decisions with role ids masked in the journal, 8 Vault policies stored as written, 9 owners, 10 timeline roles, witnesses and
+/// invitations, 11 standby members, 12 identity providers' claims about people, 13 deleted environments, 14 exposures, 15 final
+/// answers, 16 credential fingerprints, 17 more change requests, 18 folder operations.
 pub const FORMAT: u32 = 18;
-/// The oldest that it reads, and writes for clusters with members that read no newer one.
+/// The oldest format that this release reads. It is also written for clusters with members that read no newer one.
 pub const FORMAT_MIN: u32 = 2;
 
 /// The longest record.
@@ -52,7 +50,7 @@ const MAGIC: &[u8; 8] = b"HFSNAP01";
 const CHUNK_BYTES: usize = 1024 * 1024;
 /// What a chunk can hold at most, before compression: it was below `CHUNK_BYTES`, and one longest record was added.
 const CHUNK_BYTES_MAX: usize = CHUNK_BYTES + 4 + RECORD_BYTES_MAX;
-/// The same sealed, where the records did not compress.
+/// The maximum size of an encrypted chunk, allowing for incompressible records.
 const SEALED_BYTES_MAX: usize = CHUNK_BYTES_MAX + CHUNK_BYTES_MAX / 16 + 1024;
 const PREFIX_BYTES: usize = MAGIC.len() + 4;
 const RECORDS: u8 = 1;
@@ -65,20 +63,20 @@ const SECTION_OVERHEAD_BYTES: usize = SECTION_HEADER_BYTES + 4;
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/snapshot signature";
 const KEY_CONTEXT: &str = "holdfast/v1/snapshot chunks";
 
-/// What a verified snapshot holds.
+/// A summary of a written or verified snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotSummary {
     /// Records in it.
     pub records: u64,
     /// Bytes of the file.
     pub bytes: u64,
-    /// BLAKE3 of the file before its signature: stands for the whole snapshot.
+    /// BLAKE3 of the file up to its signature. Identifies the snapshot.
     pub digest: [u8; 32],
-    /// Whose signature it bears.
+    /// The key that signed it.
     pub signer: PublicKey,
 }
 
-/// Why a snapshot was not written or read.
+/// An error from writing or reading a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// The file is not a snapshot.
@@ -87,7 +85,7 @@ pub enum SnapshotError {
         /// The file.
         path: PathBuf,
     },
-    /// A release that does not exist yet for this one.
+    /// The snapshot was written by a newer release.
     #[error("snapshot {path} was written by a newer holdfast (format {format}, this one reads up to {FORMAT})", path = path.display())]
     Newer {
         /// The file.
@@ -95,7 +93,7 @@ pub enum SnapshotError {
         /// Its format.
         format: u32,
     },
-    /// The form of an unreleased build.
+    /// The snapshot has the format of an unreleased build.
     #[error("snapshot {path} has format {format}, which no release wrote: this one reads {FORMAT_MIN} to {FORMAT}", path = path.display())]
     Older {
         /// The file.
@@ -103,12 +101,12 @@ pub enum SnapshotError {
         /// Its format.
         format: u32,
     },
-    /// The file ends before the snapshot does.
+    /// The file is truncated.
     #[error("snapshot {path} is cut short at byte {offset}: use another snapshot", path = path.display())]
     Truncated {
         /// The file.
         path: PathBuf,
-        /// Where something is missing.
+        /// The offset at which data is missing.
         offset: u64,
     },
     /// The chunks were sealed with another key.
@@ -117,27 +115,27 @@ pub enum SnapshotError {
         /// The file.
         path: PathBuf,
     },
-    /// The file is not what was written.
+    /// The file is corrupt.
     #[error("snapshot {path} is damaged at byte {offset}: {why}; use another snapshot", path = path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
         /// Where the damaged part starts.
         offset: u64,
-        /// How it shows.
+        /// A description of the corruption.
         why: String,
     },
-    /// A record that no snapshot can hold.
+    /// A record exceeds [`RECORD_BYTES_MAX`].
     #[error("a record of {0} bytes does not fit a snapshot, at most {RECORD_BYTES_MAX} are allowed")]
     RecordTooLong(usize),
-    /// The disk refused.
+    /// An I/O operation failed.
     #[error("{action} snapshot {path}: {source}", path = path.display())]
     Io {
-        /// What was being tried.
+        /// The operation that failed.
         action: &'static str,
         /// The file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The underlying error.
         source: io::Error,
     },
 }
@@ -153,16 +151,16 @@ impl SnapshotError {
     }
 }
 
-/// Reads what a snapshot says it is, without its key. Believe it once [`check`] or [`SnapshotReader::verify`] has passed.
+/// Reads a snapshot's header without its key. It is unauthenticated until [`check`] or [`SnapshotReader::verify`] has passed.
 ///
 /// # Errors
-/// When the file is no snapshot, of a newer release, or damaged in its header.
+/// If the file is not a snapshot, has an unsupported format, or has a corrupt header.
 pub fn read_header(disk: &dyn Disk, path: &Path) -> Result<SnapshotHeader, SnapshotError> {
     let file = disk.open(path).map_err(SnapshotError::io("opening", path))?;
     header::read(&*file, path).map(|(header, _)| header)
 }
 
-/// What the writer and the reader seal and open chunks with.
+/// The key and associated data for encrypting a snapshot's chunks.
 struct ChunkCipher {
     key: Key,
     header_hash: [u8; 32],

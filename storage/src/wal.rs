@@ -27,10 +27,10 @@ use crate::{
     workers,
 };
 
-/// The longest payload of one entry. Batches are cut far below it; it bounds what a damaged length can ask for.
+/// The maximum payload of one entry. Batches stay far below it; it bounds the allocation for a corrupt length.
 pub const ENTRY_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// How the log is kept.
+/// Options for opening the log.
 #[derive(Clone)]
 pub struct WalOptions {
     /// Bytes in a segment. A longer entry gets a longer segment for itself.
@@ -39,7 +39,7 @@ pub struct WalOptions {
     pub cache_bytes: usize,
     /// Payload bytes that may wait for the writer before [`Wal::append`] blocks its caller.
     pub queue_bytes_max: usize,
-    /// Where nonces come from.
+    /// The source of nonces.
     pub entropy: Arc<dyn Entropy>,
 }
 
@@ -54,16 +54,16 @@ impl Default for WalOptions {
     }
 }
 
-/// What the log held when it was opened.
+/// The state of the log after recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
     /// The newest vote.
     pub vote: Option<Bytes>,
     /// The newest committed position that reached the disk; it may be older than the last one saved.
     pub committed: Option<Bytes>,
-    /// Through which index entries were purged, and what was saved with that.
+    /// The last purged index, and the metadata saved with it.
     pub purged: Option<(u64, Bytes)>,
-    /// The index of the oldest entry, nothing where the log holds none.
+    /// The index of the oldest entry, or `None` if the log is empty.
     pub first_index: Option<u64>,
     /// The newest entry.
     pub last: Option<(u64, Bytes)>,
@@ -80,21 +80,21 @@ pub struct WalStats {
     pub entries: u64,
     /// Payload bytes of those entries.
     pub bytes: u64,
-    /// Bytes of all segments in use, unused room included.
+    /// Bytes of all segments in use, including their free space.
     pub live_bytes: u64,
     /// Segments in use.
     pub segments: u64,
     /// Payload bytes that wait for the writer.
     pub queued_bytes: u64,
-    /// Whether the next segment is made already. If not for long, the disk is full: see `spare_failure`.
+    /// Whether the next segment is preallocated. If it stays false, the disk may be full: see `spare_failure`.
     pub spare_ready: bool,
-    /// Why the next segment could not be made ahead. Not fatal until the current one is full.
+    /// Why preallocation failed. Not fatal until the current segment is full.
     pub spare_failure: Option<String>,
 }
 
-/// What happens when a request is durable, or is not going to be.
+/// A callback that runs when a request is durable or has failed.
 ///
-/// It is called exactly once: a request that is dropped unanswered is answered with an error.
+/// It runs exactly once: dropping it uncalled reports an error.
 pub struct Completion(Option<Callback>);
 
 type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
@@ -105,21 +105,21 @@ impl Completion {
         Completion(Some(Box::new(callback)))
     }
 
-    /// For a request whose durability nobody waits for.
+    /// A callback that discards the result.
     #[must_use]
     pub fn ignore() -> Completion {
         Completion::new(|_| ())
     }
 
-    /// A request and the channel on which its answer arrives.
+    /// Returns a callback and the channel that receives its result.
     #[must_use]
     pub fn channel() -> (Completion, std::sync::mpsc::Receiver<io::Result<()>>) {
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
-        // A receiver that is gone does not want the answer.
+        // The receiver may have been dropped.
         (Completion::new(move |result| drop(sender.send(result))), receiver)
     }
 
-    /// Answers the request.
+    /// Completes the request with `result`.
     pub fn call(mut self, result: io::Result<()>) {
         if let Some(callback) = self.0.take() {
             callback(result);
@@ -141,7 +141,7 @@ impl std::fmt::Debug for Completion {
     }
 }
 
-/// The records of a frame's body, encoded again.
+/// Decodes and re-encodes the records of a frame body, for fuzzing.
 pub(crate) fn roundtrip_body(body: Bytes) -> Option<Vec<u8>> {
     let mut encoded = Vec::new();
     records::Record::decode_all(body)?.iter().for_each(|record| record.encode(&mut encoded));
@@ -153,11 +153,11 @@ pub(crate) fn roundtrip_body(body: Bytes) -> Option<Vec<u8>> {
 pub struct Wal(Arc<Inner>);
 
 impl Wal {
-    /// Opens the log in `dir`, or starts one where there is none, and starts its threads.
+    /// Opens or creates the log in `dir`, and starts its threads.
     ///
     /// # Errors
-    /// When something that had been durable is damaged or missing, was sealed with another key or by a newer release, or the
-    /// disk refuses. Nothing is truncated then.
+    /// If durable data is corrupt or missing, was encrypted with another key or written by a newer release, or on an I/O error.
+    /// Nothing is truncated then.
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -202,8 +202,8 @@ impl Wal {
         self.shared().submit(Operation::Vote(vote), done);
     }
 
-    /// Saves the committed position; it is written with the next request, or when the log has been idle for a while, and becomes
-    /// durable with the next request that does.
+    /// Saves the committed position without a sync. It is written with the next request, or when the log has been idle for a
+    /// while, and becomes durable with the next sync.
     pub fn save_committed(&self, committed: Bytes) {
         self.shared().submit(Operation::Committed(committed), Completion::ignore());
     }
@@ -219,11 +219,11 @@ impl Wal {
         self.shared().submit(Operation::Purge(index, meta), done);
     }
 
-    /// Entries from `from` on, below `to_exclusive`, without a hole, until `max_bytes` of payload are reached; at least one
-    /// if there is one. Empty where `from` is beyond the last entry.
+    /// Reads consecutive entries in `from..to_exclusive`, up to `max_bytes` of payload but at least one. Empty if `from` is past
+    /// the last entry.
     ///
     /// # Errors
-    /// When `from` was purged, or the disk does not give back what was written.
+    /// If `from` was purged, or a frame is unreadable or corrupt.
     pub fn read(&self, from: u64, to_exclusive: u64, max_bytes: usize) -> io::Result<Vec<(u64, Bytes)>> {
         self.shared().read(from, to_exclusive, max_bytes)
     }
@@ -234,13 +234,13 @@ impl Wal {
         self.shared().state.lock().view.last()
     }
 
-    /// The index of the oldest entry, nothing where there is none.
+    /// The index of the oldest entry, or `None` if the log is empty.
     #[must_use]
     pub fn first_index(&self) -> Option<u64> {
         self.shared().state.lock().view.first_index()
     }
 
-    /// The index that the next entry must have, nothing where any will do because there has never been one.
+    /// The index that the next entry must have, or `None` if the log is new and accepts any.
     #[must_use]
     pub fn next_index(&self) -> Option<u64> {
         self.shared().state.lock().view.next_index()
@@ -258,7 +258,7 @@ impl Wal {
         self.shared().state.lock().view.committed.clone()
     }
 
-    /// Through which index entries were purged, durable or not, and what was saved with that.
+    /// The last purged index, durable or not, and the metadata saved with it.
     #[must_use]
     pub fn purged(&self) -> Option<(u64, Bytes)> {
         self.shared().state.lock().view.purged.clone()
@@ -270,13 +270,13 @@ impl Wal {
         self.shared().state.lock().failure.clone()
     }
 
-    /// How long the write that is under way has taken so far, none where the disk has nothing to do. When it grows, the disk hangs.
+    /// The elapsed time of the current write, or `None` if idle. A growing value indicates a hung disk.
     #[must_use]
     pub fn stalled_for(&self) -> Option<Duration> {
         self.shared().stopwatch().elapsed()
     }
 
-    /// The longest write since this was asked last, the one under way included; zero where there was none.
+    /// The longest write since the last call, including the current one. Zero if there was none.
     #[must_use]
     pub fn slowest_write(&self) -> Duration {
         self.shared().stopwatch().take_longest()
@@ -305,7 +305,7 @@ impl Wal {
         self.shared().state.lock().view.shrink_cache(keep_bytes)
     }
 
-    /// Writes what is queued, and ends the threads. Requests made after that are answered with an error.
+    /// Writes the queued requests and stops the threads. Later requests fail.
     pub fn close(self) {
         self.0.close();
     }

@@ -1,15 +1,15 @@
-//! Work that is done on a thread of its own, a little behind whoever brings it.
+//! A bounded queue of jobs that a dedicated thread processes in order.
 
 use crate::workers;
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
-/// Somebody who works off what he is given. Dropped, he has done what he was given so far.
+/// Passes jobs `W` to a worker `D`, which may fail with `E`. Dropping the queue waits for the pending jobs.
 pub(crate) struct WorkQueue<W, D, E>(State<W, D, E>);
 
 enum State<W, D, E> {
-    /// In a simulation: whoever brings it does it.
+    /// In a simulation, jobs run on the caller's thread.
     Inline {
         worker: D,
         step: fn(&mut D, W) -> Result<(), E>,
@@ -22,7 +22,7 @@ enum State<W, D, E> {
 }
 
 impl<W: Send + 'static, D: Send + 'static, E: Send + 'static> WorkQueue<W, D, E> {
-    /// Starts a thread, where there are threads. So much work may wait as `ahead` says.
+    /// Starts the thread, except in a simulation. Up to `capacity` jobs can be queued.
     pub(crate) fn start(name: &str, capacity: usize, mut worker: D, step: fn(&mut D, W) -> Result<(), E>) -> io::Result<Self> {
         if workers::are_simulated() {
             return Ok(WorkQueue(State::Inline { worker, step }));
@@ -35,7 +35,8 @@ impl<W: Send + 'static, D: Send + 'static, E: Send + 'static> WorkQueue<W, D, E>
         Ok(WorkQueue(State::Thread { queue, thread }))
     }
 
-    /// Hands work over; waits where too much of it waits already. Fails with why he has ended, the first time.
+    /// Submits a job, and blocks while the queue is full. After a failure, it returns the worker's error once, and then
+    /// `Err(None)`.
     pub(crate) fn submit(&mut self, job: W) -> Result<(), Option<E>> {
         match &mut self.0 {
             State::Inline { worker, step } => {
@@ -50,7 +51,7 @@ impl<W: Send + 'static, D: Send + 'static, E: Send + 'static> WorkQueue<W, D, E>
         }
     }
 
-    /// Waits until all is done, and gives back who did it.
+    /// Waits for all jobs, and returns the worker.
     pub(crate) fn finish(&mut self) -> Result<D, Option<E>> {
         match std::mem::replace(&mut self.0, State::Stopped) {
             State::Inline { worker, .. } => Ok(worker),
@@ -63,7 +64,7 @@ impl<W: Send + 'static, D: Send + 'static, E: Send + 'static> WorkQueue<W, D, E>
     }
 }
 
-/// What he holds is let go of before whoever holds him goes on.
+/// Joins the thread, so that the worker's resources are released before the owner continues.
 impl<W, D, E> Drop for WorkQueue<W, D, E> {
     fn drop(&mut self) {
         if let State::Thread { queue, thread } = std::mem::replace(&mut self.0, State::Stopped) {

@@ -1,50 +1,51 @@
-//! Who does the work that waits for a disk: threads of its own, or, in a simulation, the one thread that there is.
+//! Runs blocking disk work on worker threads, or on the single thread of a simulation.
 //!
-//! A simulation says once for its thread that there are no others ([`simulate`]). What is opened on that thread from then on hands its
-//! work over in steps, and the simulation decides when each is taken; what would wait for another thread does the work itself.
+//! A simulation calls [`simulate`] once. Components opened on that thread afterwards register their work as steps, which the
+//! simulation schedules. Work that would wait for another thread runs inline.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// Works off what is queued.
+/// Processes the queued work.
 pub type Step = Box<dyn FnMut() + Send>;
-/// Says that something is queued. Dropped when nothing will be queued any more.
+/// Signals that work is queued. Dropped when no more will be.
 pub type Wake = Box<dyn Fn() + Send + Sync>;
-/// Takes a step over, to be taken some time after each wake.
+/// Registers a step, which then runs some time after each wake.
 pub type Scheduler = Rc<dyn Fn(Step) -> Wake>;
 
-/// Threads that help with [`side_by_side`], for all its callers together. More than a small machine has cores: most wait for the disk.
+/// Maximum helper threads across all calls of [`parallel_map`]. More than a small machine has cores, since most wait for the
+/// disk.
 const HELPERS_MAX: usize = 7;
-/// How many of them there are.
+/// The current number of helper threads.
 static HELPERS: AtomicUsize = AtomicUsize::new(0);
-/// About a tenth of what a thread gets that answers requests, when there is too much to do for all.
+/// The nice value of background threads. Under contention they get about a tenth of a request thread's CPU share.
 pub(crate) const BACKGROUND_NICE: i32 = 10;
 
 thread_local! {
     static SCHEDULER: RefCell<Option<Scheduler>> = const { RefCell::new(None) };
 }
 
-/// From now on there are no other threads for what this one opens.
+/// Enables simulation: components opened on this thread from now on spawn no threads.
 pub fn simulate(scheduler: Scheduler) {
     SCHEDULER.with_borrow_mut(|current| *current = Some(scheduler));
 }
 
-/// Whether this thread is the only one there is.
+/// Whether this thread runs a simulation.
 #[must_use]
 pub fn are_simulated() -> bool {
     SCHEDULER.with_borrow(Option::is_some)
 }
 
-/// From now on the work of this thread waits while others have some: the more so, the higher `by` is, 19 at most.
+/// Sets this thread's nice value. Higher values, up to 19, mean lower priority.
 pub fn lower_priority(nice: i32) {
     if let Err(error) = rustix::process::setpriority_process(None, nice) {
         tracing::debug!(%error, "the priority of a background thread could not be lowered");
     }
 }
 
-/// A place among the helpers, until it is dropped.
+/// A permit for one helper thread, released on drop.
 struct HelperPermit;
 
 impl HelperPermit {
@@ -60,7 +61,7 @@ impl Drop for HelperPermit {
     }
 }
 
-/// What `work` makes of each job, in their order. Threads that give way to all others help this one, as many as can be had.
+/// Maps `work` over `jobs` and returns the results in order. Uses this thread and any available low-priority helpers.
 pub(crate) fn parallel_map<J: Sync, T: Send>(jobs: &[J], work: impl Fn(&J) -> T + Sync) -> Vec<T> {
     let next = AtomicUsize::new(0);
     let run_jobs = || {
@@ -87,7 +88,7 @@ pub(crate) fn parallel_map<J: Sync, T: Send>(jobs: &[J], work: impl Fn(&J) -> T 
     })
 }
 
-/// Hands a step over to the simulation of this thread; none where there are other threads.
+/// Registers a step with this thread's simulation. Returns `None` outside a simulation.
 pub(crate) fn register_step(step: Step) -> Option<Wake> {
     let scheduler = SCHEDULER.with_borrow(Clone::clone);
     scheduler.map(|scheduler| scheduler(step))

@@ -1,17 +1,17 @@
-//! What holds for every outside system: a limit of time, input that makes sense, and no way for Holdfast to lock itself out.
+//! Guards for every rotation target: a timeout, input validation, and protection against locking out the administrator.
 
 use crate::generate::PasswordPolicy;
 use crate::{Login, Privileges, RotationTarget, TargetError, TargetFuture, panics};
 
-/// Shorter passwords are not looked for in errors: they would be found in any text.
+/// Shorter passwords are not redacted from errors, because they would match unrelated text.
 pub(crate) const REDACT_BYTES_MIN: usize = 6;
 
-/// An outside system behind the rules that all have in common.
+/// Wraps a rotation target in the common guards.
 pub(crate) struct BoundedTarget {
     target: Result<Box<dyn RotationTarget>, TargetError>,
-    /// Its name in errors.
+    /// The target's name in error messages.
     server: String,
-    /// Its administrator. Empty where it has none.
+    /// The administrator's user name, or empty.
     administrator: String,
 }
 
@@ -32,7 +32,7 @@ impl BoundedTarget {
         with_timeout(&self.server, future).await
     }
 
-    /// A user that may be locked or removed: the administrator is not one.
+    /// Validates a user name and rejects the administrator, who must not be locked or removed.
     fn check_not_admin<'u>(&self, user: &'u str) -> Result<&'u str, TargetError> {
         if !user.is_empty() && user == self.administrator {
             return Err(TargetError::Refused(format!(
@@ -129,7 +129,7 @@ impl RotationTarget for BoundedTarget {
     }
 }
 
-/// The answer of `server`, unless it takes too long or its driver panics.
+/// Awaits a call to `server`, and turns a timeout or a driver panic into an error.
 pub(crate) async fn with_timeout<T>(server: &str, future: TargetFuture<'_, T>) -> Result<T, TargetError> {
     let timed_out = || {
         let seconds = TargetError::TIMEOUT.as_secs();
@@ -152,7 +152,7 @@ fn validate_user(user: &str) -> Result<&str, TargetError> {
     Ok(user)
 }
 
-/// Refuses a password that is empty or holds a zero byte: some systems take the first for no password, and cut the second short.
+/// Validates the user name and the password. Some systems treat an empty password as none, and truncate one at a zero byte.
 fn validate_login(login: &Login) -> Result<(), TargetError> {
     validate_user(&login.user)?;
     let password = login.password.expose();
@@ -165,7 +165,7 @@ fn validate_login(login: &Login) -> Result<(), TargetError> {
     Ok(())
 }
 
-/// The fault without the password, should the system have quoted it.
+/// Removes the password from the error, in case the target quoted it.
 fn redact(error: TargetError, login: &Login) -> TargetError {
     let password = String::from_utf8_lossy(login.password.expose());
     let mask = |text: String| if password.len() >= REDACT_BYTES_MIN { text.replace(&*password, "…") } else { text };

@@ -1,4 +1,4 @@
-//! The way to a server: a TCP connection, under TLS where nobody said otherwise.
+//! Opens TCP connections to a server, with TLS unless it is disabled.
 
 mod pinning;
 
@@ -20,11 +20,11 @@ use crate::{TargetError, Tls};
 
 const CA_ONLY_ADVICE: &str = "For a database with a CA of its own, you can use --verify-ca instead";
 
-/// Both directions of a connection, protected or not.
+/// A bidirectional stream, with or without TLS.
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
-/// Where a server is, and what its certificate has to show.
+/// A server's address and TLS configuration.
 pub(crate) struct Dialer {
     pub(crate) host: String,
     pub(crate) port: u16,
@@ -39,7 +39,7 @@ struct TlsConfig {
 }
 
 impl Dialer {
-    /// The way to `address`, which is `host:port`, or a host at its `usual_port`.
+    /// Creates a dialer for `address`, which is `host:port`, or a host with `default_port`.
     pub(crate) fn new(address: &str, default_port: u16, tls: &Tls) -> Result<Dialer, TargetError> {
         let (host, port) = host_and_port(address.trim(), default_port).ok_or_else(|| {
             TargetError::Refused(format!("invalid server address {address:?}: write it like db.example.com:{default_port}"))
@@ -109,15 +109,15 @@ impl Dialer {
         Ok(stream)
     }
 
-    /// As [`dial`](Wire::dial), for a server that carries out a command whenever it arrives. What has not left this machine when the connection is
-    /// given up never does: it could undo what was asked since.
+    /// Like [`dial`](Dialer::dial), but unsent data is discarded on close. Use it for servers that run a command however late it
+    /// arrives, which could undo a newer change.
     pub(crate) async fn dial_no_linger(&self) -> Result<TcpStream, TargetError> {
         let stream = self.dial().await?;
         stream.set_zero_linger().map_err(|error| self.unavailable(&error))?;
         Ok(stream)
     }
 
-    /// Puts TLS over the connection, unless it is off.
+    /// Performs the TLS handshake, unless TLS is off.
     pub(crate) async fn wrap_tls(&self, stream: TcpStream) -> Result<Box<dyn Duplex>, TargetError> {
         let Some(security) = &self.security else { return Ok(Box::new(stream)) };
         let name = ServerName::try_from(self.host.clone())
@@ -130,12 +130,12 @@ impl Dialer {
         Ok(Box::new(stream))
     }
 
-    /// Who may sign for the server. `None`: TLS is off.
+    /// The trusted CA certificates, or `None` if TLS is off.
     pub(crate) fn ca_certs(&self) -> Option<&[CertificateDer<'static>]> {
         self.security.as_ref().map(|security| security.ca_certs.as_slice())
     }
 
-    /// The server was not reached, or went away.
+    /// The error for an unreachable server or a lost connection.
     pub(crate) fn unavailable(&self, cause: &dyn Display) -> TargetError {
         TargetError::Unavailable(format!(
             "{self} does not answer ({cause}): check that it runs, and that it can be reached from this node"
@@ -149,7 +149,7 @@ impl Dialer {
         ))
     }
 
-    /// What a failed handshake means, if it is one that will fail again.
+    /// Explains a permanent TLS failure. Returns `None` for other errors.
     pub(crate) fn tls_error(&self, error: &(dyn Error + 'static)) -> Option<TargetError> {
         let why = match find_rustls_error(error)? {
             rustls::Error::InvalidCertificate(invalid) => match invalid {
@@ -226,7 +226,7 @@ fn host_and_port(address: &str, default_port: u16) -> Option<(String, u16)> {
             let (host, rest) = rest.split_once(']')?;
             (host, if rest.is_empty() { None } else { Some(rest.strip_prefix(':')?) })
         }
-        // More than one colon and no brackets: an address of IPv6 by itself.
+        // Several colons without brackets are a bare IPv6 address.
         None => match address.rsplit_once(':') {
             Some((host, port)) if !host.contains(':') => (host, Some(port)),
             _ => (address, None),
@@ -238,7 +238,7 @@ fn host_and_port(address: &str, default_port: u16) -> Option<(String, u16)> {
     is_host.then(|| (host.to_owned(), port))
 }
 
-/// The reason of TLS within an error: drivers and the standard library wrap it.
+/// Finds the rustls error in a chain of driver and I/O errors.
 fn find_rustls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
     let mut next = Some(error);
     while let Some(error) = next {

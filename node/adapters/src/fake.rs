@@ -1,4 +1,4 @@
-//! An outside system in memory, for tests of whoever uses [`Outside`]. It keeps the same promises, and fails when it is told to.
+//! An in-memory [`RotationTarget`] for tests, with fault injection. It passes the same conformance suite as the real ones.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -10,18 +10,18 @@ use crate::bounded::BoundedTarget;
 use crate::login_error::{LoginError, is_accepted};
 use crate::{Login, Privileges, RotationTarget, TargetError, TargetFuture};
 
-/// What everybody sees of one system. Clones are the same system.
+/// A handle to a fake system. Clones share its state.
 #[derive(Clone, Default)]
 pub struct FakeTarget(Arc<Mutex<System>>);
 
-/// What happens to a call instead of an answer.
+/// A fault to inject into one call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InjectedFault {
     /// The call does not arrive.
     RequestLost,
-    /// The call is carried out, and nobody hears of it.
+    /// The call is applied, but its response is lost.
     ResponseLost,
-    /// The system says no, with this text.
+    /// The call is rejected with this message.
     Refused(String),
 }
 
@@ -40,12 +40,12 @@ struct User {
     is_locked: bool,
     sessions: u32,
     privileges: BTreeSet<String>,
-    /// Another user whose rights it has, too.
+    /// The user or role from which it inherits privileges.
     parent: Option<String>,
     until_unix: Option<u64>,
 }
 
-/// The system as one administrator sees it.
+/// A client of the fake, with one administrator's credentials.
 struct FakeClient {
     fake: FakeTarget,
     administrator: Login,
@@ -60,7 +60,7 @@ impl FakeTarget {
         fake
     }
 
-    /// As [`crate::connect`] for a real one.
+    /// Creates a client, as [`crate::connect`] does for a real system.
     #[must_use]
     pub fn connect(&self, administrator: Login) -> Box<dyn RotationTarget> {
         let user = administrator.user.clone();
@@ -68,18 +68,18 @@ impl FakeTarget {
         Box::new(BoundedTarget::new(Ok(client), "the twin".to_owned(), user))
     }
 
-    /// Somebody makes a user by hand.
+    /// Creates a user directly, bypassing Holdfast.
     pub fn add_user(&self, user: &str, password: &str) {
         let password = Some(SecretBytes::from(password.to_owned()));
         self.0.lock().users.insert(user.to_owned(), User { password, ..User::default() });
     }
 
-    /// Somebody gives a user a right by hand. Makes a role where there is no such user.
+    /// Grants a privilege directly. Creates a role if the user does not exist.
     pub fn grant(&self, user: &str, privilege: &str) {
         self.0.lock().users.entry(user.to_owned()).or_default().privileges.insert(privilege.to_owned());
     }
 
-    /// An application logs in and stays. Answers whether it got in and has this right.
+    /// Simulates an application login. Opens a session and returns true if the login succeeds and the user has `privilege`.
     pub fn open_session(&self, user: &str, password: &str, privilege: &str) -> bool {
         let mut system = self.0.lock();
         if system.is_stopped || system.authenticate(user, password.as_bytes()).is_err() {
@@ -96,13 +96,13 @@ impl FakeTarget {
         false
     }
 
-    /// How many applications have logged in as a user and stayed.
+    /// The number of open sessions of `user`.
     #[must_use]
     pub fn sessions(&self, user: &str) -> u32 {
         self.0.lock().users.get(user).map_or(0, |user| user.sessions)
     }
 
-    /// Every user that can log in now, with its password: in the end of a rotation there is to be one.
+    /// Returns every user that can log in, with its password. A finished rotation should leave only one of its users.
     #[must_use]
     pub fn active_logins(&self) -> Vec<(String, String)> {
         let system = self.0.lock();
@@ -113,30 +113,30 @@ impl FakeTarget {
         .collect()
     }
 
-    /// When a user that was made for a while ends, in seconds since 1970.
+    /// The expiry of a dynamic user, in Unix seconds.
     #[must_use]
     pub fn until_unix(&self, user: &str) -> Option<u64> {
         self.0.lock().users.get(user)?.until_unix
     }
 
-    /// The system does not answer until [`Twin::start`].
+    /// Makes the system unreachable until [`FakeTarget::start`].
     pub fn stop(&self) {
         self.0.lock().is_stopped = true;
     }
 
-    /// The system answers again.
+    /// Makes the system reachable again.
     pub fn start(&self) {
         self.0.lock().is_stopped = false;
     }
 
-    /// The system answers again, and nothing more goes wrong.
+    /// Makes the system reachable and discards pending faults.
     pub fn clear_faults(&self) {
         let mut system = self.0.lock();
         system.is_stopped = false;
         system.faults.clear();
     }
 
-    /// What happens to the next calls, one each.
+    /// Queues faults for the next calls, one per call.
     pub fn inject_faults(&self, faults: impl IntoIterator<Item = InjectedFault>) {
         self.0.lock().faults.extend(faults);
     }
@@ -172,7 +172,7 @@ impl System {
 }
 
 impl FakeClient {
-    /// One call, with what is to go wrong.
+    /// Runs one call, applying the next injected fault.
     fn call<T>(&self, step: &str, user: &str, act: impl FnOnce(&mut System) -> Result<T, TargetError>) -> Result<T, TargetError> {
         let mut system = self.fake.0.lock();
         let unavailable = || Err(TargetError::Unavailable("the twin does not answer: start it".to_owned()));

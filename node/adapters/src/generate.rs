@@ -1,20 +1,20 @@
-//! New passwords, API keys and tokens. Each that the rules allow is as likely as any other.
+//! Generates passwords, API keys and tokens, uniformly among the values that the rules allow.
 
 use storage_crypto::entropy::random;
 use storage_crypto::{Entropy, SecretBytes};
 use zeroize::Zeroizing;
 
-/// Shortest and longest value that is made.
+/// The allowed lengths of a generated value.
 const LENGTHS: std::ops::RangeInclusive<usize> = 8..=4096;
-/// Characters that people take for one another in many fonts.
+/// Characters that are easily confused in many fonts.
 const LOOK_ALIKES: &str = "0O1lI";
-/// In a URL, in a file of settings and between the quotes of a shell these stand for themselves.
+/// Symbols that need no escaping in URLs, configuration files or quoted shell strings.
 const SYMBOLS: &str = "*+,-.=_~";
 const LOWER: &str = "abcdefghijklmnopqrstuvwxyz";
 const UPPER: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const DIGITS: &str = "0123456789";
 
-/// A kind of character.
+/// A character class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
     /// `a` to `z`.
@@ -38,14 +38,14 @@ impl Class {
     }
 }
 
-/// How a password is made.
+/// Rules for generating a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Password {
-    /// How many characters.
+    /// The number of characters.
     pub length: usize,
-    /// At least one of each is in it, and nothing else.
+    /// The classes to use. Each appears at least once.
     pub classes: Vec<Class>,
-    /// Whether `0`, `O`, `1`, `l` and `I` may be in it. People who type a password are glad without them.
+    /// Whether to allow `0`, `O`, `1`, `l` and `I`, which are easy to misread.
     pub look_alikes: bool,
 }
 
@@ -57,10 +57,10 @@ impl Default for Password {
 }
 
 impl Password {
-    /// A new password.
+    /// Generates a password.
     ///
     /// # Errors
-    /// When nothing can be made by these rules.
+    /// If the length is out of bounds, or there are no classes.
     pub fn generate(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
         self.generate_with_min(1, entropy)
     }
@@ -73,7 +73,7 @@ impl Password {
         };
         let classes: Vec<String> = self.classes.iter().map(usable).collect();
         let alphabet: Vec<u8> = build_alphabet(&classes)?;
-        // Whole passwords are thrown away until one has all classes: putting them in by hand would make some passwords likelier than others.
+        // Rejection sampling: inserting the required characters instead would bias the distribution.
         loop {
             let password = random_chars(&alphabet, self.length, entropy);
             if classes.iter().all(|class| password.iter().filter(|byte| class.as_bytes().contains(byte)).count() >= count) {
@@ -93,7 +93,8 @@ pub struct PasswordPolicy {
 }
 
 impl PasswordPolicy {
-    /// Symbols, the smallest class, are about one in nine characters. With this many characters for each required one, few tries fail.
+    /// The password length per required character of a class. Symbols, the smallest class, are about one in nine characters, so
+    /// rejection sampling needs few tries.
     const LENGTH_PER_REQUIRED: usize = 10;
 
     /// A new password that the policy accepts, with all classes and at least the default length.
@@ -108,7 +109,7 @@ impl PasswordPolicy {
     }
 }
 
-/// What a token consists of.
+/// The character set of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alphabet {
     /// `0` to `9` and `a` to `f`.
@@ -119,14 +120,14 @@ pub enum Alphabet {
     Url,
 }
 
-/// How an API key or a token is made.
+/// Rules for generating an API key or a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
-    /// What it begins with, so that people and scanners know it again.
+    /// A fixed prefix, by which people and scanners recognize the token.
     pub prefix: String,
-    /// How many characters by chance follow.
+    /// The number of random characters after the prefix.
     pub length: usize,
-    /// Which characters.
+    /// The character set.
     pub alphabet: Alphabet,
 }
 
@@ -169,9 +170,9 @@ fn build_alphabet(classes: &[String]) -> Result<Vec<u8>, String> {
     if alphabet.is_empty() { Err("a password needs at least one class of characters".to_owned()) } else { Ok(alphabet) }
 }
 
-/// Characters by chance, each as likely as any other.
+/// Returns `length` uniformly random characters from `alphabet`.
 fn random_chars(alphabet: &[u8], length: usize, entropy: &dyn Entropy) -> Zeroizing<Vec<u8>> {
-    // Bytes beyond the last full round of the alphabet would favour its beginning.
+    // Discard bytes from the largest multiple of the alphabet's size upwards, to avoid modulo bias.
     let unbiased = 256 - 256 % alphabet.len();
     let mut output = Zeroizing::new(Vec::with_capacity(length));
     while output.len() < length {

@@ -1,29 +1,28 @@
-//! Outside systems that choose the value of a key themselves, and the limits that hold for all of them.
+//! External systems that generate keys themselves, and the limits that apply to all of them.
 
 use storage_crypto::SecretBytes;
 
 use crate::bounded::{REDACT_BYTES_MIN, with_timeout};
 use crate::{TargetError, TargetFuture};
 
-/// Most keys of one user. Their ids are recorded before each request.
+/// Maximum number of keys per user. Their ids are recorded before each request.
 const KEYS_MAX: usize = 256;
-/// Longest id of a key.
 const ID_BYTES_MAX: usize = 128;
-/// Longest value of a key.
 const SECRET_BYTES_MAX: usize = 16 << 10;
 
-/// A system that issues keys. Every call ends within [`Fault::LIMIT`], and all but `issue` may be repeated.
+/// A system that issues keys. Every call returns within [`TargetError::TIMEOUT`], and all but `issue` are idempotent.
 pub trait KeyIssuer: Send + Sync {
-    /// Authenticates as the administrator, and answers with what is missing to rotate the keys of `users`.
+    /// Authenticates as the administrator, and returns the problems that prevent rotating the keys of `users`.
     fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>>;
 
-    /// All keys of `user`, whoever created them.
+    /// Lists all keys of `user`, including those that Holdfast did not create.
     fn list<'a>(&'a self, user: &'a str) -> TargetFuture<'a, KeyList>;
 
-    /// Creates a key, with `label` if the system keeps labels. After any fault, the key may exist.
+    /// Creates a key, with `label` if the system supports labels. The key may exist even after an error.
     fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> TargetFuture<'a, Key>;
 
-    /// The id of `key` if it works now. Its own `id` is empty unless the system needs that to authenticate.
+    /// Tests `key`, and returns its id if it currently works. The given `key.id` is empty unless the system needs it to
+    /// authenticate.
     fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> TargetFuture<'a, Option<String>>;
 
     /// Deletes a key. It succeeds if there is no such key.
@@ -34,7 +33,7 @@ pub trait KeyIssuer: Send + Sync {
 pub struct Key {
     /// The system's name for it. It is recorded in the audit log.
     pub id: String,
-    /// What authenticates.
+    /// The secret value.
     pub secret: SecretBytes,
 }
 
@@ -47,14 +46,14 @@ impl std::fmt::Debug for Key {
 /// The keys of one user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyList {
-    /// The id of each, and its label if the system says.
+    /// Each key's id, and its label if the system reports one.
     pub keys: Vec<(String, Option<String>)>,
     /// The most keys that the user can have.
     pub limit: Option<usize>,
 }
 
 impl Key {
-    /// Refuses what cannot be stored, or would put the value into the audit log. The text quotes nothing.
+    /// Rejects a key that cannot be stored, or would leak into the audit log. The error does not quote the key.
     pub(crate) fn validate(self) -> Result<Key, String> {
         if self.secret.expose().trim_ascii().is_empty() {
             return Err("an empty key".to_owned());
@@ -78,7 +77,7 @@ impl Key {
 }
 
 impl KeyList {
-    /// Refuses what cannot be recorded. The text quotes nothing.
+    /// Rejects a list that cannot be recorded. The error does not quote the list.
     pub(crate) fn validate(self) -> Result<KeyList, String> {
         if self.keys.len() > KEYS_MAX {
             return Err(format!("more than {KEYS_MAX} keys"));
@@ -95,7 +94,7 @@ fn check_id(id: &str) -> Result<(), String> {
     Err(format!("an id that is not 1 to {ID_BYTES_MAX} visible ASCII characters"))
 }
 
-/// An issuer behind a time limit, whose panic fails only the call.
+/// Wraps an issuer with a timeout, and turns its panics into errors.
 pub(crate) struct BoundedIssuer<T> {
     pub(crate) issuer: T,
     /// Its name in errors.
@@ -124,7 +123,7 @@ impl<T: KeyIssuer> KeyIssuer for BoundedIssuer<T> {
     }
 }
 
-/// The fault for a successful reply that is of no use. The reply may contain a key, so `what` never quotes it.
+/// The error for a successful but unusable reply. The reply may contain a key, so `what` never quotes it.
 pub(crate) fn malformed(server: &str, step: &str, what: &str) -> TargetError {
     TargetError::Refused(format!("{server} answered {step} with {what}"))
 }

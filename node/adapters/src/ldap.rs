@@ -1,11 +1,11 @@
-//! Directories (LDAP): whether a password is somebody's, and which groups he is in.
+//! LDAP authentication and group lookup.
 //!
-//! Nothing rotates there, so a directory is no [`Outside`](crate::Outside). A node asks it while somebody waits to be let in.
+//! Nothing is rotated here, so a directory is not a [`RotationTarget`](crate::RotationTarget). A node queries it during a login.
 //!
 //! Invariants:
-//! - **An empty password binds nobody.** Servers take it for no password at all, and say that all is well.
-//! - **No password is sent in clear**, except to a server on this machine.
-//! - What somebody calls himself is one value in a filter and in a distinguished name, whatever signs it has.
+//! - **An empty password never authenticates.** Servers treat it as an anonymous bind and report success.
+//! - **No password is sent in cleartext**, except to a loopback address.
+//! - A user name is always a single value in a filter or a distinguished name (DN), whatever characters it contains.
 
 mod filter;
 mod names;
@@ -27,69 +27,70 @@ use session::{Search, Server, Session};
 
 const BIND_ADVICE: &str = "correct binddn and bindpass";
 
-/// How long it may take to let somebody in, with all that is asked for that.
+/// Timeout for a whole login, including all its LDAP requests.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a server may take to answer one question, or to be reached, whatever the settings say.
+/// Default and upper bound for the connection and request timeouts.
 const TIMEOUT_MAX: Duration = Duration::from_secs(10);
-/// How long a server may take to be reached at first, where others can be asked instead.
+/// Connection timeout for the first pass over several servers.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(1);
-/// Most groups that somebody is in.
+/// Maximum number of groups per user.
 const GROUPS_MAX: usize = 1_000;
-/// Names that filters can have in place of somebody's: `{{.Username}}`.
+/// Template variables in filters, such as `{{.Username}}`.
 const USERNAME: &str = "Username";
 const USER_DN: &str = "UserDN";
 const USER_ATTR: &str = "UserAttr";
 
-/// Where a directory is, and how people and groups are found in it.
+/// Connection and search settings for an LDAP directory.
 pub struct Directory {
-    /// Addresses of its servers, with commas between: `ldaps://dc1.example.org`. The first that answers is asked.
+    /// Comma-separated server URLs, such as `ldaps://dc1.example.org`. The first that responds is used.
     pub url: String,
-    /// Whether TLS begins on a connection to `ldap://`. For a server on another machine it does in any case.
+    /// Whether to use StartTLS with `ldap://`. It is always used for a host that is not loopback.
     pub starttls: bool,
-    /// Who may sign for the servers, as PEM, and nobody else. `None`: the authorities that this machine believes.
+    /// The only trusted CA certificates, as PEM. `None` uses the system's roots.
     pub ca_pem: Option<String>,
     /// Whether a server that offers only TLS 1.2 is refused.
     pub requires_tls13: bool,
-    /// Who looks for people and groups. Without a password it is nobody in particular.
+    /// The account that searches for users and groups (`binddn`, `bindpass`). It is unused if either is empty.
     pub bind_login: Login,
-    /// Whether people are looked for even where nobody in particular does it. Otherwise their entry follows from their name.
+    /// Whether to search for the user anonymously if there is no bind account. Otherwise the bind name is derived from the user
+    /// name.
     pub discover_dn: bool,
-    /// Below which entry people are.
+    /// The base DN for user searches.
     pub user_dn: String,
-    /// The attribute that has their name.
+    /// The attribute that contains the user name.
     pub user_attr: String,
-    /// What finds somebody, with `{{.UserAttr}}` and `{{.Username}}`.
+    /// The user search filter, with `{{.UserAttr}}` and `{{.Username}}`.
     pub user_filter: String,
-    /// The domain behind their names, where they log in so: `ana@example.org`.
+    /// The domain of user principal names (UPNs) such as `ana@example.org`, or empty.
     pub upn_domain: String,
-    /// Below which entry groups are. Empty: nobody looks for groups.
+    /// The base DN for group searches. Empty disables them.
     pub group_dn: String,
-    /// What finds the groups of somebody, with `{{.UserDN}}` and `{{.Username}}`. Empty: nobody looks for groups.
+    /// The group search filter, with `{{.UserDN}}` and `{{.Username}}`. Empty disables the search.
     pub group_filter: String,
-    /// The attribute of what is found that has the name of the group.
+    /// The attribute of a search result that contains the group name.
     pub group_attr: String,
-    /// Whether nobody in particular looks for groups.
+    /// Whether to search for groups anonymously.
     pub anonymous_group_search: bool,
-    /// Whether Active Directory says the groups, also those by other groups.
+    /// Whether to use Active Directory's `tokenGroups`, which includes nested groups.
     pub use_token_groups: bool,
-    /// `never`, `finding`, `searching` or `always`: when entries lead to others.
+    /// When to dereference aliases: `never`, `finding`, `searching` or `always`.
     pub deref_aliases: String,
-    /// How many entries come at once; 0: all.
+    /// The page size for group searches; 0 disables paging.
     pub page_size: u32,
-    /// How long a server may take to be reached, and to answer one question.
+    /// The connection timeout and the request timeout.
     pub timeouts: [Duration; 2],
 }
 
-/// Somebody whom a directory knows, and whose password he has.
+/// An authenticated LDAP user.
 #[derive(Debug, PartialEq, Eq)]
 pub struct LdapUser {
-    /// The name by which he logs in, which nobody else has, whichever of several he has written.
+    /// The unique, canonical login name, regardless of the spelling that the user entered.
     pub name: String,
-    /// The name by which aliases of Vault know him.
+    /// The name in Vault's entity aliases.
     pub alias: String,
-    /// The names of his groups.
+    /// The names of the user's groups.
     pub groups: Vec<String>,
-    /// What else the user's entry says.
+    /// Further attributes of the user's entry.
     pub contact: Contact,
 }
 
@@ -104,20 +105,20 @@ pub struct Contact {
     pub email: String,
 }
 
-/// The ways to the servers of a directory.
+/// The addresses and TLS settings of a directory's servers.
 pub struct Servers(Vec<Server>);
 
-/// Whether a text is a filter in which `{{.Username}}` is known. Only the fuzz targets call it.
+/// Whether `text` is a valid filter whose only variable, if any, is `{{.Username}}`. Only the fuzz targets call it.
 #[doc(hidden)]
 #[must_use]
 pub fn is_filter(text: &str) -> bool {
     parse_filter(text, &[("Username", "ana")]).is_ok()
 }
 
-/// Refuses settings by which nobody could be asked: addresses, and names in filters that stand for nothing.
+/// Validates the server URLs, and the template variables in the filters.
 ///
 /// # Errors
-/// What is wrong, without any password.
+/// If one is invalid. The message contains no password.
 pub fn check(directory: &Directory) -> Result<(), String> {
     parse_urls(&directory.url, directory.starttls, &Tls::Off).map_err(|error| error.to_string())?;
     let check_filter =
@@ -126,10 +127,10 @@ pub fn check(directory: &Directory) -> Result<(), String> {
     check_filter("groupfilter", &directory.group_filter, &[USER_DN, USERNAME])
 }
 
-/// The ways to these addresses.
+/// Parses comma-separated LDAP URLs.
 fn parse_urls(url: &str, starttls: bool, tls: &Tls) -> Result<Vec<Server>, TargetError> {
     let parse = |url: &str| {
-        // It is kept and shown, so it is not even quoted.
+        // URLs are stored and displayed, so credentials are rejected, and not quoted in the error.
         if url.contains('@') {
             return Err(TargetError::Refused(
                 "an LDAP URL must not contain a user or password: use binddn and bindpass".to_owned(),
@@ -156,10 +157,10 @@ fn is_loopback(host: &str) -> bool {
 }
 
 impl Directory {
-    /// The ways to its servers. This may read the authorities of the machine from the disk.
+    /// Prepares the server list. This may read the system's root certificates from disk.
     ///
     /// # Errors
-    /// When an address or an authority cannot be used.
+    /// If a URL or a CA certificate is invalid.
     pub fn servers(&self) -> Result<Servers, TargetError> {
         let mut servers = parse_urls(&self.url, self.starttls, &Tls::Verified { ca_pem: self.ca_pem.clone() })?;
         if self.requires_tls13 {
@@ -168,10 +169,10 @@ impl Directory {
         Ok(Servers(servers))
     }
 
-    /// Whom the directory knows by this name and password: `None` where the name or the password is wrong, or he is shut out there.
+    /// Authenticates a user. Returns `None` if the name or the password is wrong, or the account is locked.
     ///
     /// # Errors
-    /// When no server answers, or the directory cannot be asked so.
+    /// If no server responds, or the directory rejects the configured binds or searches.
     pub async fn authenticate(&self, servers: &Servers, name: &str, password: &str) -> Result<Option<LdapUser>, TargetError> {
         if name.is_empty() || password.is_empty() {
             return Ok(None);
@@ -192,7 +193,8 @@ impl Directory {
     async fn log_in(&self, servers: &[Server], name: &str, password: &str) -> Result<Option<LdapUser>, TargetError> {
         let mut session = self.open(servers).await?;
         let user = if self.has_bind_login() || self.discover_dn {
-            // It is as many questions for each name, known or not, until a password is right: otherwise the time would tell which names are.
+            // Unknown users cause the same number of requests as wrong passwords, so that timing does not reveal which users
+            // exist.
             let Some(dn) = self.find_dn(&mut session, name).await? else {
                 let _ = session.try_bind(&self.bind_name(name), password).await;
                 return Ok(None);
@@ -202,7 +204,7 @@ impl Directory {
             }
             self.bind_for_search(&mut session).await?;
             let user = self.resolve_user(&mut session, dn, name).await?;
-            // Where nobody in particular looks for people, everybody looks for his groups himself.
+            // Without a bind account, rebind as the user for the group search.
             if !self.has_bind_login() && !session.try_bind(&user.dn, password).await? {
                 return Ok(None);
             }
@@ -223,7 +225,7 @@ impl Directory {
         Ok(Some(LdapUser { name: user.name, alias: user.alias, groups: groups.into_iter().collect(), contact }))
     }
 
-    /// A failure does not refuse the login, which has been checked by now.
+    /// Reads the contact attributes. Errors are ignored, because the user is already authenticated.
     async fn read_contact(&self, session: &mut Session, entry: &str) -> Contact {
         let found = session.search(self.base_search(entry, "displayName cn mail entryUUID objectGUID")).await.unwrap_or_default();
         let Some(entry) = found.first() else { return Contact::default() };
@@ -240,7 +242,7 @@ impl Directory {
         }
     }
 
-    /// A session with the first server that answers: one that answers soon, or else any.
+    /// Connects to the first server that responds. Several servers are first tried with a short timeout, then with the full one.
     async fn open(&self, servers: &[Server]) -> Result<Session, TargetError> {
         let [connect_timeout, request_timeout] =
             self.timeouts.map(|wanted| if wanted.is_zero() { TIMEOUT_MAX } else { wanted.min(TIMEOUT_MAX) });
@@ -273,7 +275,6 @@ impl Directory {
         matches!(error, TargetError::Unavailable(why) if why.ends_with(session::BUSY_ADVICE))
     }
 
-    /// Whether somebody in particular looks for people.
     fn has_bind_login(&self) -> bool {
         !self.bind_login.user.is_empty() && !self.bind_login.password.expose().is_empty()
     }
@@ -296,7 +297,7 @@ impl Directory {
         } else if self.group_dn.is_empty() || self.group_filter.is_empty() {
             Vec::new()
         } else {
-            // Case counts in some attributes by which groups list people, and not in those by which people are found.
+            // Some membership attributes are case-sensitive, unlike those used to find users.
             let names = [name.to_owned(), name.to_lowercase()];
             let filters = names.iter().map(|name| self.filter(&self.group_filter, &[(USER_DN, dn), (USERNAME, name.as_str())]));
             let filters = filters.collect::<Result<BTreeSet<_>, _>>()?;
@@ -305,7 +306,7 @@ impl Directory {
         };
         let names = found.iter().flat_map(|group| {
             let values = session::values(group, attribute);
-            // What has no such attribute is the group itself.
+            // Without the attribute, the entry's DN names the group.
             if values.is_empty() { vec![group.dn.clone()] } else { values }
         });
         let names: BTreeSet<String> = names.map(|name| common_name(&name)).collect();
@@ -315,7 +316,7 @@ impl Directory {
         Ok(names)
     }
 
-    /// The groups that Active Directory itself has found for somebody.
+    /// Resolves the user's `tokenGroups` in Active Directory.
     async fn token_groups(
         &self,
         session: &mut Session,
@@ -324,7 +325,7 @@ impl Directory {
         let entries = session.search(self.base_search(entry, "tokenGroups")).await?;
         let sids = entries.iter().flat_map(|entry| &entry.attributes).flat_map(|attribute| &attribute.vals);
         let sids: Vec<String> = sids.take(GROUPS_MAX + 1).filter_map(|id| format_sid(id)).collect();
-        // Everybody is in one at least. Somebody without his groups would lack what they deny.
+        // Every user has at least one group. Continuing without groups would bypass their deny rules.
         if sids.is_empty() {
             return Err(TargetError::Refused(format!(
                 "the LDAP server {} did not return the user's groups: allow the bind user to read tokenGroups",
@@ -342,7 +343,7 @@ impl Directory {
         parse_filter(text, variables).map_err(|why| TargetError::Refused(format!("invalid LDAP filter {text:?}: {why}")))
     }
 
-    /// A search below an entry for this attribute. `most` is how many entries are wanted; 0: all.
+    /// Builds a subtree search for `attribute`. A `size_limit` of 0 means no limit.
     fn subtree<'a>(&self, base: &'a str, filter: LdapFilter, attribute: &'a str, size_limit: i32) -> Search<'a> {
         let aliases = match self.deref_aliases.as_str() {
             "finding" => LdapDerefAliases::FindingBaseObj,
@@ -353,7 +354,7 @@ impl Directory {
         Search { base, is_base_only: false, filter, attribute, size_limit, aliases, page_size: 0 }
     }
 
-    /// A search for this entry itself, for this attribute.
+    /// Builds a base-scope search, which reads `attribute` from one entry.
     fn base_search<'a>(&self, dn: &'a str, attribute: &'a str) -> Search<'a> {
         let any = LdapFilter::Present("objectClass".to_owned());
         Search { is_base_only: true, ..self.subtree(dn, any, attribute, 0) }

@@ -1,12 +1,12 @@
-//! Outside systems that hold credentials: databases, and whatever speaks the webhook.
+//! Clients for external systems that hold credentials: databases and webhooks.
 //!
-//! One trait, [`Outside`], says what rotation and dynamic credentials ask of them. One suite of tests (`tests/conformance`) says what that
-//! means, and holds for every system and for [`twin::Twin`], the one in memory. [`generate`], [`ssh`] and [`tls`] make new values. [`ldap`] asks
-//! directories who somebody is. [`stores`] has the clients of other secret stores. [`KeyIssuer`] is for systems that choose the value
-//! of a key themselves.
+//! [`RotationTarget`] defines the operations that rotation and dynamic credentials need. The suite in `tests/conformance`
+//! specifies them for every implementation, including the in-memory [`fake::FakeTarget`]. [`generate`], [`ssh`] and [`tls`]
+//! generate new values. [`ldap`] authenticates users. [`stores`] has the clients of other secret stores. [`KeyIssuer`] is for
+//! systems that generate keys themselves.
 //!
 //! # This crate never
-//! writes a password to a disk or a log, waits without a bound, tries again by itself, or knows what a secret of Holdfast is.
+//! writes a password to a disk or a log, waits without a timeout, retries by itself, or knows about Holdfast's secrets.
 
 #![forbid(unsafe_code)]
 
@@ -37,9 +37,10 @@ pub use proto_cloud::http_client;
 pub use target::{Endpoint, Kind, Login, Privileges, RotationTarget, TargetError, TargetFuture, Tls};
 pub use webhook::HttpContext;
 
-/// The system at `place`, asked as its `administrator`. Nothing is opened yet: each call opens what it needs, and closes it.
+/// Creates a client for `endpoint` that logs in as `administrator`. It does not connect yet: each call opens and closes its own
+/// connections.
 ///
-/// A place that cannot be used at all is refused by each call, with the reason.
+/// If the endpoint is invalid, every call fails with the reason.
 #[must_use]
 pub fn connect(endpoint: Endpoint, administrator: Login, context: HttpContext) -> Box<dyn RotationTarget> {
     let user = if endpoint.kind == Kind::Webhook { String::new() } else { administrator.user.clone() };
@@ -53,7 +54,7 @@ pub fn connect(endpoint: Endpoint, administrator: Login, context: HttpContext) -
     Box::new(BoundedTarget::new(target, server, user))
 }
 
-/// A webhook that issues keys. The password of `signing` signs the requests.
+/// Creates a client for a webhook that issues keys. The password of `signer` signs the requests.
 ///
 /// # Errors
 /// When the address or the CA certificate cannot be used.
@@ -68,10 +69,10 @@ pub fn connect_key_webhook(
     Ok(Box::new(BoundedIssuer { issuer, server: "the webhook" }))
 }
 
-/// AWS IAM. The user of `administrator` is the id of an access key, and its password the secret.
+/// Creates a client for AWS IAM. The user of `administrator` is an access key id, and its password is the secret access key.
 ///
 /// # Errors
-/// When the address or the CA certificate cannot be used.
+/// If the address or the CA certificate is invalid.
 pub fn connect_aws_iam(
     address: &str,
     tls: &Tls,
@@ -82,7 +83,7 @@ pub fn connect_aws_iam(
     Ok(Box::new(BoundedIssuer { issuer: stores::iam::Iam::new(address, administrator, context)?, server: stores::iam::NAME }))
 }
 
-/// For the fuzz target: the keys that a webhook's or IAM's reply yields, and the ids that any step takes from it.
+/// For the fuzz target: parses `reply` as every kind of webhook and IAM response, and returns the keys and key ids found.
 #[doc(hidden)]
 #[must_use]
 pub fn keys_in_reply(reply: &[u8]) -> (Vec<Key>, Vec<String>) {

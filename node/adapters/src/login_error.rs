@@ -1,15 +1,14 @@
-//! Why a login did not get in.
+//! Errors from logging in to a rotation target.
 
 use std::fmt::Display;
 
 use crate::TargetError;
 
-/// A login that did not get in.
+/// A failed login.
 #[derive(Debug)]
 pub(crate) enum LoginError {
-    /// The password is wrong, or the user is shut out or does not exist. The text is the server's.
+    /// The password is wrong, or the user is locked or does not exist. Contains the server's message.
     Denied(String),
-    /// Anything else.
     Other(TargetError),
 }
 
@@ -20,7 +19,7 @@ impl From<TargetError> for LoginError {
 }
 
 impl LoginError {
-    /// What it means where `user` is the administrator.
+    /// Converts a failed login of the administrator `user` into an error with advice.
     pub(crate) fn into_admin_error(self, user: &str, server: &impl Display) -> TargetError {
         match self {
             LoginError::Denied(message) => TargetError::Refused(format!(
@@ -31,7 +30,7 @@ impl LoginError {
     }
 }
 
-/// Whether a login works, by how it went.
+/// Maps a successful login to `true` and a denied one to `false`, and propagates other errors.
 pub(crate) fn is_accepted<T>(result: Result<T, LoginError>) -> Result<bool, TargetError> {
     match result {
         Ok(_) => Ok(true),

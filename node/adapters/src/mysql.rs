@@ -1,9 +1,9 @@
-//! MySQL from version 8 on, and MariaDB from 10.4 on.
+//! Rotation target for MySQL 8+ and MariaDB 10.4+.
 //!
-//! MariaDB writes statements to its log as they are, so it gets hashes instead of passwords. MySQL keeps passwords out of its logs by itself.
+//! MariaDB logs statements verbatim, so it is sent hashes instead of passwords. MySQL redacts passwords from its logs itself.
 //!
-//! A user is all accounts of one name: `'app'@'%'` and `'app'@'10.%'` change together. Ways to log in that have no password, such as
-//! `unix_socket`, stay as they are.
+//! A user means all accounts with that name: `'app'@'%'` and `'app'@'10.%'` change together. Authentication methods without a
+//! password, such as `unix_socket`, are left unchanged.
 
 mod accounts;
 mod grants;
@@ -25,10 +25,10 @@ use second_user::PendingChanges;
 use session::Session;
 
 const PORT: u16 = 3306;
-/// Where users that are made for a while may come from.
+/// The host pattern of dynamic users.
 const ANY_HOST: &str = "%";
 
-/// A server of MySQL or MariaDB.
+/// A MySQL or MariaDB server.
 pub(crate) struct Mysql {
     dialer: Dialer,
     database: String,
@@ -47,13 +47,13 @@ impl Mysql {
         })
     }
 
-    /// A session of the administrator, who needs no database.
+    /// Opens an administrator session without selecting a database.
     async fn connect(&self) -> Result<Session, TargetError> {
         let session = Session::open(&self.dialer, &self.administrator, "").await;
         session.map_err(|error| error.into_admin_error(&self.administrator.user, &self.dialer))
     }
 
-    /// A session for changing users, which only the primary may get.
+    /// Opens an administrator session for changing users. Fails on a replica.
     async fn connect_primary(&self) -> Result<Session, TargetError> {
         let mut session = self.connect().await?;
         session.replica_problem().await?.map_or(Ok(session), |problem| Err(TargetError::Refused(problem)))
@@ -93,7 +93,7 @@ impl Mysql {
         let days = format!("SELECT GREATEST(1, CEIL((CAST({until_unix} AS SIGNED) - UNIX_TIMESTAMP()) / 86400))");
         let days =
             session.query(&days, "return the current time").await?.into_iter().flatten().next().unwrap_or_else(|| "1".to_owned());
-        // The server counts in days: Holdfast removes the user long before.
+        // The server's expiry is in whole days, so Holdfast normally removes the user earlier.
         let account = Account::new(&login.user, ANY_HOST, session.default_auth_method()).with_expiry(&days);
         let existing = session.accounts(&login.user).await?.unwrap_or_default();
         if existing.is_empty() {

@@ -1,4 +1,4 @@
-//! Keeps a panic in a driver from ending the node.
+//! Prevents a panic in a driver from crashing the node.
 
 use std::any::Any;
 use std::future::poll_fn;

@@ -1,7 +1,7 @@
-//! PostgreSQL, from version 10 on.
+//! Rotation target for PostgreSQL 10+.
 //!
-//! Passwords go to the server as SCRAM verifiers, so that neither its log nor its statistics ever show one. Everything is asked by simple queries
-//! in one transaction each, which a pooler such as pgbouncer lets pass.
+//! Passwords are sent as SCRAM verifiers, so they never appear in the server's log or statistics. Each request is a simple query
+//! in a single transaction, which works through poolers such as pgbouncer.
 
 mod privileges;
 mod removal;
@@ -23,13 +23,13 @@ use session::Session;
 const PORT: u16 = 5432;
 /// The database that every server has.
 const DEFAULT_DATABASE: &str = "postgres";
-/// Longer names are cut by the server without a word.
+/// The server silently truncates longer names.
 const NAME_BYTES_MAX: usize = 63;
-/// Begins each transaction that changes something. Nothing of it may happen after Holdfast has stopped waiting.
+/// Begins a write transaction, with timeouts so that it does not continue after Holdfast has stopped waiting.
 const BEGIN: &str = "BEGIN; SET LOCAL statement_timeout = '8s'; SET LOCAL lock_timeout = '8s';";
-/// Has the server find the tables in the statements of a role where the administrator's own sessions find them.
+/// Restores the administrator's default search path for a role's custom statements.
 const DEFAULT_PATH: &str = "SET LOCAL search_path TO DEFAULT;";
-/// Surrounds the name of a role in the error of [`no_login_role`].
+/// Delimits the role name in the error from [`login_role_guard`].
 const LOGIN_ROLE_MARK: &str = "<login role>";
 
 /// A PostgreSQL server.
@@ -52,13 +52,13 @@ impl Postgres {
         })
     }
 
-    /// A session of the administrator.
+    /// Opens an administrator session.
     async fn connect(&self, database: &str) -> Result<Session, TargetError> {
         let session = Session::open(&self.dialer, &self.administrator, database).await;
         session.map_err(|error| error.into_admin_error(&self.administrator.user, &self.dialer))
     }
 
-    /// A session for changing users, which only the primary may get.
+    /// Opens an administrator session for changing users. Fails on a standby.
     async fn connect_primary(&self) -> Result<Session, TargetError> {
         let session = self.connect(&self.database).await?;
         if privileges::is_standby(&session).await? {
@@ -79,7 +79,7 @@ impl Postgres {
                 name(user)
             )));
         }
-        // A user whose password ended on a date set by hand would not get in with the new one either.
+        // Clear a past `VALID UNTIL`, which would also block the new password.
         let mut sql = state.begin_sql() + &state.password_sql(login, state.has_expired.then_some("infinity"));
         if let Some(template) = template.filter(|_| !state.is_parent) {
             second_user::check_settings(&session, user, template, state.can_log_in.is_some()).await?;
@@ -223,8 +223,8 @@ fn check_name_length(user: &str) -> Result<&str, TargetError> {
     Ok(user)
 }
 
-/// The statements as one text. Each semicolon stands on a line of its own: otherwise a comment at the end of a statement would swallow what
-/// follows, the COMMIT included.
+/// Joins statements, with a line break before each semicolon. Otherwise a trailing comment would swallow what follows, including
+/// the COMMIT.
 fn join_statements(statements: &[String]) -> String {
     statements.iter().map(|statement| format!("{statement}\n;")).collect()
 }

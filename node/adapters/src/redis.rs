@@ -1,7 +1,7 @@
-//! Redis from version 6 on, and Valkey, by their access control lists.
+//! Rotation target for Redis 6+ and Valkey, using ACLs.
 //!
-//! Passwords go there as SHA-256 hashes. Users live in memory and are saved at once, because a restart would bring old passwords back. Servers do
-//! not tell each other of their users, so each server of a replicated set is named and changed.
+//! Passwords are set as SHA-256 hashes. ACL changes are saved immediately, because a restart would otherwise restore old
+//! passwords. ACLs are not replicated, so every server must be listed and is updated separately.
 
 mod resp;
 mod session;
@@ -16,10 +16,10 @@ use session::Session;
 use topology::ServerRole;
 
 const PORT: u16 = 6379;
-/// How long each of several servers may take to say whether it would refuse a password.
+/// Timeout per server for the checks before a password change.
 const PRECHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Servers of Redis that share their users.
+/// A set of Redis servers with the same users.
 pub(crate) struct Redis {
     servers: Vec<Dialer>,
     administrator: Login,
@@ -37,7 +37,7 @@ impl Redis {
         session.map_err(|error| error.into_admin_error(&self.administrator.user, dialer))
     }
 
-    /// Does the same on every server. Once one has changed, no refusal leaves everything as it was.
+    /// Applies a change to every server. A refusal is reported as `Unavailable` if another server was changed.
     async fn apply_to_all(&self, change: &Change<'_>) -> Result<u32, TargetError> {
         let (mut sessions, mut changed, mut failed) = (0, 0, None);
         for dialer in &self.servers {
@@ -45,7 +45,7 @@ impl Redis {
                 Ok(count) => (sessions, changed) = (sessions + count, changed + 1),
                 Err(error) => {
                     failed.get_or_insert(error);
-                    // What ends, ends wherever it can. A new password goes to no further server.
+                    // Revocations continue on the remaining servers, but a password change stops.
                     if matches!(change, Change::Set(..)) {
                         break;
                     }
@@ -72,7 +72,7 @@ impl Redis {
         }
     }
 
-    /// Gives one server its share of the time of a call, so that one that is away holds up no other.
+    /// Limits one server to its share of the call timeout, so that an unreachable one does not block the others.
     async fn with_timeout<T>(
         &self,
         dialer: &Dialer,
@@ -82,7 +82,7 @@ impl Redis {
         tokio::time::timeout(share, call).await.unwrap_or_else(|_| Err(dialer.unavailable(&"no answer in time")))
     }
 
-    /// What is wrong if the connection leaves out a server. While one does not answer, that cannot be known.
+    /// Reports a server that the connection omits. This cannot be determined while a listed server is unreachable.
     async fn topology_problem(&self) -> Option<String> {
         let mut positions = Vec::new();
         for dialer in &self.servers {
@@ -92,11 +92,12 @@ impl Redis {
         topology::problem(&positions)
     }
 
-    /// Gives a user a password on every server. A server that refuses it is found before another one has it: readers would be shut out there.
+    /// Sets a password on every server. Checks for refusals first, because a partial change would lock clients out of some
+    /// servers.
     async fn set_on_all(&self, login: &Login, template: Option<&str>) -> Result<(), TargetError> {
         for dialer in self.servers.iter().skip(1) {
             let check = async { self.connect(dialer).await?.check_set(login, template).await };
-            // One that is away keeps no other from getting an old password back.
+            // An unreachable server must not prevent restoring an old password on the others.
             if let Ok(Err(refused @ TargetError::Refused(_))) = tokio::time::timeout(PRECHECK_TIMEOUT, check).await {
                 return Err(refused);
             }
@@ -105,7 +106,7 @@ impl Redis {
     }
 }
 
-/// One thing that is done on every server.
+/// An operation to apply to every server.
 enum Change<'a> {
     Set(&'a Login, Option<&'a str>),
     Lock(&'a str),
@@ -120,7 +121,7 @@ impl RotationTarget for Redis {
             for dialer in &self.servers {
                 missing.extend(self.connect(dialer).await?.rotation_problems(&self.administrator.user, users).await?);
             }
-            // A lease on a single server of a set leaves no old password behind.
+            // Only rotations need the complete topology: a lease on just one server leaves no old password behind on the others.
             if !users.is_empty() {
                 missing.extend(self.topology_problem().await);
             }
@@ -178,7 +179,7 @@ impl RotationTarget for Redis {
         Box::pin(async move { self.apply_to_all(&Change::EndSessions(user)).await.map(drop) })
     }
 
-    /// Redis knows no end of a user: only `remove` ends it.
+    /// Redis users cannot expire, so the user stays valid until `remove`.
     fn create<'a>(&'a self, login: &'a Login, privileges: &'a Privileges, _until_unix: u64) -> TargetFuture<'a, ()> {
         Box::pin(self.set_on_all(login, Some(&privileges.role)))
     }

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use crate::dialer::Dialer;
 use crate::{Endpoint, Login, RotationTarget, TargetError, TargetFuture};
 
-/// How long one replica may take. The rest of [`Fault::LIMIT`] is for the primary.
+/// The timeout for one replica. The rest of [`TargetError::TIMEOUT`] is for the primary.
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(7);
 /// The pauses between checks whether a replica has applied a change. They are few, because a server may count failed logins.
 const LAG_PAUSES_MS: [u64; 3] = [0, 300, 1_700];
@@ -32,7 +32,8 @@ pub(crate) struct Replication {
     pub(crate) has_source: bool,
 }
 
-/// The address of the primary, and each replica as `connect` creates it.
+/// Splits the endpoint's comma-separated address. Returns the primary's address, and a client for each replica, created with
+/// `connect`.
 pub(crate) fn split<'p, M>(
     endpoint: &'p Endpoint,
     administrator: &Login,
@@ -47,7 +48,7 @@ pub(crate) fn split<'p, M>(
     Ok((primary, replicas.collect::<Result<_, _>>()?))
 }
 
-/// See [`Outside::end_replica_sessions`]. A replica that fails does not delay the others.
+/// See [`RotationTarget::end_replica_sessions`]. A replica that fails does not delay the others.
 pub(crate) async fn end_sessions<M: ReplicaSetMember>(
     replicas: &[M],
     user: &str,
@@ -88,7 +89,7 @@ async fn end_sessions_on<M: ReplicaSetMember>(replica: &M, user: &str, current: 
     )))
 }
 
-/// See [`Outside::replica_problems`].
+/// See [`RotationTarget::replica_problems`].
 pub(crate) async fn problems<M: ReplicaSetMember>(primary: &M, replicas: &[M]) -> Result<Vec<String>, TargetError> {
     let primary_status = match primary.replication().await {
         Err(TargetError::Refused(why)) => return Ok(vec![why]),

@@ -1,4 +1,4 @@
-//! New key pairs for SSH, in the forms of OpenSSH.
+//! Generates SSH key pairs in OpenSSH format.
 
 use ssh_key::private::{Ed25519Keypair, KeypairData};
 use ssh_key::{LineEnding, PrivateKey};
@@ -8,16 +8,16 @@ use zeroize::Zeroizing;
 
 /// An ed25519 key pair.
 pub struct KeyPair {
-    /// As `ssh` reads it from a file, without a passphrase.
+    /// In OpenSSH's private key format, without a passphrase.
     pub private_key: SecretBytes,
     /// One line for `authorized_keys`.
     pub public_key: String,
 }
 
-/// A new key pair. The comment stands in the public line, and says whose it is.
+/// Generates a key pair. `comment` is appended to the public key line, to identify its owner.
 ///
 /// # Errors
-/// When the comment has more than one line.
+/// If the comment contains control characters, such as a line break.
 pub fn key_pair(comment: &str, entropy: &dyn Entropy) -> Result<KeyPair, String> {
     if comment.chars().any(char::is_control) {
         return Err("the comment of an SSH key must be a single line".to_owned());

@@ -13,7 +13,7 @@ use crate::dialer::{Dialer, Duplex};
 use crate::{TargetError, Tls};
 
 const DEFAULT_PORT: u16 = 6514;
-/// How long a receiver must outlive the last message, so that it has left the receiver's memory.
+/// How long the connection must stay open after the last message, to give the receiver time to write it out.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
 
 /// A syslog receiver. After an error, it may lack any message since the last confirmation.
@@ -48,14 +48,14 @@ impl Syslog {
     /// Sends messages in the format of RFC 5424.
     ///
     /// # Errors
-    /// When the receiver cannot be reached, or does not take them within [`Fault::LIMIT`].
+    /// When the receiver cannot be reached, or does not take them within [`TargetError::TIMEOUT`].
     pub async fn send(&mut self, messages: &[String]) -> Result<(), TargetError> {
         let frames: String = messages.iter().map(|message| format!("{} {message}", message.len())).collect();
         let (dialer, open) = (&self.dialer, self.connection.take());
         let send = async move {
             let mut connection = match open {
                 Some(connection) => connection,
-                // What an abandoned connection has not sent must not arrive between the messages of the next one.
+                // Unsent data of an abandoned connection must not arrive between the messages of the next one.
                 None => dialer.wrap_tls(dialer.dial_no_linger().await?).await?,
             };
             connection.write_all(frames.as_bytes()).await.map_err(|error| connection_error(dialer, &error))?;

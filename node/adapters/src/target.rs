@@ -1,4 +1,4 @@
-//! What is asked of an outside system, and the words for it.
+//! The interface to external systems whose passwords Holdfast rotates or leases.
 
 use std::fmt;
 use std::future::Future;
@@ -9,19 +9,18 @@ use storage_crypto::SecretBytes;
 
 use crate::generate::PasswordPolicy;
 
-/// The answer of an outside system, on its way.
+/// The future returned by a call to an external system.
 pub type TargetFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, TargetError>> + Send + 'a>>;
 
 /// The advice when the default name of a second user is too long for the server.
 pub(crate) const LONG_NAME_ADVICE: &str =
     "Give the schedule a shorter name for the second user: `--user FIRST --second-user SECOND`";
 
-/// An outside system with users that log in by a password.
+/// An external system whose users log in with passwords.
 ///
-/// Every call may be repeated: what it asks for is a state, not a step. Every call ends within [`Fault::LIMIT`]. One value may be asked many things
-/// at once.
+/// Every call is idempotent and returns within [`TargetError::TIMEOUT`]. Calls may run concurrently.
 pub trait RotationTarget: Send + Sync {
-    /// Logs in as the administrator. Answers with what is missing for `users` to rotate, each with the command that mends it.
+    /// Logs in as the administrator, and returns the problems that prevent rotating `users`, each with its fix.
     fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>>;
 
     /// The privileges that the administrator lacks for managing any user but itself, each with the command that grants it.
@@ -29,45 +28,45 @@ pub trait RotationTarget: Send + Sync {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    /// What the system requires of new passwords. `None`: nothing, or it does not say.
+    /// Returns the system's requirements for new passwords, or `None` if there are none or they are unknown.
     fn password_policy(&self) -> TargetFuture<'_, Option<PasswordPolicy>> {
         Box::pin(async { Ok(None) })
     }
 
-    /// Whether `user` exists, locked or not. `None`: the system does not say.
+    /// Whether `user` exists, locked or not. `None` if unknown.
     fn exists<'a>(&'a self, _user: &'a str) -> TargetFuture<'a, Option<bool>> {
         Box::pin(async { Ok(None) })
     }
 
-    /// From now on `login` works, and no other password of that user. A replica refuses, because the primary would keep the old password.
+    /// Sets the user's only password and unlocks the user. Fails on a replica, because the primary would keep the old password.
     ///
-    /// With `like`, the user is created if it does not exist, and gets the current permissions, attributes and limits of that other user.
-    /// If one of them cannot be copied, the call is refused. Without `like`, a user that does not exist is refused.
+    /// With `template`, the user is created if needed, and gets the current permissions, attributes and limits of that other
+    /// user. The call fails if one of them cannot be copied. Without `template`, the user must exist.
     fn set_password<'a>(&'a self, login: &'a Login, template: Option<&'a str>) -> TargetFuture<'a, ()>;
 
-    /// Whether it takes a password to log in as `user` from here: otherwise `test` says nothing of the password.
+    /// Whether `user` needs a password to log in from this node. If not, `test` proves nothing about the password.
     fn requires_password<'a>(&'a self, _user: &'a str) -> TargetFuture<'a, bool> {
         Box::pin(async { Ok(true) })
     }
 
-    /// Whether `user` is free to take turns with `other`: it does not exist, or has had its turn before and is shut out. False: it is somebody
-    /// else's. `None`: the system does not say.
+    /// Whether `user` can alternate with `other` in a two-user rotation: it does not exist, or is locked as after an earlier
+    /// rotation. False if it is used for something else; `None` if unknown.
     fn can_alternate<'a>(&'a self, _user: &'a str, _other: &'a str) -> TargetFuture<'a, Option<bool>> {
         Box::pin(async { Ok(None) })
     }
 
-    /// Whether `login` works now: logs in and asks a harmless question. False: the password is wrong, or the user is shut out.
+    /// Tests `login` by logging in. Returns false if the password is wrong or the user is locked.
     fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool>;
 
-    /// Nobody logs in as `user` any more, until `set`. Answers with the number of sessions that `user` still has: they go on. `None`: the
-    /// system does not say how many.
+    /// Disables logins for `user` until the next `set_password`. Open sessions continue; returns their number, or `None` if
+    /// unknown.
     fn lock_user<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<u32>>;
 
-    /// Ends the sessions that `user` has now. Who holds a valid password logs in again.
+    /// Terminates the current sessions of `user`. Clients with a valid password can reconnect.
     fn end_sessions<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()>;
 
-    /// Ends the sessions of `user` on the listed read replicas. Fails unless each has caught up: it accepts `current`, or without that has
-    /// locked the user.
+    /// Terminates the sessions of `user` on the listed read replicas. Fails unless each replica has caught up: it must accept the
+    /// login `current`, or, if that is `None`, no longer let the user log in.
     fn end_replica_sessions<'a>(&'a self, _user: &'a str, _current: Option<&'a Login>) -> TargetFuture<'a, ()> {
         Box::pin(async { Ok(()) })
     }
@@ -77,34 +76,34 @@ pub trait RotationTarget: Send + Sync {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    /// Makes a user with these rights until `until_unix`, in seconds since 1970. The system ends its logins by itself then, where it can.
+    /// Creates a dynamic user that expires at `until_unix`, in Unix seconds. The system enforces the expiry itself if it can.
     fn create<'a>(&'a self, login: &'a Login, privileges: &'a Privileges, until_unix: u64) -> TargetFuture<'a, ()>;
 
-    /// The user that `create` made is gone, with its sessions, and what it owned is handed on. Also when it never was there.
+    /// Drops a dynamic user, terminates its sessions and reassigns its objects. Succeeds if the user does not exist.
     ///
-    /// Where something of it has to stay, this is refused with what that is, and nobody logs in as the user any more.
+    /// If dependent objects prevent this, the user stays locked and the error says why.
     fn remove<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()>;
 }
 
-/// A user of an outside system, and what it logs in with.
+/// Credentials for an external system.
 pub struct Login {
-    /// Its name, as the system has it.
+    /// The user name in that system.
     pub user: String,
     /// Its password. For a webhook: the key that signs requests.
     pub password: SecretBytes,
 }
 
-/// What a user that is made for a while may do.
+/// The privileges of a dynamic user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Privileges {
-    /// The role whose rights the user gets. Redis has no roles: there it is another user. For a database it may also be SQL statements, the
-    /// first of which begins with `GRANT`: see [`Rights::statements`].
+    /// The role to grant. Redis has no roles, so there it names a user to copy. For a SQL database it may also be statements, the
+    /// first of which begins with `GRANT`: see [`Privileges::statements`].
     pub role: String,
 }
 
 impl Privileges {
-    /// The SQL statements that give `user` its rights; `None` where it gets those of a role. `{{name}}` in the text stands for the user.
-    /// The word `GRANT` alone means that the user gets no rights.
+    /// Returns the SQL statements with `{{name}}` replaced by `user`, or `None` if this names a role. A bare `GRANT` means no
+    /// privileges.
     #[must_use]
     pub fn statements(&self, user: &str) -> Option<Vec<String>> {
         let rest = self.role.strip_prefix("GRANT").filter(|rest| rest.is_empty() || rest.starts_with(' '))?;
@@ -114,7 +113,7 @@ impl Privileges {
     }
 }
 
-/// Which protocol an outside system speaks.
+/// The protocol of a rotation target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Kind {
     /// PostgreSQL.
@@ -123,7 +122,7 @@ pub enum Kind {
     Mysql,
     /// Redis and Valkey, by their access control lists.
     Redis,
-    /// Anything that answers the steps over HTTPS.
+    /// A service that implements the rotation steps over HTTPS.
     Webhook,
 }
 
@@ -131,7 +130,7 @@ impl Kind {
     /// All kinds.
     pub const ALL: [Kind; 4] = [Kind::Postgres, Kind::Mysql, Kind::Redis, Kind::Webhook];
 
-    /// The word for it in settings, commands and records.
+    /// The name used in settings, commands and records.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -165,52 +164,52 @@ impl FromStr for Kind {
     }
 }
 
-/// Where an outside system is.
+/// The connection settings of a rotation target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
-    /// What it speaks.
+    /// The protocol.
     pub kind: Kind,
     /// `host:port`, or the address of a webhook. Commas separate the servers of Redis, or a primary and then its read replicas.
     pub address: String,
-    /// The database to log in to. Empty: the usual one.
+    /// The database to log in to. Empty selects the default.
     pub database: String,
-    /// How the way there is protected.
+    /// The TLS mode.
     pub tls: Tls,
 }
 
-/// How the way to an outside system is protected.
+/// The TLS mode for connections to an external system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Tls {
-    /// By TLS, with a certificate for the host's name.
+    /// Verifies the certificate chain and the host name.
     Verified {
-        /// Who may sign that certificate, as PEM, and nobody else. `None`: the authorities that this machine believes.
+        /// The only trusted CA certificates, as PEM. `None` uses the system's roots.
         ca_pem: Option<String>,
     },
-    /// By TLS, with a certificate for any name. Only for databases.
+    /// Verifies the chain, but not the host name. Only for databases.
     CaOnly {
-        /// Who may sign that certificate, as PEM.
+        /// The trusted CA certificates, as PEM.
         ca_pem: String,
     },
-    /// Not at all: passwords can be read on the way. Only where somebody said so.
+    /// No TLS, so passwords can be intercepted. It must be chosen explicitly.
     Off,
 }
 
-/// Why an outside system did not do what it was asked. The text says what to do, and quotes no password.
+/// An error from an external system. The message says what to do, and contains no password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetError {
-    /// The system said no, and nothing has changed. The same will be refused again until somebody changes something.
+    /// The system rejected the request, and nothing changed. Retries fail until the cause is fixed.
     #[error("{0}")]
     Refused(String),
-    /// It was not reached, or did not answer: what was asked may have happened, or may yet.
+    /// The system was unreachable or failed temporarily. The request may have been applied, or may still be.
     #[error("{0}")]
     Unavailable(String),
 }
 
 impl TargetError {
-    /// How long one call may take.
+    /// The timeout for one call.
     pub const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
-    /// How long after a call was given up a database may still do what it was asked. It refuses a change that was held up on its way, but one that
-    /// came in time may wait for a lock.
+    /// How long after an abandoned call a database may still apply it. A delayed change is rejected, but one that arrived in time
+    /// may be waiting for a lock.
     pub const SETTLE_TIME: std::time::Duration = std::time::Duration::from_secs(8);
 }
 

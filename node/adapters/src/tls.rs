@@ -1,4 +1,4 @@
-//! New TLS keys, with certificates that an authority kept in Holdfast signs.
+//! Generates TLS keys and certificates, signed by a certificate authority (CA) stored in Holdfast.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use x509_parser::parse_x509_certificate;
 use x509_parser::pem::parse_x509_pem;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
-/// Clocks of others may be behind.
+/// Certificates are backdated to allow for clock skew.
 const BACKDATE_SECONDS: u64 = 60 * 60;
 
-/// Who signs certificates.
+/// A certificate authority.
 pub struct Authority {
     /// Its certificate, as PEM.
     pub certificate_pem: String,
@@ -27,15 +27,15 @@ pub struct IssuedCertificate {
     pub private_key: SecretBytes,
     /// As PEM.
     pub certificate: String,
-    /// The certificate of the authority, as it was given.
+    /// The CA's certificates, as PEM.
     pub ca: String,
 }
 
-/// A new key and its certificate for `names`: host names and addresses, of which the first is its common name. It is valid from
-/// `from_unix` until `days` after `now_unix`.
+/// Issues a key and a certificate for `names`: host names and addresses, of which the first is the common name. It is valid from
+/// an hour before `from_unix` until `days` after `now_unix`.
 ///
 /// # Errors
-/// When the authority cannot be used, or would end before the certificate.
+/// If the arguments are invalid, or the CA is unusable or would expire before the certificate.
 pub fn issue_certificate(
     authority: &Authority,
     names: &[String],

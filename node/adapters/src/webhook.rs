@@ -1,6 +1,6 @@
-//! Any other system, by an address that answers the steps: JSON over HTTPS, signed as alerts are.
+//! Rotation target for any other system: a webhook that receives each step as JSON over HTTPS, signed like alerts.
 //!
-//! `ops/docs/operate/databases.md` describes what is asked and answered, and names an example.
+//! `ops/docs/operate/databases.md` describes the protocol and points to an example.
 
 pub(crate) mod keys;
 
@@ -22,30 +22,29 @@ const SCHEMA: &str = "holdfast/v1/credentials";
 const TIMESTAMP: &str = "x-holdfast-timestamp";
 /// `v1=` and the hexadecimal HMAC-SHA256 of `timestamp "." body`.
 const SIGNATURE: &str = "x-holdfast-signature";
-/// The same for every try of the same request.
+/// An idempotency key: the same for every attempt of a request.
 const DELIVERY: &str = "x-holdfast-delivery";
-/// Longest answer that is read.
 const REPLY_BYTES_MAX: usize = 64 << 10;
 
-/// What only webhooks need: the way to them by the node's settings, and the time for signatures.
+/// What HTTP-based targets need from the node: its HTTP client settings, and a clock for signatures.
 pub struct HttpContext {
-    /// With the node's proxy and authorities.
-    /// It must come from [`http_client::builder`](crate::http_client::builder).
+    /// Configured with the node's proxy and CA certificates. It must come from
+    /// [`http_client::builder`](crate::http_client::builder).
     pub http: ClientBuilder,
     /// Milliseconds since 1970.
     pub now_ms: Arc<dyn Fn() -> u64 + Send + Sync>,
 }
 
-/// A system behind an address.
+/// A client for a rotation webhook.
 pub(crate) struct Webhook {
     url: Url,
     http: Client,
     now_ms: Arc<dyn Fn() -> u64 + Send + Sync>,
-    /// Its password is the key of signatures.
+    /// Its password is the HMAC signing key.
     key: Login,
 }
 
-/// What may be answered. Everything may be left out that the step does not ask for.
+/// A webhook's response body. Fields that do not apply to the step may be omitted.
 #[derive(Default, Deserialize)]
 struct WebhookReply {
     works: Option<bool>,
@@ -74,7 +73,7 @@ impl Webhook {
         Ok(Webhook { url, http, now_ms: context.now_ms, key })
     }
 
-    /// Scheme and host: the rest of an address is often secret.
+    /// Names only the host, because the rest of the URL is often secret.
     fn name(&self) -> String {
         format!("the webhook at {}", self.url.host_str().unwrap_or_default())
     }
@@ -156,7 +155,6 @@ pub(crate) fn with_custom_ca(http: ClientBuilder, tls: &Tls) -> Result<ClientBui
     Ok(http.tls_certs_only(roots.ok_or_else(unreadable)?))
 }
 
-/// The password as JSON has it.
 fn password_json(login: &Login) -> Value {
     String::from_utf8_lossy(login.password.expose()).into()
 }

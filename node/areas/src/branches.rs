@@ -1,4 +1,6 @@
-//! The gRPC service `Branches`, and the health indicator `failback`: what an old primary did after its standbys were promoted.
+//! The gRPC service `Branches`, and the health indicator `failback`.
+//!
+//! A branch consists of the audit records that an old primary wrote but that its promoted standbys never received.
 
 use crate::feature::{Feature, FeatureContext};
 use node_core::archive::{BRANCH_HEAD, BranchReader};

@@ -5,7 +5,7 @@ use node_services::request::ServiceContext;
 use storage_crypto::entropy::Entropy;
 use zeroize::Zeroizing;
 
-/// The token that follows from the cluster's lookup key and `context`, which must contain a secret of the caller that is never stored.
+/// Derives a token from the cluster's lookup key and `context`, which must contain a secret of the caller that is never stored.
 pub(crate) fn derived_token(services: &ServiceContext, context: &str) -> Zeroizing<String> {
     new_token(&Seed(Zeroizing::new(services.barrier.token_hash(context))))
 }

@@ -1,4 +1,4 @@
-//! What a feature gives to the node, and what it gets.
+//! The `Feature` trait, and the context that the node passes to each feature.
 
 use axum::Router;
 use axum::http::HeaderMap;
@@ -26,21 +26,22 @@ pub type BackgroundTask = BoxFuture<'static, ()>;
 pub struct FeatureContext {
     /// Authenticates calls and submits their commands.
     pub services: Arc<ServiceContext>,
-    /// Knows whether this node leads.
+    /// The Raft replica, used to check whether this node is the leader.
     pub replica: Replica,
     /// The node's clock, which tests and simulations replace.
     pub clock: Arc<dyn Clock>,
     /// When checkpoints of the journal are signed, and where they are published.
     pub checkpoints: CheckpointsConfig,
-    /// This node's key for them.
+    /// This node's key for signing checkpoints.
     pub checkpoint_signer: Arc<Signer>,
-    /// The outside witnesses that cosign them.
+    /// The external witnesses that cosign checkpoints.
     pub witnesses: Arc<[proto_proof::Witness]>,
     /// The settings of the web UI.
     pub ui: UiConfig,
 }
 
-/// The parts of a node that are created after its features. Health refers to the features, so they must not keep it alive.
+/// The node components that are created after the features. References are weak to avoid cycles: `Health` itself refers to the
+/// features.
 #[derive(Clone)]
 pub struct NodeParts {
     /// This node's health.
@@ -62,7 +63,7 @@ pub(crate) trait Feature: Send + Sync + 'static {
     where
         Self: Sized;
 
-    /// Takes the parts of the node that did not exist yet when it was created.
+    /// Receives the node components that did not exist yet when the feature was created.
     fn attach(&self, _parts: &NodeParts) {}
 
     /// The metrics that it records. They are registered when the process starts.
@@ -78,12 +79,13 @@ pub(crate) trait Feature: Send + Sync + 'static {
         routes
     }
 
-    /// Routes for plain HTTP that are no operations, such as static files.
+    /// Plain HTTP routes that are not API operations, such as static files.
     fn http_routes(&self) -> Router {
         Router::new()
     }
 
-    /// Turns a credential of its own, such as a cookie, into an `Authorization` header. This is called for every request.
+    /// Converts a feature-specific credential, such as a cookie, into an `Authorization` header. This is called for every
+    /// request.
     fn authenticate(&self, _headers: &mut HeaderMap) {}
 
     /// Its background tasks. This is called once.

@@ -72,12 +72,12 @@ pub fn metrics() -> Vec<&'static Metric> {
 pub struct Features(Vec<Box<dyn Feature>>);
 
 impl Features {
-    /// Creates all of them.
+    /// Creates all features.
     pub fn new(context: &FeatureContext) -> Features {
         Features(FEATURES.iter().map(|feature| (feature.new)(context)).collect())
     }
 
-    /// Gives them the parts of the node that are created after them. This is called once, before the node serves clients.
+    /// Passes the features the node components that are created after them. Called once, before the node serves clients.
     pub fn attach(&self, parts: &NodeParts) {
         self.0.iter().for_each(|feature| feature.attach(parts));
     }
@@ -92,7 +92,7 @@ impl Features {
         self.0.iter().fold(Router::new(), |router, feature| router.merge(feature.http_routes()))
     }
 
-    /// Lets them add the token for a credential of their own, before the request is authenticated.
+    /// Lets each feature convert its own kind of credential into a token header, before the request is authenticated.
     pub fn authenticate(&self, headers: &mut HeaderMap) {
         for feature in &self.0 {
             feature.authenticate(headers);

@@ -47,7 +47,7 @@ fn find(services: &ServiceContext, state: &State, kind: ObjectKind, key: &Object
         K::Lockout => StoredObject::encode(&v1::SetLockoutRequest { period_ms: areas.lockout.period_ms() }),
         K::Expiry => StoredObject::encode(&expiry(state, key)),
         K::Pdca => StoredObject::encode(&v1::PdcaSettings { next_at_ms: 0, ..posture::pdca::views::settings(state) }),
-        // These have no fields to edit: their report has only the change of access.
+        // Tokens and people have no editable fields, so their change report shows only the change in access.
         K::Token | K::Person => return None,
     })
 }
@@ -61,7 +61,7 @@ fn entity(state: &State, key: &ObjectKey) -> Option<v1::Entity> {
 fn group(state: &State, key: &ObjectKey) -> Option<v1::Group> {
     let entry = state.areas().entities.find(true, key.get("name"))?;
     let mut group = v1::Group { member_count: 0, ..entities::views::Views::new(state).group(entry)? };
-    // The identity provider sets them.
+    // The members of an external group are set by the identity provider, so they are not editable.
     if group.external {
         group.members.clear();
     }

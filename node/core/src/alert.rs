@@ -21,7 +21,7 @@ pub struct NodeAlert {
 }
 
 impl NodeAlert {
-    /// Has the cluster raise the alert. Returns whether it was recorded. `who` is the part of this node that the record names as its source.
+    /// Submits the alert, and returns whether the cluster decided on it. `source` is the part of this node that the record names.
     pub async fn raise(self, engine: &Engine, source: &str) -> bool {
         let subject = self.subject.clone();
         let raised = engine.submit_system(source, self.command(), TIMEOUT).await;

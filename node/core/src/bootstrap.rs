@@ -1,4 +1,4 @@
-//! Founding a cluster: one node of a new kit carries a sealed file that says with whom and with what, and uses it up.
+//! Cluster bootstrap: one node of a new kit has an encrypted file with the initial members and state, and deletes it after use.
 
 use node_domain::command::BootstrapSpec;
 use node_domain::ids::ClusterId;
@@ -17,7 +17,7 @@ pub(crate) const FILE: &str = "bootstrap.sealed";
 /// What a new cluster starts from.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Bootstrap {
-    /// All members of the first day.
+    /// The initial members.
     pub members: BTreeMap<u64, Member>,
     /// Environments and the first token.
     pub founding: BootstrapSpec,
@@ -32,7 +32,7 @@ impl Bootstrap {
         sealed::seal(identity_key, 1, &binding(cluster), &codec::encode(Kind::Bootstrap, self), entropy)
     }
 
-    /// The bootstrap in a data directory, if it has not been used up.
+    /// Reads the bootstrap file of a data directory, if it still exists.
     pub fn read(directory: &Path, cluster: &ClusterId, identity_key: &Key) -> Result<Option<Bootstrap>, String> {
         let path = directory.join(FILE);
         let bytes = match std::fs::read(&path) {
@@ -47,7 +47,7 @@ impl Bootstrap {
         Ok(Some(bootstrap))
     }
 
-    /// The cluster is founded: the file has done its work.
+    /// Deletes the file once the cluster is initialized.
     pub fn remove(disk: &dyn Disk, directory: &Path) -> std::io::Result<()> {
         disk.remove(&directory.join(FILE))?;
         disk.sync_dir(directory)

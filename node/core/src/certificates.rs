@@ -1,7 +1,7 @@
-//! What a node shows other nodes and clients: read at the start, and again while it runs, so that certificates change without a restart.
+//! A node's TLS certificates for peers and clients. They are loaded at startup and reloaded without a restart.
 //!
-//! All files are taken together or not at all: a certificate whose key is not there yet waits for the next look, and what is in use stays
-//! in use until what replaces it was found good. Connections that are open keep what they were made with.
+//! All files are reloaded together or not at all: a certificate whose key is not there yet waits for the next poll, and the
+//! current certificates stay in use until their replacements are validated. Open connections keep their original certificates.
 
 mod alerts;
 mod client_auth;
@@ -42,7 +42,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 use zeroize::Zeroizing;
 
-/// How often the files are looked at.
+/// How often the files are checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const DAY: f64 = 86_400.0;
 /// The certificates of a running node.
@@ -53,28 +53,27 @@ pub struct Certificates {
     status: Mutex<Status>,
 }
 
-/// When each certificate ends and when it began, in seconds since 1970, by its name.
+/// The `(not_after, not_before)` of each certificate by name, in Unix seconds.
 type ValidityPeriods = Vec<(&'static str, (i64, i64))>;
 
-/// What is in use, and why what lies in the files is not.
+/// The certificates in use, and the error of the last reload.
 struct Status {
-    /// Of the files that are in use.
+    /// A hash of the files in use.
     fingerprint: blake3::Hash,
     /// The day for which certificates were selected from them.
     day: i64,
     renewal: Renewal,
-    /// Of the certificates in use.
     validity: ValidityPeriods,
-    /// The same of the revocation list that is outdated first.
+    /// The earliest `nextUpdate` of the CRLs, in Unix seconds.
     crl_expiry: Option<i64>,
     reload_error: Option<String>,
 }
 
-/// How long what is in use is still good.
+/// The remaining validity of the certificates and CRLs in use.
 pub struct Lifetimes {
     /// Each certificate.
     pub certificates: Vec<(&'static str, Validity)>,
-    /// Days until the first revocation list is outdated, negative once one is; nothing where there are no lists.
+    /// Days until the first CRL is outdated, negative once one is. `None` if no CRL has an expiry.
     pub revocations: Option<f64>,
     /// Why newer files are not in use.
     pub reload_error: Option<String>,
@@ -82,7 +81,7 @@ pub struct Lifetimes {
     pub renewal: Renewal,
 }
 
-/// What a node shows clients, and whose certificates they may show.
+/// TLS on the client port: the server's certificates, and the CAs trusted for client certificates.
 pub struct ClientTls {
     current: ArcSwap<ListenerTls>,
     peer: Arc<PeerTls>,
@@ -90,13 +89,13 @@ pub struct ClientTls {
 
 struct ListenerTls {
     config: Arc<ServerConfig>,
-    /// Nothing where clients show no certificates.
+    /// `None` if client certificates are not enabled.
     client_verifier: Option<Arc<dyn ClientCertVerifier>>,
-    /// Whose certificates they may show.
+    /// The CAs trusted for client certificates.
     authorities: Vec<CertificateDer<'static>>,
 }
 
-/// The files as they lay there at one moment.
+/// The contents of the TLS files at one moment.
 struct TlsFiles {
     peer: PeerCredentials,
     client_certificate: Vec<u8>,
@@ -106,20 +105,20 @@ struct TlsFiles {
 }
 
 impl ClientTls {
-    /// For one handshake.
+    /// Returns an acceptor for one handshake, with the current certificates.
     pub fn acceptor(&self) -> TlsAcceptor {
         TlsAcceptor::from(self.current.load().config.clone())
     }
 
-    /// Whose certificates clients may show.
+    /// The CAs trusted for client certificates.
     pub fn authorities(&self) -> Vec<CertificateDer<'static>> {
         self.current.load().authorities.clone()
     }
 
-    /// Makes sure that a certificate counts now which a client showed when it connected, maybe long ago.
+    /// Verifies again a chain that a client presented when it connected, possibly long ago.
     ///
     /// # Errors
-    /// When it has expired or was revoked since, or its authority is trusted no more.
+    /// If it has expired or was revoked since, or its CA is no longer trusted.
     pub fn check(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         let tls = self.current.load();
         let verifier = tls.client_verifier.as_ref().ok_or(rustls::Error::NoCertificatesPresented)?;
@@ -140,23 +139,24 @@ impl Certificates {
         Ok(Certificates { files: files.clone(), peer, client: Arc::new(client), status: Mutex::new(status) })
     }
 
-    /// What is shown to other nodes.
+    /// The TLS configuration for other nodes.
     pub fn peer(&self) -> Arc<PeerTls> {
         self.peer.clone()
     }
 
-    /// What is shown to clients.
+    /// The TLS configuration for clients.
     pub fn client(&self) -> Arc<ClientTls> {
         self.client.clone()
     }
 
-    /// How long what is in use is still good.
+    /// Returns the remaining validity of the certificates and CRLs in use.
     pub fn lifetimes(&self, clock: &dyn Clock) -> Lifetimes {
         let now = clock.now().0 as f64 / 1e6;
         let days = |end: i64| (end as f64 - now) / DAY;
         let left = |(end, begin): (i64, i64)| Validity { days: days(end), total_days: end.saturating_sub(begin) as f64 / DAY };
         let status = self.status.lock();
-        // After a clock jump, the successor takes over at the next look. That moment must raise no alert.
+        // After a clock jump, the pre-issued next certificate is selected only at the next poll. That delay must not raise an
+        // alert.
         let is_catching_up = status.day != today() && status.reload_error.is_none();
         let is_settled =
             |name: &str, left: Validity| !(is_catching_up && status.renewal.is_automatic(name) && left.expires_soon());
@@ -173,7 +173,7 @@ impl Certificates {
         }
     }
 
-    /// Looks at the files again and again.
+    /// Polls the files, and reloads them when they change.
     pub async fn watch_files(self: Arc<Self>) {
         let mut interval = tokio::time::interval(POLL_INTERVAL);
         interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -186,7 +186,7 @@ impl Certificates {
         }
     }
 
-    /// Takes what lies in the files, where it is new and good.
+    /// Switches to the certificates in the files, if they have changed and are valid.
     fn reload(&self) {
         let result = TlsFiles::new(&self.files).and_then(|mut contents| {
             let (is_same, day) = (self.status.lock().fingerprint == contents.fingerprint(), today());
@@ -198,7 +198,7 @@ impl Certificates {
                 *self.status.lock() = status;
                 return Ok(None);
             }
-            // Everything is tried before anything is replaced.
+            // Validate everything before replacing anything.
             let tls = contents.listener_tls()?;
             self.peer.replace(&contents.peer).map_err(boot_error("certificates between nodes"))?;
             self.client.current.store(Arc::new(tls));
@@ -238,7 +238,7 @@ impl TlsFiles {
         })
     }
 
-    /// Whether others will believe it.
+    /// Checks that the peer key parses, and verifies the certificates against the cluster's CA.
     fn check(&self) -> Result<(), BootError> {
         private_key("tls.peer_key", &self.peer.key_pem)?;
         validation::check(&self.peer, &self.client_certificate)
@@ -257,7 +257,7 @@ impl TlsFiles {
         hasher.finalize()
     }
 
-    /// When each certificate ends and when it began; of several in one file, the first that ends.
+    /// The validity period of each file's certificate. Of several in one file, the one that expires first is used.
     fn validity(&self) -> Result<ValidityPeriods, BootError> {
         let files = [
             (renewal::PEER, "tls.peer_certificate", &self.peer.cert_pem),
@@ -310,7 +310,7 @@ pub(crate) fn today() -> i64 {
     i64::try_from(UnixTime::now().as_secs()).unwrap_or(i64::MAX) / successors::DAY_SECONDS
 }
 
-/// At least one certificate.
+/// Parses a PEM file, which must contain at least one certificate.
 fn certificates(key: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, BootError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let read = read.map_err(|error| boot_error(format!("setting {key}: read a certificate"))(pem::describe_error(&error)))?;
@@ -327,7 +327,7 @@ fn private_key(key: &str, pem: &[u8]) -> Result<PrivateKeyDer<'static>, BootErro
     read.map_err(|error| boot_error(format!("setting {key}: read the private key"))(pem::describe_error(&error)))
 }
 
-/// The authorities in a file.
+/// Parses the CA certificates in a file.
 fn roots(key: &str, pem: &[u8]) -> Result<Arc<RootCertStore>, BootError> {
     let mut roots = RootCertStore::empty();
     for authority in certificates(key, pem)? {
@@ -336,7 +336,7 @@ fn roots(key: &str, pem: &[u8]) -> Result<Arc<RootCertStore>, BootError> {
     Ok(Arc::new(roots))
 }
 
-/// When the certificate ends that does so first, and when it began.
+/// The `(not_after, not_before)` of the certificate that expires first.
 fn earliest_expiry(key: &str, pem: &[u8]) -> Result<(i64, i64), BootError> {
     let period = |certificate: CertificateDer<'_>| {
         let (_, parsed) =

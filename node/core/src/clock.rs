@@ -24,7 +24,7 @@ pub trait Clock: Send + Sync + 'static {
         self.now()
     }
 
-    /// All three.
+    /// Returns retention time, clock time and log time.
     fn times(&self, state: &State) -> Times {
         Times { retention: self.retention_time(), clock: self.now(), log: self.log_time(state) }
     }
@@ -49,7 +49,7 @@ impl Clock for SystemClock {
     }
 }
 
-/// How far off a test wants the clock; never in a release build.
+/// The clock offset for tests; always 0 in a release build.
 fn offset_us() -> i64 {
     static OFFSET_US: std::sync::OnceLock<i64> = std::sync::OnceLock::new();
     if !cfg!(debug_assertions) {

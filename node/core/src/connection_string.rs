@@ -1,6 +1,6 @@
-//! The user and the password inside a connection string. They are replaced in place, and every other byte stays as it is.
+//! Finds and replaces the user name and password in a connection string, leaving every other byte unchanged.
 //!
-//! A URL library does not do: it normalizes what it writes, and knows neither JDBC, several hosts, nor the forms with `key=value`.
+//! A URL library is unsuitable: it normalizes its output, and does not support JDBC, multiple hosts or `key=value` forms.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::ops::Range;

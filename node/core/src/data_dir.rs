@@ -1,4 +1,4 @@
-//! Opening what lies on a node's disk: its identity, with the ring, and its stores, with the storage key.
+//! Opens a node's data directory: its identity with the keyring, and its stores with the storage key.
 
 pub mod startup_repair;
 
@@ -31,7 +31,7 @@ use storage_crypto::signing::Signer;
 /// A file in the data directory of a node that rejoins: the only epoch that it accepts while it is empty.
 pub(crate) const PINNED_EPOCH: &str = "rejoined-epoch";
 
-/// What belongs to this node before it talks to anybody.
+/// A node's identity, keys and data directory lock, which it loads before it contacts any peer.
 pub struct LocalNode {
     pub(crate) identity: Identity,
     pub lock: DataDirLock,
@@ -66,7 +66,7 @@ pub struct NodeStores {
     pub epoch: Epoch,
 }
 
-/// What an opened seal and the data directory say of this node. Everything that belongs to somebody else is found here.
+/// Locks the data directory and loads the node's identity and keys. Fails if the data belongs to another node or cluster.
 pub fn open_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> Result<LocalNode, BootError> {
     let cluster = unsealed.file.cluster();
     let lock = DataDirLock::acquire(&config.node.data).map_err(boot_error("lock the data directory"))?;
@@ -87,8 +87,8 @@ pub fn open_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> R
     Ok(LocalNode { identity, lock, owner, barrier, identity_key, storage_key, seal_store: Arc::new(seal_store) })
 }
 
-/// A node that has never started gets its identity now: the marker says so, and goes with it. Without the marker a missing identity is
-/// a lost one, and a node without its data must not come back under its old number.
+/// Creates the identity if the first-start marker exists, and removes the marker. Without the marker, a missing identity means
+/// lost data, and such a node must not return under its old id.
 fn ensure_identity(config: &Config, platform: &Platform, unsealed: &Unsealed, owner: Owner) -> Result<(), BootError> {
     let marker = config.node.data.join(FIRST_START);
     let exists = platform.disk.exists(&marker).map_err(boot_error("look for the marker of a first start"))?;
@@ -124,7 +124,7 @@ pub(crate) fn open_journal(config: &Config, platform: &Platform, local: &LocalNo
     opened.map(|(journal, _)| journal)
 }
 
-/// The index of a node's journal, with the thread that works on it.
+/// Creates the journal's index, and starts its indexing thread.
 fn index_journal(config: &Config, local: &LocalNode, journal: &Journal, cache: Arc<PageCache>) -> Result<Indexer, BootError> {
     let options = IndexOptions {
         directory: config.node.data.join("index"),
@@ -137,7 +137,8 @@ fn index_journal(config: &Config, local: &LocalNode, journal: &Journal, cache: A
     Indexer::start(Arc::new(index)).map_err(boot_error("start the thread that indexes the journal"))
 }
 
-/// What a node promised to others stands in its log. Without it, it would promise something else under the same number.
+/// Returns the error for a lost Raft log. Without its votes and acknowledged entries, the node could contradict them under the
+/// same id.
 fn lost_log_error(path: &Path, node: u64) -> BootError {
     let cause = format!(
         "{} is empty, although this node has records and snapshots: its log is lost, so it must not rejoin under the same node \
@@ -148,7 +149,8 @@ fn lost_log_error(path: &Path, node: u64) -> BootError {
     BootError { action: "open the write-ahead log".into(), cause }
 }
 
-/// The state that the node goes on from: that of its newest snapshot, or another member's where there is none, or none to be believed.
+/// Loads the starting state from the newest snapshot, or from another member if a needed snapshot is missing or the state has
+/// diverged.
 fn load_state(
     startup: &StartupRepair,
     snapshots: &Snapshots,
@@ -204,7 +206,7 @@ pub fn open_stores(
     let head = journal.head();
     if head.next_seq == 0 || head.next_seq <= state.revision().0 {
         if state.revision().0 > 0 && !crate::repair::records::awaits_timeline(&state) {
-            // A crash between taking over a leader's snapshot and starting the journal behind it.
+            // The node crashed after it installed a leader's snapshot, before it reset the journal.
             tracing::warn!(
                 journal = head.next_seq,
                 snapshot = state.revision().0,

@@ -1,17 +1,17 @@
-//! Points at which a test may end the process, as a crash would, hold it, or have something go wrong. Nothing in a release build.
+//! Fault injection: points at which a test can crash the process, pause it, or force an error. Disabled in release builds.
 
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-/// Rows that this process has written, where a test has the others damaged.
+/// Rows written by this process, which `ROWS_AT_REST` does not corrupt.
 static WRITTEN: Mutex<BTreeSet<Vec<u8>>> = Mutex::new(BTreeSet::new());
 const ROWS_AT_REST: &str = "stores: rows at rest are damaged";
-/// How often whoever is held looks whether it may go on.
+/// How often a paused task checks whether it may continue.
 const HOLD_POLL_EVERY: Duration = Duration::from_millis(10);
 
-/// Whether a test wants a row to read as damaged: every row always, or each until this process has written it.
+/// Whether a row should read as corrupt: either always, or until this process has written it.
 pub(crate) fn is_damaged_row(key: &[u8]) -> bool {
     is_set("stores: every row is damaged") || is_set(ROWS_AT_REST) && !WRITTEN.lock().contains(key)
 }
@@ -23,7 +23,7 @@ pub(crate) fn row_written(key: &[u8]) {
     }
 }
 
-/// Ends the process here when `HOLDFAST_FAULT` names this point.
+/// Aborts the process if `HOLDFAST_FAULT` names this point.
 pub fn point(name: &str) {
     if is_set(name) {
         tracing::error!(name, "a test ends this process here");
@@ -31,9 +31,10 @@ pub fn point(name: &str) {
     }
 }
 
-/// Waits here for as long as a test holds this point, which may kill the process, or end what it is about to ask.
+/// Pauses while a test holds this point, so that the test can kill the process or stop the system that it is about to call.
 ///
-/// `HOLDFAST_HOLD` names a folder. Its file `point` says which point is held, and whoever comes there leaves a file with the process in it.
+/// `HOLDFAST_HOLD` names a folder. Its file `point` names the held point. A task that reaches it writes its process id to a file
+/// named after `label`.
 pub async fn hold(name: &str, label: &str) {
     if !cfg!(debug_assertions) {
         return;
@@ -53,7 +54,7 @@ pub async fn hold(name: &str, label: &str) {
     }
 }
 
-/// Whether a test wants this to go wrong.
+/// Whether a test has enabled this fault.
 pub fn is_set(name: &str) -> bool {
     cfg!(debug_assertions) && std::env::var("HOLDFAST_FAULT").is_ok_and(|wanted| wanted == name)
 }

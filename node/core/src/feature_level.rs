@@ -1,46 +1,45 @@
-//! What this build understands, so that nodes of two releases run together.
+//! The feature level of this build, which lets nodes of two releases run together.
 
 use node_domain::State;
 use node_domain::members::Build;
 use node_domain::operation::NEWEST_LEVEL;
 use storage::{injected_bugs, snapshot};
 
-/// The feature level that this build understands. It goes up by one with a release that writes records which the one before cannot read, or
-/// that speaks to it no more; both wait until [`level`](node_domain::members::MembersState::level) of the state says that everybody can.
-/// Snapshots that hold such records need a higher format then, or an older build would take them for damaged.
+/// The feature level that this build supports. It is incremented by a release that writes records which the previous one cannot
+/// read, or that stops talking to it. Both changes wait until the state's [`level`](node_domain::members::MembersState::level)
+/// shows that all members support them. Snapshots with such records need a higher format, or an older build would treat them as
+/// corrupt.
 ///
-/// [`Operation::level`](node_domain::operation::Operation::level) says which operations each brings. Besides them:
+/// [`Operation::level`](node_domain::operation::Operation::level) gives the operations that each level adds. Other changes:
 ///
-/// 2: members prove that they hold the ring; versions of a secret may have gaps.
-/// 3: the journal is asked who has read what; secret ids have terms of their own.
-/// 5: policies of entities and groups count for tokens; whatever was wrapped of an environment waits while that is sealed; tokens have notes;
-/// keys that encrypt can be imported.
-/// 6: a rotation that was cancelled waits until its schedule comes round again; what is wanted while one is given up is done after it;
-/// people log in by a directory.
-/// 7: the journal does not record role ids.
-/// 8: Vault policies are evaluated on the request's own path; external groups have policies.
-/// 9: owners, credential resets and forwarded secrets are recorded.
-/// 10: timeline roles, witnesses and invitations are recorded.
-/// 11: standby members and their promotion are recorded.
-/// 12: logins record what their identity provider stated.
-/// 13: a new TTL never applies to existing versions.
-/// 14: exposures are recorded.
-/// 15: refusals of changes are final.
-/// 16: fingerprints of credentials, and revocations.
-/// 17: more kinds of change requests.
-/// 18: operations on folders.
+/// - 2: members prove that they hold the keyring; a secret's versions may have gaps.
+/// - 3: the journal can be queried for readers; secret ids have their own limits.
+/// - 5: entity and group policies apply to tokens; no unwrapping from a sealed environment; token notes; encryption key import.
+/// - 6: a cancelled rotation waits for its next scheduled time; one requested during an abort runs afterwards; LDAP login.
+/// - 7: the journal does not record role ids.
+/// - 8: Vault policies are evaluated on the request's own path; external groups have policies.
+/// - 9: owners, credential resets and forwarded secrets are recorded.
+/// - 10: timeline roles, witnesses and invitations are recorded.
+/// - 11: standby members and their promotion are recorded.
+/// - 12: logins record their identity provider's claims.
+/// - 13: a new TTL never applies to existing versions.
+/// - 14: exposures are recorded.
+/// - 15: refusals of changes are final.
+/// - 16: fingerprints of credentials, and revocations.
+/// - 17: more kinds of change requests.
+/// - 18: operations on folders.
 const LEVEL: u32 = 18;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);
 
-/// What this program is. A test may have it understand more or less.
+/// Returns this build's version and feature level. In debug builds, a test can override the level.
 pub(crate) fn build() -> Build {
     let test_level = cfg!(debug_assertions).then(|| std::env::var("HOLDFAST_FEATURE_LEVEL").ok()?.parse().ok()).flatten();
     Build { level: test_level.unwrap_or(LEVEL), version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 
-/// Refuses a state that has gone beyond what a build understands.
+/// Fails if the state needs a higher feature level than the build supports.
 pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
     if own.level >= needed || injected_bugs::is_active("level-not-checked") {
         return Ok(());
@@ -52,9 +51,9 @@ pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
     ))
 }
 
-/// The format of a snapshot of this state, or of what led to it: one that every member reads.
+/// Returns the format for snapshots and increments of this state, which every member can read.
 pub(crate) fn snapshot_format(state: &State) -> u32 {
-    // So far, each level has brought the format with its number.
+    // So far, each level has introduced the format with the same number.
     state.members().level().clamp(snapshot::FORMAT_MIN, snapshot::FORMAT)
 }
 

@@ -1,7 +1,7 @@
-//! The gate in front of the services: while it is closed this node takes no new calls, and clients go on to another node.
+//! The admission gate in front of the services. While it is closed, this node accepts no new requests, and clients fail over.
 //!
-//! Calls that are under way go on; streams end with words that send their callers elsewhere. Health, the seal and the cluster's own
-//! service stay outside the gate: they are how a closed node is looked at and opened again.
+//! Requests in flight continue, and streams end with an error that redirects their callers. The health, seal and cluster services
+//! bypass the gate, because they are needed to inspect and reopen a closed node.
 
 use crate::status::Refused;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tonic::{Request, Status};
 /// One request of the Vault API may pass the gate several times. Those in flight at a drain get this long to finish.
 const DRAIN_GRACE: Duration = Duration::from_millis(500);
 
-/// Whether a node takes calls. Clones are the same gate.
+/// Controls whether a node accepts requests. Clones share their state.
 #[derive(Clone)]
 pub struct Gate {
     node: u64,
@@ -24,17 +24,17 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// The open gate of node `node`.
+    /// Creates an open gate for `node`.
     pub fn new(node: u64) -> Gate {
         Gate { node, closed: Arc::new(watch::Sender::new(false)), is_drained: Arc::default() }
     }
 
-    /// Takes no calls from now on.
+    /// Rejects new requests from now on.
     pub fn close(&self) {
         self.set(true);
     }
 
-    /// Takes calls again.
+    /// Accepts requests again.
     pub fn open(&self) {
         self.set(false);
     }
@@ -69,7 +69,7 @@ impl Gate {
         *self.closed.borrow()
     }
 
-    /// Whether it is closed, as it changes.
+    /// Watches whether the gate is closed.
     pub fn watch(&self) -> watch::Receiver<bool> {
         self.closed.subscribe()
     }
@@ -77,11 +77,11 @@ impl Gate {
     /// Waits until it is closed.
     pub async fn closed(self) {
         let mut closed = self.closed.subscribe();
-        // The sender is here: the wait cannot fail.
+        // `self` holds the sender, so the wait cannot fail.
         let _ = closed.wait_for(|closed| *closed).await;
     }
 
-    /// What a caller is told who has to go on to another node.
+    /// Returns the error that tells a caller to use another node.
     pub fn refusal(&self) -> Refused {
         let node = self.node;
         Refused::TryOtherNode(format!("node {node} is draining or stopping and accepts no requests: use another node"))

@@ -1,4 +1,4 @@
-//! Who has read what: questions that people, rotation and reports ask the journal, answered by its index.
+//! Queries on the journal's index, such as who has read which secret. Used by audit requests, rotation and reports.
 
 use crate::engine::{Engine, View};
 use crate::repair::records::starts_timeline;
@@ -13,35 +13,35 @@ use std::time::Duration;
 use storage::journal::JournalError;
 use storage::journal_index::{Activity, JournalIndex, Occurrences, RecordFilter, Subject};
 
-/// How often it is told how far the index has come.
+/// How often the indexing lag metric is updated.
 const METRICS_EVERY: Duration = Duration::from_secs(5);
 
-/// Somebody who has read a version of a secret.
+/// A principal that has read a version of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reader {
     pub principal: PrincipalName,
     pub version: u64,
     /// When it was read last.
     pub last: Stamp,
-    /// How often it was read in the time that was asked for.
+    /// The number of reads in the queried period.
     pub count: u64,
 }
 
-/// A version of a secret that somebody has read.
+/// A secret version that a principal has read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadVersion {
     pub environment: EnvironmentName,
     pub secret: SecretId,
     pub version: u64,
-    /// Where it stood when it was read last.
+    /// The secret's path at the last read.
     pub path: SecretPath,
     /// When it was read last.
     pub last: Stamp,
-    /// How often it was read in the time that was asked for.
+    /// The number of reads in the queried period.
     pub count: u64,
 }
 
-/// What became of the requests about one subject.
+/// Request counts for one path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     pub read: u64,
@@ -49,7 +49,7 @@ pub struct Totals {
     pub refused: u64,
 }
 
-/// Why there is no answer. None of these means that nobody has read anything.
+/// Why a query failed. None of these may be treated as an empty result.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
     /// This node has yet to fetch older records from other members.
@@ -58,7 +58,7 @@ pub enum QueryError {
          later"
     )]
     Missing(u64),
-    /// They were counted only where they lie on a node.
+    /// The period includes archived records, and only local ones are indexed.
     #[error(
         "the records before {0} are archived in the backup store and are not counted: choose a later time, or search them \
          (holdfast audit query)"
@@ -72,10 +72,10 @@ pub enum QueryError {
     Cancelled(#[from] tokio::task::JoinError),
 }
 
-/// Who has read a secret from then to the record `last`, wherever it stood: each principal with each version once.
+/// Returns the readers of a secret from `since` to record `last`, under any of its paths, once per principal and version.
 ///
 /// # Errors
-/// When that cannot be said here.
+/// If this node lacks the records or cannot read them.
 pub async fn readers(engine: &Engine, secret: SecretId, since: Stamp, last: Revision) -> Result<Vec<Reader>, QueryError> {
     let filter = RecordFilter { secret: Some(secret.0), ..reads() };
     let period = (since, Some(last));
@@ -90,13 +90,13 @@ pub async fn readers(engine: &Engine, secret: SecretId, since: Stamp, last: Revi
     all.into_iter().map(reader).collect()
 }
 
-/// A read of a version, by this token. `None` stands for all tokens that do not matter to whoever asks.
+/// A principal, the version it read, and its token. The token is `None` if it is not relevant to the query.
 pub type ReadBy = (PrincipalName, u64, Option<Accessor>);
 
-/// Who has read which versions of a secret since then, by each of the tokens that `matters`.
+/// Returns who has read which versions of a secret since `since`, with each token that `is_relevant` selects.
 ///
 /// # Errors
-/// When that cannot be said here.
+/// If this node lacks the records or cannot read them.
 pub async fn reads_by_token(
     engine: &Engine,
     secret: SecretId,
@@ -111,10 +111,10 @@ pub async fn reads_by_token(
     counts.into_keys().map(|(principal, version, token)| Ok((PrincipalName::parse(&principal)?, version, token))).collect()
 }
 
-/// Which versions of which secrets a principal has read since then: each once.
+/// Returns the secret versions that a principal has read since `since`, each once.
 ///
 /// # Errors
-/// When that cannot be said here.
+/// If this node lacks the records or cannot read them.
 pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<ReadVersion>, QueryError> {
     let filter = RecordFilter { actor: Some(principal.to_string()), ..reads() };
     let key_of = |entry: &Activity<&str>| (entry.environment.to_owned(), entry.secret, entry.version, entry.subject.to_owned());
@@ -135,7 +135,7 @@ pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
             .last_mut()
             .filter(|before| (&before.environment, before.secret, before.version) == (&environment, secret, version))
         {
-            // It was moved.
+            // The same version under another path: the secret was moved.
             Some(before) => {
                 before.count += count;
                 if last > before.last {
@@ -148,10 +148,10 @@ pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
     Ok(seen)
 }
 
-/// The versions that a principal has read or written since then.
+/// Returns the versions that a principal has read or written since `since`.
 ///
 /// # Errors
-/// When that cannot be said here.
+/// If this node lacks the records or cannot read them.
 pub async fn accessed_by(
     engine: &Engine,
     principal: &PrincipalName,
@@ -165,10 +165,10 @@ pub async fn accessed_by(
     Ok(count_by(engine, filter, (since, None), key_of).await?.into_keys().flatten().collect())
 }
 
-/// The names of the tokens that a principal has created since then.
+/// Returns the names of the tokens that a principal has created since `since`.
 ///
 /// # Errors
-/// When that cannot be said here.
+/// If this node lacks the records or cannot read them.
 pub async fn token_names(engine: &Engine, creator: &PrincipalName, since: Stamp) -> Result<Vec<PrincipalName>, QueryError> {
     let (actor, operation) = (Some(creator.to_string()), Some(Operation::TokenCreate as u16));
     let filter = RecordFilter { actor, operation, outcome: Some(Outcome::Done), ..RecordFilter::default() };
@@ -184,10 +184,10 @@ pub fn check_fetched(engine: &Engine) -> Result<(), QueryError> {
     check_available((engine.journal.first_seq(), 0), Stamp(u64::MAX), &engine.view())
 }
 
-/// Who was refused at a path since then, `-` where no valid token was shown.
+/// Counts refused requests for a path since `since`, by principal (`-` without a valid token).
 ///
 /// # Errors
-/// When that cannot be said here.
+/// If this node lacks the records or cannot read them.
 pub async fn refusals_at(
     engine: &Engine,
     (environment, path): (&EnvironmentName, &SecretPath),
@@ -199,7 +199,7 @@ pub async fn refusals_at(
         count_by(engine, filter, (since, None), |entry| (entry.actor.to_owned(), entry.operation, entry.outcome)).await?;
     let mut refused = BTreeMap::<String, Occurrences>::new();
     for ((principal, operation, outcome), tally) in counts {
-        // Whoever asked for its readers in vain asked nothing of the secret.
+        // A refused query for the secret's readers is not an attempt to access the secret.
         if outcome != Outcome::Done && targets_secret(operation) {
             refused.entry(principal).or_default().merge(tally);
         }
@@ -207,10 +207,10 @@ pub async fn refusals_at(
     Ok(refused)
 }
 
-/// How often each secret below a folder was read, changed and refused since then, by the path under which that was asked.
+/// Counts reads, changes and refusals of each secret below a folder since `since`, by requested path.
 ///
 /// # Errors
-/// When that cannot be said here.
+/// If this node lacks the records or cannot read them.
 pub async fn totals(
     engine: &Engine,
     environment: &EnvironmentName,
@@ -236,23 +236,23 @@ pub async fn totals(
     Ok(totals)
 }
 
-/// Whether something is asked of a secret, rather than of a folder or the journal.
+/// Whether an operation targets a secret, rather than a folder or the journal.
 fn targets_secret(operation: u16) -> bool {
     use Capability::{Delete, Destroy, Metadata, Read, Update};
     let needed = Operation::from_number(operation).and_then(Operation::capability);
     matches!(needed, Some(Read | Update | Metadata | Delete | Destroy))
 }
 
-/// Whose last use is asked for.
+/// The token or principal for which to look up the last use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UsageKey {
     Token(Accessor),
-    /// Any token in its name.
+    /// Any token of this principal.
     Principal(String),
 }
 
-/// When each of these was used last, as far as the journal of this node reaches; `None` where it was not since then. A list is not refused for
-/// it: what cannot be said is left out.
+/// Returns the last use of each key in this node's journal, or `None` if there is none since `since`. A failed lookup also gives
+/// `None`, so that it does not fail a listing.
 pub async fn last_uses(engine: &Engine, usage: Vec<UsageKey>, since: Stamp) -> Vec<Option<Stamp>> {
     let (index, count) = (engine.index.clone(), usage.len());
     let filter = |usage| match usage {
@@ -272,17 +272,17 @@ pub async fn last_uses(engine: &Engine, usage: Vec<UsageKey>, since: Stamp) -> V
     }
 }
 
-/// Every read that was allowed.
+/// A filter for successful reads.
 fn reads() -> RecordFilter {
     RecordFilter { operation: Some(Operation::SecretRead as u16), outcome: Some(Outcome::Done), ..RecordFilter::default() }
 }
 
-/// The versions that approvers saw before they were written. The subject of these records is the approver.
+/// A filter for versions that approvers viewed before they were written. The subject of these records is the approver.
 fn approver_views() -> RecordFilter {
     RecordFilter { operation: Some(Operation::ChangeSeen as u16), ..reads() }
 }
 
-/// As `counted`, for reads together with the changes that sent a secret to a store or connection.
+/// Like `count_by`, for reads together with the changes that sent a secret to a store or connection.
 async fn disclosures<K: Ord + Send + 'static>(
     engine: &Engine,
     reads: RecordFilter,
@@ -297,7 +297,7 @@ async fn disclosures<K: Ord + Send + 'static>(
     Ok(all)
 }
 
-/// Counts what fits since then, by what `of` makes of it.
+/// Counts the matching records in a period, grouped by `key_of`.
 async fn count_by<K: Ord + Send + 'static>(
     engine: &Engine,
     filter: RecordFilter,
@@ -320,7 +320,7 @@ async fn count_by<K: Ord + Send + 'static>(
     Ok(counts)
 }
 
-/// Refuses a question that reaches back behind the first record here, where there was one before.
+/// Fails if a query needs records from before the first one on this node.
 fn check_available((first, from): (u64, u64), since: Stamp, view: &View) -> Result<(), QueryError> {
     if from > first || starts_timeline(first, view.state.recovery().timelines()) {
         return Ok(());
@@ -332,25 +332,25 @@ fn check_available((first, from): (u64, u64), since: Stamp, view: &View) -> Resu
     }
 }
 
-/// A time after which no record is missing here, where the record before the first that is here lies in the store.
+/// If the record before `first` is archived, returns a time after which all records are local.
 fn archived_before(first: u64, view: &View) -> Option<Stamp> {
     let before = Revision(first.checked_sub(1)?);
     view.state.areas().archive.segment_of(before).map(|segment| segment.stamp)
 }
 
-/// The part of a time for which requests can be counted here: all of it, but for what lies in the store.
+/// Returns the start of the period that this node can count: `since`, or the end of the archived records if that is later.
 pub fn countable_since(engine: &Engine, since: Stamp) -> Stamp {
     let archived = archived_before(engine.journal.first_seq(), &engine.view());
     archived.map_or(since, |last| since.max(Stamp(last.0 + 1)))
 }
 
-/// Runs `count` with the [`countable`] start of a period, whose records stay on the disk meanwhile.
+/// Runs `count` with the start from [`countable_since`], and keeps the period's records on disk meanwhile.
 pub async fn count_since<F: Future>(engine: &Engine, since: Stamp, count: impl FnOnce(Stamp) -> F) -> F::Output {
     let _pin = engine.journal_pins.pin().await;
     count(countable_since(engine, since)).await
 }
 
-/// Tells how far the index has come, for as long as the node runs.
+/// Updates the indexing lag metric for as long as the node runs.
 pub async fn report_lag(index: Arc<JournalIndex>) {
     loop {
         // It waits for a lock that the low-priority indexing thread holds.

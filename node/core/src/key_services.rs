@@ -1,13 +1,13 @@
-//! How a node comes by the services that keep seal keys.
+//! Connects to the key management services (KMS) that protect seal keys.
 
 use crate::clock::Clock;
 use node_adapters::{http_client, stores::StoreContext};
 use node_kms::{AwsSettings, Kms, KmsFuture};
 use std::sync::Arc;
 
-/// How a node comes by key management services: the real ones, or a test's.
+/// Creates KMS clients: real ones, or fakes in tests.
 pub trait KeyServices: Send + Sync {
-    /// The key that the settings name.
+    /// Connects to the KMS key that `settings` name.
     fn connect<'a>(&'a self, settings: &'a AwsSettings) -> KmsFuture<'a, Arc<dyn Kms>>;
 }
 

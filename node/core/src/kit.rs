@@ -1,7 +1,8 @@
-//! The kit of a new cluster: authority, certificates, seal, identities and settings, a directory for each node.
+//! Creates a new cluster's kit (bootstrap bundle): CA, certificates, seal, identities and settings, with a directory for each
+//! node.
 //!
-//! The operator copies each node's directory to its machine, keeps `ca.key` and `root-token` away from all of them, and starts the
-//! nodes. The node with the lowest id carries the bootstrap that founds the cluster.
+//! The operator copies each node's directory to its machine, keeps `ca.key` and `root-token` off all of them, and starts the
+//! nodes. The node with the lowest id has the bootstrap file that initializes the cluster.
 
 mod ca;
 mod invitation;
@@ -53,34 +54,34 @@ use storage_crypto::root_keyring::Keyring;
 use storage_crypto::seal_file::{SealFile, SealFileError};
 use storage_crypto::seal_key::SealKey;
 
-/// Why a kit was not made.
+/// Why a kit could not be created or changed.
 #[derive(Debug, thiserror::Error)]
 pub enum KitError {
-    /// A file or directory is in the way, or cannot be written.
+    /// A file operation failed.
     #[error("{action} {}: {cause}", path.display())]
     File {
-        /// What was being tried.
+        /// The attempted operation.
         action: &'static str,
-        /// On what.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         cause: std::io::Error,
     },
-    /// The plan cannot be right.
+    /// The plan or the kit's contents are invalid.
     #[error("{0}")]
     Plan(String),
-    /// A certificate cannot be made.
+    /// A certificate cannot be created.
     #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
-    /// An identity cannot be made.
+    /// A node identity cannot be created.
     #[error("cannot create a node identity: {0}")]
     Identity(#[from] storage::IdentityError),
 }
 
-/// Makes the kit of a new cluster in `directory`, which must not exist or be empty. A key file on every node unseals it.
+/// Creates the kit of a new cluster in `directory`, which must be absent or empty. Each node unseals with a key file.
 ///
 /// # Errors
-/// When the plan cannot be right or something cannot be written. Nothing that exists is overwritten.
+/// If the plan is invalid or a file cannot be written. Existing files are never overwritten.
 pub fn create(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {
     check(nodes)?;
     create_empty_dir(directory)?;
@@ -116,8 +117,8 @@ pub fn create(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {
     write_private(&data.join(bootstrap::FILE), &bootstrap.seal(&cluster, &identity_key, &*entropy))
 }
 
-/// As [`create`], without keys: `holdfast operator init` makes them on one of the nodes, and none of them is ever in this directory. The
-/// nodes take them from whoever shows the setup code, which lies beside the data of each and beside `client.toml`.
+/// Like [`create`], without keys: `holdfast operator init` generates them on one node, so they are never in this directory.
+/// Initialization requires the setup code, which is written to each node's data directory and next to `client.toml`.
 ///
 /// # Errors
 /// As [`create`].
@@ -135,7 +136,7 @@ pub fn create_without_keys(directory: &Path, nodes: &[NodePlan]) -> Result<(), K
     Ok(())
 }
 
-/// Has a node ask for the kit's setup code, which is made with the first of them.
+/// Copies the kit's setup code to a node, generating it on first use.
 fn write_setup_code(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     let path = directory.join(SETUP_CODE_FILE);
     if !path.exists() {
@@ -152,14 +153,14 @@ fn write_ca(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, KitEr
     Ok(authority)
 }
 
-/// Adds the directory of one more node to an existing kit, with the settings of those that are there. The node joins as a learner when the
-/// cluster is told of it.
+/// Adds a node's directory to an existing kit, with the other nodes' settings. The node joins as a learner once it is added to
+/// the cluster.
 ///
 /// # Errors
-/// When the kit is not whole, or the node's directory exists.
+/// If the kit is incomplete, or the node's directory exists.
 pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     write_added_node(directory, node)?;
-    // Without a key file here the node comes by the cluster's seal file from another node: holdfast operator adopt.
+    // If the kit has no key file, the node gets the seal file from another node, with `holdfast operator adopt`.
     let Some(seal_dir) = newest_seal(directory)? else { return write_setup_code(directory, node) };
     let seal_text = zeroize::Zeroizing::new(read(seal_dir.join("seal.key"))?);
     let seal_file = read(seal_dir.join("seal.json"))?;
@@ -172,7 +173,7 @@ pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     write_keys(directory, node, &keys)
 }
 
-/// The settings and certificates of an added node.
+/// Writes the settings and certificates of an added node.
 fn write_added_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     check(std::slice::from_ref(node))?;
     let (issuer, ca_pem) = load_issuer(directory)?;
@@ -187,14 +188,14 @@ fn write_added_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     shared_settings::add_address(&client, node).map_err(|cause| KitError::File { action: "write", path: client, cause })
 }
 
-/// Replaces the common settings of the node in `home`.
+/// Replaces the common settings of the node in `node_dir`.
 fn set_common(node_dir: &Path, common: &CommonSettings) -> Result<(), KitError> {
     let config =
         public_certificate::read_settings(node_dir)?.with_common(common).map_err(|error| KitError::Plan(error.to_string()))?;
     issue::replace(&node_dir.join("holdfast.toml"), config.to_toml().as_bytes(), 0o644)
 }
 
-/// Gives a node an opened seal of the kind `key-file`, and its identity.
+/// Writes a node's seal files and identity from an opened `key-file` seal.
 fn write_seal(directory: &Path, node: &NodePlan, Unsealed { file, key, keyring }: &Unsealed) -> Result<(), KitError> {
     let seal_text = zeroize::Zeroizing::new(storage_crypto::hex::encode(key.key().expose()));
     let (cluster, seal_text) = (file.cluster(), seal_text.as_bytes());
@@ -215,12 +216,12 @@ fn newest_seal(directory: &Path) -> Result<Option<PathBuf>, KitError> {
         .max_by_key(|path| seal_generation(path)))
 }
 
-/// How often the seal in a node's directory has changed. After new keys, an operator may have brought only one of them up to date.
+/// Returns the generation of the seal in a node's directory. After a key change, an operator may have updated only one directory.
 fn seal_generation(node_dir: &Path) -> Option<u64> {
     Some(SealFile::parse(&read(node_dir.join("seal.json")).ok()?).ok()?.generation())
 }
 
-/// What the nodes of a kit with keys share.
+/// The key material that all nodes of a kit share.
 struct Keys<'a> {
     cluster: ClusterId,
     seal_text: &'a [u8],
@@ -238,7 +239,7 @@ fn write_keys(directory: &Path, node: &NodePlan, keys: &Keys<'_>) -> Result<(), 
     Ok(())
 }
 
-/// Where a kit keeps a node's files.
+/// Returns the directory of a node's files in a kit.
 #[must_use]
 pub fn node_directory(directory: &Path, id: u64) -> PathBuf {
     if raft::is_read_node(id) { directory.join("read-nodes") } else { directory.join(format!("node{id}")) }
@@ -285,7 +286,7 @@ fn create_empty_dir(directory: &Path) -> Result<(), KitError> {
     Ok(())
 }
 
-/// For certificates and settings, which are copied to others.
+/// Writes a world-readable file, for certificates and settings.
 fn write_public(path: &Path, contents: &[u8]) -> Result<(), KitError> {
     write(path, contents, 0o644)
 }

@@ -1,4 +1,4 @@
-//! Who should lead: not a node that is being drained or stopped, as long as another can.
+//! Transfers leadership away from a node that is draining or stopping, has a wrong clock, or is in an unhealthy zone.
 
 use crate::clock::agreed::{AgreedClock, describe_skew};
 use crate::gate::Gate;
@@ -8,21 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a node that leads tries to hand over.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long it waits before it tries again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a node whose clock is wrong may lead.
 const CLOCK_WRONG_MAX: Duration = Duration::from_secs(5);
-/// How long it keeps leadership that comes back to it then: each handover costs an election.
+/// Minimum time between transfers for a wrong clock, since each costs an election.
 const CLOCK_COOLDOWN: Duration = Duration::from_secs(60);
-/// How often a leader looks how the nodes of its zone are.
+/// How often a leader checks the health of its zone.
 const ZONE_CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// Hands leadership to the voter that lacks the least, in a zone that is whole where there is one, and says to whom.
+/// Transfers leadership to the voter with the least lag, preferring zones whose voters all respond. Returns the new leader.
 ///
 /// # Errors
-/// When this node does not lead, nobody else votes and answers, or nobody took over in time.
+/// If this node is not the leader, no other voter is reachable, or the transfer times out.
 pub async fn transfer(replica: &Replica) -> Result<u64, MembershipError> {
     transfer_among(replica.members().into_values().collect(), replica).await
 }
@@ -39,7 +37,7 @@ async fn transfer_among(members: Vec<MemberState>, replica: &Replica) -> Result<
     }
 }
 
-/// As [`hand_over`], for who goes on in any case.
+/// Like [`transfer`], but does nothing on a follower, and only logs a failure.
 pub async fn step_down(replica: &Replica) {
     if !replica.is_leader() {
         return;
@@ -50,8 +48,8 @@ pub async fn step_down(replica: &Replica) {
     }
 }
 
-/// Says so when this node's clock is wrong, and hands over to one whose clock is right: its stamps are right all the same, so it may lead
-/// for a while, or when nobody else can.
+/// Logs when this node's clock is wrong, and transfers leadership to a node with a correct one. Its timestamps use the members'
+/// agreed time, so it may lead briefly, or when no other node can.
 pub async fn step_down_on_clock_skew(replica: Replica, clock: Arc<AgreedClock>) {
     let (mut since, mut next) = (None, Instant::now());
     loop {
@@ -70,7 +68,7 @@ pub async fn step_down_on_clock_skew(replica: Replica, clock: Arc<AgreedClock>) 
         if is_due && replica.is_leader() {
             let candidates = replica.members().into_values().filter(|member| clock.is_in_sync(member.id)).collect();
             let result = transfer_among(candidates, &replica).await;
-            // Where nobody could be asked, nothing has happened.
+            // Without a candidate there was no election, so no cooldown is needed.
             if !matches!(result, Err(MembershipError::Refused(_))) {
                 next = Instant::now() + CLOCK_COOLDOWN;
             }
@@ -82,7 +80,7 @@ pub async fn step_down_on_clock_skew(replica: Replica, clock: Arc<AgreedClock>) 
     }
 }
 
-/// Hands over whenever this node leads although its gate is closed: it may have been elected because nobody else could be.
+/// Steps down whenever this node leads while its gate is closed. It may have been the only electable node.
 pub async fn step_down_while_closed(replica: Replica, gate: Gate) {
     let (mut role, mut closed) = (replica.watch_role(), gate.watch());
     loop {
@@ -96,7 +94,7 @@ pub async fn step_down_while_closed(replica: Replica, gate: Gate) {
                 changed = closed.changed() => changed.is_ok(),
             }
         };
-        // While it still leads it looks again without waiting for a change.
+        // While it still leads, retry without waiting for a change.
         let is_running =
             if must_leave { tokio::time::timeout(RETRY_DELAY, changed).await.unwrap_or(true) } else { changed.await };
         if !is_running {
@@ -105,14 +103,14 @@ pub async fn step_down_while_closed(replica: Replica, gate: Gate) {
     }
 }
 
-/// Hands over whenever others of this node's zone have been silent for a while and all voters of another zone answer.
+/// Transfers leadership when another voter in this node's zone stays unresponsive and all voters of another zone respond.
 pub async fn prefer_healthy_zone(replica: Replica) {
     let mut before = None;
     loop {
         tokio::time::sleep(ZONE_CHECK_EVERY).await;
         let members: Vec<_> = replica.members().into_values().collect();
         let better = if replica.is_leader() { placement::healthier_leader(&members, &replica.status()) } else { None };
-        // Twice in a row: one node that restarts is no sick zone.
+        // Require two checks in a row, so that one restart does not make a zone unhealthy.
         if let (Some(_), Some(to)) = (before, better) {
             match replica.transfer_leader(to).await {
                 Ok(()) => tracing::info!(to, "handed leadership over: nodes of this one's zone do not answer"),

@@ -1,7 +1,7 @@
-//! A disk that has lost what its node had acknowledged: put back to an earlier day, or lying about what it keeps.
+//! Handles a node whose disk has lost acknowledged log entries, through a rollback or unreliable syncs.
 //!
-//! The leader that it had acknowledged it to tells the node, which stops, and leaves a marker beside its data: the next leader does not
-//! remember, and must not take such a node for one that holds what a quorum counted on.
+//! The leader that received the acknowledgements notifies the node, which writes a marker file and stops. The marker is needed
+//! because the next leader does not know of the loss, and must not rely on this node for committed entries.
 
 use crate::alert::NodeAlert;
 use crate::engine::Engine;
@@ -13,14 +13,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::Disk;
 
-/// Beside the data of a node that may not come back.
+/// The marker file, in the data directory of a node that must not start again.
 const MARKER: &str = "lost-log";
-/// How soon one that did not commit is tried again.
+/// Delay before an alert that did not commit is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// How long a node that ends goes on saying why to whoever asks, so that the leader hears of it: it raises the alert.
+/// How long the node keeps reporting the loss before it stops, so that the leader learns of it and raises the alert.
 const STOP_DELAY: Duration = Duration::from_secs(2);
 
-/// Refuses data that was found to be an older state of itself.
+/// Fails if the data directory is marked as having lost log entries.
 pub fn check(data: &Path) -> Result<(), String> {
     match std::fs::read_to_string(data.join(MARKER)) {
         Ok(found) => Err(format!("{} says: {}", data.join(MARKER).display(), found.trim())),
@@ -29,7 +29,7 @@ pub fn check(data: &Path) -> Result<(), String> {
     }
 }
 
-/// Ends the node when a leader finds that this one's log is not what it was.
+/// Stops the node when a leader finds that it has lost acknowledged entries.
 pub async fn watch_own(replica: Replica, disk: Arc<dyn Disk>, data: PathBuf) -> Result<(), String> {
     let mut lost = replica.watch_lost_log();
     let Ok(found) = lost.wait_for(Option::is_some).await.map(|found| found.clone()) else { return Ok(()) };
@@ -44,7 +44,7 @@ pub async fn watch_own(replica: Replica, disk: Arc<dyn Disk>, data: PathBuf) -> 
     Err(reason)
 }
 
-/// Raises an alert for every other node whose log was found to be an older one.
+/// Raises an alert for every other node that has lost acknowledged entries.
 pub async fn alert_on_peers(acknowledged: AckTracker, engine: Arc<Engine>) {
     let mut lost = acknowledged.watch_lost();
     let mut raised = Vec::new();
@@ -62,7 +62,7 @@ pub async fn alert_on_peers(acknowledged: AckTracker, engine: Arc<Engine>) {
     }
 }
 
-/// Whether the alert is in the state.
+/// Raises the alert, and returns whether it was recorded.
 async fn raise(engine: &Engine, found: &LostLog) -> bool {
     let alert = NodeAlert {
         kind: AlertKind::Node,

@@ -1,4 +1,4 @@
-//! How nodes reach each other: over the machine's network, or a test's, and by which addresses. And what is one network of callers.
+//! Listeners, address validation, and the peer network abstraction, which tests replace.
 
 pub use raft::transport::grpc::network;
 
@@ -11,13 +11,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener as Listener};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 
-/// Connections that may wait until they are taken.
+/// The accept backlog.
 const BACKLOG: i32 = 1024;
-/// A name of DNS and a port have fewer.
+/// An upper bound for a DNS name with a port.
 const ADDRESS_BYTES_MAX: usize = 262;
 
-/// Listens at `address`. `[::]` means all addresses of this machine, those of IPv4 too, whatever the system's default is; where there is no
-/// IPv6, all of IPv4.
+/// Listens at `address`. `[::]` is always dual-stack, regardless of the system default, and falls back to `0.0.0.0` without IPv6.
 pub fn listen(address: &str) -> io::Result<Listener> {
     let listener = match address.parse::<SocketAddr>() {
         Ok(wildcard) if wildcard.ip() == Ipv6Addr::UNSPECIFIED => {
@@ -41,12 +40,12 @@ fn listen_dual_stack(wildcard: SocketAddr) -> io::Result<Listener> {
     Ok(socket.into())
 }
 
-/// Whether a machine that refuses to listen at `[::]` has no IPv6, or has it switched off.
+/// Whether an error from binding `[::]` means that IPv6 is missing or disabled.
 fn lacks_ipv6(error: &io::Error) -> bool {
     [Errno::AFNOSUPPORT, Errno::ADDRNOTAVAIL].iter().any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
 }
 
-/// What this machine calls itself. Asked of the system: a service with `ProcSubset=pid` does not find it below `/proc`.
+/// Returns the host name from `uname`, since a service with `ProcSubset=pid` cannot read it from `/proc`.
 pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
@@ -58,10 +57,10 @@ pub(crate) fn is_address(text: &str) -> bool {
         && text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port != 0))
 }
 
-/// Whether others reach a node by an address as somebody wrote it.
+/// Validates an address at which others are to reach a node.
 ///
 /// # Errors
-/// What is wrong with it, and how it is written.
+/// A message with the problem and the expected form.
 pub fn check_address(text: &str) -> Result<(), String> {
     let socket = text.parse::<SocketAddr>().ok();
     let host = text.rsplit_once(':').map_or("", |(host, _)| host);
@@ -81,16 +80,16 @@ pub fn check_address(text: &str) -> Result<(), String> {
     ))
 }
 
-/// A network between nodes, as one of them has it.
+/// A node's access to the network between nodes.
 pub trait PeerNetwork: Send + Sync + 'static {
-    /// Begins to take connections of other nodes at `address`.
+    /// Listens for peer connections at `address`.
     fn listen(&self, address: &str) -> BoxFuture<'static, io::Result<PeerListener>>;
 
-    /// What connections to other nodes are made with.
+    /// Returns the dialer for connections to other nodes.
     fn dial(&self) -> Arc<dyn Dial>;
 }
 
-/// The machine's own.
+/// The real network, over TCP.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TcpNetwork;
 
@@ -105,7 +104,7 @@ impl PeerNetwork for TcpNetwork {
     }
 }
 
-/// Where a caller comes from, as far as measures and shares tell callers apart; `None` for callers in this process.
+/// A caller's source network, by which rate limits and quotas group callers. `None` for callers in this process.
 pub type Network = Option<IpAddr>;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What root writes into the data directory of a node is for the user who runs the node.
+//! Changes the owner of files that root wrote in a data directory to the user who runs the node.
 
 use rustix::fs::{AtFlags, CWD, Dir, FileType, Gid, Mode, OFlags, Uid, chownat, fstat, openat, statat};
 use rustix::process::geteuid;
@@ -7,11 +7,11 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 
-/// Gives all that lies in `directory` to the directory's owner. No link is followed: its owner could have made one that leads to a file of
-/// root's. Whoever is not root can give nothing away, and has written as himself.
+/// Recursively changes the owner of everything in `directory` to the directory's owner. Symlinks are not followed, since that
+/// user could point one at a file of root's. Does nothing unless run as root.
 ///
 /// # Errors
-/// When something cannot be looked at or given away.
+/// If an entry cannot be read or changed.
 pub fn chown_to_owner(directory: &Path) -> io::Result<()> {
     if !geteuid().is_root() {
         return Ok(());
@@ -19,7 +19,8 @@ pub fn chown_to_owner(directory: &Path) -> io::Result<()> {
     let opened = openat(CWD, directory, OFlags::DIRECTORY | OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?;
     let mut stat = fstat(&opened)?;
     if stat.st_uid == 0 {
-        // The service uses root's volume through its group, but files are private. The node's identity shows who runs it.
+        // The volume belongs to root, and the service has access through its group. Files are private to their owner, so use the
+        // owner of `identity.json`, who runs the node.
         stat = statat(&opened, "identity.json", AtFlags::SYMLINK_NOFOLLOW).unwrap_or(stat);
     }
     if stat.st_uid == 0 { Ok(()) } else { chown_tree(&opened, stat.st_uid, stat.st_gid) }
@@ -29,7 +30,7 @@ fn chown_tree(directory: &OwnedFd, uid: u32, gid: u32) -> io::Result<()> {
     for entry in Dir::read_from(directory)? {
         let entry = entry?;
         let name = entry.file_name();
-        // A volume's own folder is always root's.
+        // `lost+found` always belongs to root.
         if matches!(name.to_bytes(), b"." | b".." | b"lost+found") {
             continue;
         }

@@ -1,4 +1,5 @@
-//! What lies around a node: disk, clock, entropy, networks. Only here, and where a node boots, are the real ones named.
+//! A node's injectable dependencies: disk, clock, entropy and networks. Only this module and the boot code name the real
+//! implementations.
 
 use crate::clock::{Clock, SystemClock};
 use crate::feature_level;
@@ -12,27 +13,27 @@ use std::sync::Arc;
 use storage::{Disk, RealDisk};
 use storage_crypto::entropy::{Entropy, OsEntropy};
 
-/// What a node finds around itself.
+/// The external dependencies of a node.
 #[derive(Clone)]
 pub struct Platform {
-    /// Where it keeps its log, journal and snapshots.
+    /// Stores the log, journal and snapshots.
     pub disk: Arc<dyn Disk>,
-    /// What it stamps records with when it leads.
+    /// Timestamps records while the node is leader.
     pub clock: Arc<dyn Clock>,
     /// Where keys and nonces come from.
     pub entropy: Arc<dyn Entropy>,
-    /// Who keeps seal keys, where a service does.
+    /// The key management services for auto-unseal.
     pub kms: Arc<dyn KeyServices>,
-    /// How it reaches the databases and webhooks whose credentials it changes.
+    /// Connects to rotation targets, such as databases and webhooks.
     pub targets: Arc<dyn TargetConnector>,
-    /// How it reaches other nodes, and they reach it.
+    /// The network between nodes.
     pub peers: Arc<dyn PeerNetwork>,
-    /// What it understands.
+    /// Describes what this build supports.
     pub build: Build,
 }
 
 impl Platform {
-    /// The machine's own.
+    /// Returns the production implementations.
     #[must_use]
     pub fn real() -> Platform {
         Platform {
@@ -51,7 +52,7 @@ impl Platform {
 #[derive(Debug, thiserror::Error)]
 #[error("{action}: {cause}")]
 pub struct BootError {
-    /// What was being tried.
+    /// The step that failed.
     pub action: String,
     /// What went wrong.
     pub cause: String,
@@ -62,7 +63,8 @@ pub fn boot_error<E: std::fmt::Display>(step: impl Into<String>) -> impl FnOnce(
     move |cause| BootError { action: step, cause: cause.to_string() }
 }
 
-/// Reads a file that a setting names. A certificate or a key is text, however it was saved; what is no text stays as it is.
+/// Reads the file that the setting `key` names. Text is normalized to UTF-8 with Unix line endings; binary content is returned
+/// unchanged.
 pub fn read_setting_file(key: &str, path: &Path) -> Result<Vec<u8>, BootError> {
     let bytes = std::fs::read(path).map_err(boot_error(format!("setting {key}: read {}", path.display())))?;
     Ok(proto_text::decode(&bytes).map_or(bytes, |text| normalize_newlines(&text).into_bytes()))

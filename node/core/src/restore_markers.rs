@@ -1,14 +1,14 @@
-//! Marks in a data directory that a restore or a recovery was cut short there.
+//! Marker files that reveal an interrupted restore or recovery in a data directory.
 
 use std::io;
 use std::path::Path;
 
-/// Stands in the data directory while a restore writes into it.
+/// Exists in the data directory while a restore writes to it.
 pub(crate) const RESTORING: &str = "restoring";
-/// Stands there while a recovery replaces parts of it; says where the old ones are.
+/// Exists while a recovery replaces parts of the data directory, and records where the old ones are.
 pub(crate) const RECOVERING: &str = "recovering";
 
-/// A restore or a recovery that was cut short left less than a node behind.
+/// Fails if a restore or a recovery was interrupted, which leaves the node's data incomplete.
 pub(crate) fn check_finished(data_dir: &Path) -> io::Result<()> {
     if data_dir.join(RECOVERING).exists() {
         return Err(io::Error::other("a recovery of this node was cut short: run it again (holdfastd recover)"));
@@ -16,7 +16,7 @@ pub(crate) fn check_finished(data_dir: &Path) -> io::Result<()> {
     check_not_restoring(data_dir)
 }
 
-/// Whether a restore was cut short here.
+/// Fails if a restore was interrupted.
 pub(crate) fn check_not_restoring(data_dir: &Path) -> io::Result<()> {
     if data_dir.join(RESTORING).exists() {
         return Err(io::Error::other("a restore into this directory was cut short: run it again, or empty the directory"));

@@ -1,14 +1,14 @@
-//! How a node comes by outside systems that hold credentials.
+//! Creates clients for rotation targets: the external systems that hold credentials.
 
 use node_adapters::{Endpoint, HttpContext, Login, RotationTarget};
 
-/// How a node comes by databases and webhooks: the real ones, or a test's.
+/// Creates clients for databases and webhooks: real ones, or fakes in tests.
 pub trait TargetConnector: Send + Sync {
-    /// The system at `place`, asked as its `administrator`. Nothing is opened yet.
+    /// Returns a client for the system at `endpoint` that logs in as `administrator`. It does not connect yet.
     fn connect(&self, endpoint: Endpoint, administrator: Login, webhooks: HttpContext) -> Box<dyn RotationTarget>;
 }
 
-/// Those that are reached over the network.
+/// Connects to real systems, over the network.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealTargetConnector;
 

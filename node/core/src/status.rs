@@ -1,4 +1,4 @@
-//! The one table from refusals and faults to statuses of gRPC, and from those to HTTP.
+//! Maps rejections and internal errors to gRPC statuses, and those to HTTP.
 
 mod case;
 mod message;
@@ -14,28 +14,28 @@ use node_domain::Rejection;
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
-/// The metadata key that says whether a failed call may have happened: `unknown`.
+/// The metadata key that is set to `unknown` if a failed call may still have taken effect.
 pub const OUTCOME: &str = "holdfast-outcome";
 
-/// The metadata key that says whether a client may ask again at once.
+/// The metadata key that is set to `later` if the client should not retry immediately.
 const RETRY: &str = "holdfast-retry";
 
-/// The metadata key that says what to do about a refusal.
+/// The metadata key for advice on fixing the error.
 const HINT: &str = "holdfast-hint";
 
-/// The metadata key that says when it makes sense to ask again.
+/// The metadata key for the delay before a retry, in milliseconds.
 pub const RETRY_AFTER: &str = "retry-after-ms";
 
-/// The metadata key that says which kind of refusal it is, in one word for programs.
+/// The metadata key for the machine-readable kind of a rejection.
 pub const REASON: &str = "holdfast-reason";
 
-/// The metadata key that tells the CLI and the other APIs of this node which case of a reason it is, so that none of them reads the message.
+/// The metadata key for the exact cause, so that the CLI and this node's other APIs need not parse the message.
 const CASE: &str = "holdfast-case";
 /// A policy that the request names does not exist.
 pub const MISSING_POLICY: &str = "missing-policy";
 /// An unseal share was submitted before.
 pub const REPEATED_SHARE: &str = "repeated-share";
-/// Clients that reach this node by a balancer's address make another connection when an answer says this.
+/// The metadata key that makes clients behind a load balancer reconnect, to reach another node.
 const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
 const REPLAY_HINT: &str = "an earlier attempt was refused, and that is final: use a new request id or Idempotency-Key";
 

@@ -1,4 +1,4 @@
-//! What the tests of this crate, and of the crates above it, begin with.
+//! Test fixtures for this crate and the crates that depend on it.
 
 use crate::engine::Barrier;
 use crate::seal::initial_state;
@@ -26,7 +26,7 @@ pub fn system_decision(stamp: Stamp, event: Event) -> Decision {
     }
 }
 
-/// A founded cluster as one node has it: its state, moved on by real commands, and its keys.
+/// One node's state and keys in a bootstrapped cluster. Real commands advance the state.
 pub struct Fixture {
     head: Head,
     pub state: State,
@@ -38,7 +38,7 @@ pub fn fixture() -> Fixture {
     fixture_for([7; 16])
 }
 
-/// Every world has the same keys, whichever cluster it is.
+/// Creates a fixture with this cluster id. The keyring is the same for every id.
 pub fn fixture_for(cluster: ClusterId) -> Fixture {
     let entropy: Arc<dyn Entropy> = Arc::new(SeededEntropy::new(5));
     let barrier = Arc::new(Barrier::new(cluster, Keyring::generate(&*entropy), entropy));
@@ -69,7 +69,7 @@ impl Fixture {
         self.barrier.seal(&self.metadata(environment), text.as_bytes(), false).expect("the environment has a key")
     }
 
-    /// Writes a secret, and says how its value was sealed.
+    /// Writes a secret, and returns its encrypted value.
     pub fn put(&mut self, environment: &str, path: &str, text: &str) -> Sealed {
         let sealed = self.seal(environment, text);
         let (environment, path) = (name(environment), SecretPath::parse(path).expect("the test gives a path"));

@@ -1,4 +1,4 @@
-//! What travels in one Raft entry: decisions that all rest on one revision.
+//! The contents of one Raft entry: a batch of decisions based on one revision.
 
 use crate::event::Event;
 use crate::ids::{Accessor, ClusterId, PrincipalName, RequestId, Revision, Stamp};
@@ -7,38 +7,40 @@ use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use serde::{Deserialize, Serialize};
 
-/// Decisions made serially on a head that stood at `based_on`. A machine whose state stands elsewhere drops the whole batch.
+/// Decisions made in sequence, starting at revision `based_on`. A state machine at any other revision drops the whole batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Batch {
     /// The revision that the first decision was made on.
     pub based_on: Revision,
-    /// In order.
+    /// The decisions, in order.
     pub decisions: Vec<Decision>,
 }
 
-/// What one request led to: who asked, and the events. Each event is one record of the journal.
+/// The outcome of one request: its caller and its events. Each event is one journal record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decision {
     /// Stamp of the first record; the i-th record's is `stamp + i`.
     pub stamp: Stamp,
-    /// Who asked; `None` when no valid token was shown.
+    /// The caller; `None` if no valid token was presented.
     pub actor: Option<PrincipalName>,
-    /// Which token was shown.
+    /// The accessor of the presented token.
     pub accessor: Option<Accessor>,
-    /// The record that changed a policy or role last: which rules were in force.
+    /// The last record that changed a policy or role, which identifies the rules in force.
     pub policies: Revision,
     /// The caller's request id.
     pub request: RequestId,
-    /// Keyed hash of the request's content, to tell a repeated request from a reused id. From `FINAL_ANSWERS_LEVEL` on, a decision that
-    /// leaves no receipt has the key of its final answer here, or 0 if the answer is not final.
+    /// A keyed hash of the request's content, to tell a retry from a reused id. From `FINAL_ANSWERS_LEVEL` on, a decision without
+    /// a receipt (the stored result of a change) has a different value here: the key under which retries find its outcome, or 0
+    /// if a retry is to be decided again.
     pub fingerprint: u64,
-    /// `node/address` of the caller, after a flag if the journal [masks role ids](role_ids) in the events.
+    /// The caller's `node/address`. It is prefixed with a flag if the journal [masks role ids](role_ids) in the events.
     pub source: String,
     /// Invariant: never empty.
     pub events: Vec<Event>,
 }
 
-/// Whether these events apply a change that is replayed by request id. A login is not: its token is stored nowhere.
+/// Whether these events make a change whose result is stored (a receipt), to be replayed to retries with the same request id. A
+/// login has no receipt, because its token is not stored.
 pub(crate) fn leaves_receipt(events: &[Event]) -> bool {
     events.iter().any(|event| event.is_change() && !event.is_accompanying()) && !events.iter().any(Event::is_login)
 }
@@ -58,7 +60,7 @@ impl Decision {
         self.events.iter().skip(1).rev().take_while(|event| event.is_accompanying()).count() as u64
     }
 
-    /// The canonical journal leaf of the event at `at`, which is record `seq`.
+    /// Encodes the canonical journal leaf of the event at `index`, which is record `seq`.
     #[must_use]
     pub fn leaf(&self, index: usize, seq: Revision, cluster: &ClusterId, epoch: u32) -> Vec<u8> {
         let unflagged = self.source.strip_prefix(role_ids::FLAG);

@@ -1,4 +1,5 @@
-//! What can be asked, after parsing and sealing at the door. Commands travel from the node that took them to the leader.
+//! Commands: requests after the API layer has parsed them and encrypted their values. The receiving node forwards them to the
+//! leader.
 
 use crate::areas::{AreaCommand, AreaSystemCommand};
 use crate::guard::{GuardCommand, GuardSystemCommand};
@@ -26,7 +27,7 @@ pub use crate::token::TokenSpec;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Command {
-    /// Adds a version; `patch` when the door merged fields into the newest one.
+    /// Adds a version. `about` changes the metadata. `patch` is true if the receiving node merged fields into the newest version.
     Put {
         environment: EnvironmentName,
         path: SecretPath,
@@ -40,12 +41,12 @@ pub enum Command {
         path: SecretPath,
         version: Option<u64>,
     },
-    /// Each item is answered by itself.
+    /// Each item succeeds or fails separately.
     ReadMany {
         environment: EnvironmentName,
         items: Vec<(SecretPath, Option<u64>)>,
     },
-    /// `held` is the newest value, held against the rules for the new type where there is one and there are rules.
+    /// `held` is the result of checking the newest value against the value rules of the new type, if there are any.
     SetMetadata {
         environment: EnvironmentName,
         path: SecretPath,
@@ -64,7 +65,7 @@ pub enum Command {
         environment: EnvironmentName,
         path: SecretPath,
     },
-    /// `sealed` is the older version's, fetched by the door; it must be exactly that.
+    /// `sealed` is the older version's value, fetched by the receiving node. It must match that version exactly.
     Rollback {
         environment: EnvironmentName,
         path: SecretPath,
@@ -87,7 +88,7 @@ pub enum Command {
         path: SecretPath,
         versions: Selection,
     },
-    /// `sealed` is the newest version of `from`, fetched by the door; it must still be.
+    /// `sealed` is the newest value of `from`, fetched by the receiving node. It must still be the newest.
     Copy {
         environment: EnvironmentName,
         from: SecretPath,
@@ -95,7 +96,7 @@ pub enum Command {
         sealed: Sealed,
         expect: Option<Expectation>,
     },
-    /// `held` is the newest value, held against the rules for its new path where there are rules.
+    /// `held` is the result of checking the newest value against the value rules of the new path, if there are any.
     Move {
         environment: EnvironmentName,
         from: SecretPath,
@@ -112,7 +113,7 @@ pub enum Command {
         after: u64,
     },
     ListEnvironments,
-    /// The door drew the id and wrapped the key.
+    /// The receiving node has generated the id and wrapped the key.
     CreateEnvironment {
         name: EnvironmentName,
         id: EnvironmentId,
@@ -141,26 +142,26 @@ pub enum Command {
         operation: Operation,
         subject: String,
     },
-    /// Looking at the cluster or changing its members.
+    /// Reads the cluster's status or changes its members.
     Cluster {
         operation: Operation,
         node: u64,
     },
-    /// A request that the door could not make sense of: journalled and refused.
+    /// A request that the API layer could not parse or accept. It is recorded and rejected.
     Malformed {
         operation: Operation,
         environment: String,
         subject: String,
         rejection: Rejection,
     },
-    /// What a new cluster starts from; only where nothing is yet.
+    /// Bootstraps a new cluster. Valid only on an empty state.
     Found(Box<BootstrapSpec>),
     Keys(Box<KeysCommand>),
     Identity(Box<IdentityCommand>),
     Guard(Box<GuardCommand>),
-    /// Comes without a token.
+    /// Sent without a token.
     Login(Box<LoginCommand>),
-    /// What the cluster asks of itself. No door makes one: it comes from a manager of the node that leads.
+    /// A system command, issued by the cluster itself and never by a client.
     System(Box<SystemCommand>),
     PutRole {
         name: RoleName,
@@ -174,29 +175,29 @@ pub enum Command {
     DeleteRole {
         name: RoleName,
     },
-    /// Whether somebody may do something, and why.
+    /// Explains whether policies allow an access, and why.
     TestPolicy(Box<AccessRequest>),
-    /// What these rules would have made of past requests.
+    /// Evaluates these rules against past requests.
     SimulatePolicy {
         name: PolicyName,
         rules: Vec<Rule>,
     },
-    /// The door asks for a view that is not older than this, before it looks something up for the caller. It counts as no use of a token.
+    /// A read barrier, which the receiving node submits before it looks something up for the caller. It consumes no token use.
     CatchUp,
     Recovery(Box<RecoveryCommand>),
     Rotation(Box<RotationCommand>),
-    /// Who has read this secret. Builds below [`READERS_LEVEL`](crate::members::READERS_LEVEL) do not know it.
+    /// Lists who has read this secret. Needs [`READERS_LEVEL`](crate::members::READERS_LEVEL).
     AskReaders {
         environment: EnvironmentName,
         path: SecretPath,
     },
-    /// Somebody names a policy that may be written later: where there is none, one stands in its place that allows nothing.
+    /// Creates an empty placeholder for a policy that is referenced before it is written. An existing policy is left unchanged.
     AwaitPolicy {
         name: PolicyName,
     },
-    /// Every area that came later.
+    /// A command of one of the areas in `crate::areas`.
     Area(Box<AreaCommand>),
-    /// A command that a request to the Vault API led to. Builds below [`ACL_LEVEL`](crate::operation::ACL_LEVEL) do not know it.
+    /// A command that is part of a Vault API request. Needs [`ACL_LEVEL`](crate::operation::ACL_LEVEL).
     Vault {
         request: Arc<AclRequest>,
         command: Box<Command>,
@@ -210,12 +211,12 @@ pub enum Command {
     TransactMany {
         parts: Vec<(EnvironmentName, Vec<TransactItem>)>,
     },
-    /// As `Found`, and the cluster starts at this feature level. Only older releases still send `Found`, which starts at level 0.
+    /// Bootstraps a new cluster at this feature level. Only older releases still send `Found`, which starts at level 0.
     FoundAtLevel {
         founding: Box<BootstrapSpec>,
         level: u32,
     },
-    /// A command that is not simply the client's request. It needs `FINAL_ANSWERS_LEVEL`.
+    /// A command that the node derived from the client's request, with its retry semantics. It needs `FINAL_ANSWERS_LEVEL`.
     Attempt {
         attempt: Attempt,
         command: Box<Command>,
@@ -232,7 +233,7 @@ pub enum Command {
     },
 }
 
-/// What the cluster asks of itself.
+/// A command that the cluster itself issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum SystemCommand {
@@ -243,23 +244,23 @@ pub enum SystemCommand {
     Repair(RepairSystemCommand),
     Members(MembersSystemCommand),
     Rotation(Box<RotationSystemCommand>),
-    /// Every area that came later.
+    /// A command of one of the areas in `crate::areas`.
     Area(AreaSystemCommand),
 }
 
 /// One change of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransactItem {
-    /// Where.
+    /// The secret's path.
     pub path: SecretPath,
-    /// What must be true there.
+    /// The precondition on that secret.
     pub expect: Option<Expectation>,
-    /// What to do there.
+    /// The change to apply.
     pub change: TransactChange,
 }
 
 impl TransactItem {
-    /// Bytes that the item carries: its sealed value and what it says about it.
+    /// The size of the item's encrypted value and metadata.
     #[must_use]
     pub fn bytes(&self) -> usize {
         match &self.change {
@@ -276,30 +277,31 @@ pub enum TransactChange {
     Put {
         /// Its value.
         sealed: Box<Sealed>,
-        /// What changes besides.
+        /// The accompanying metadata change.
         about: Box<MetadataPatch>,
     },
-    /// Hides the newest version.
+    /// Soft-deletes the newest version.
     Delete,
-    /// Only the expectation counts.
+    /// Only checks the precondition.
     Check,
 }
 
-/// A new cluster: its environments, each with its first key, and the first token.
+/// The initial state of a new cluster: its environments, each with its first key, and the root token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootstrapSpec {
     /// Name, id, wrapped key of each environment.
     pub environments: Vec<(EnvironmentName, EnvironmentId, Bytes)>,
     /// Hash of the token that has the policy `root`.
     pub root_token: TokenHash,
-    /// The system's own key, and what holds the root key; none where a test needs none.
+    /// The system key and the seal of the root key; `None` in tests that need neither.
     pub keys: Option<BootstrapKeys>,
 }
 
-/// How a command relates to the client's request, if the node does more than pass that on.
+/// The retry semantics of a command that the node derived from a client's request instead of forwarding the request unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Keyed hash of the client's request and its id, if attempts of it can lead to different messages. 0: no answer is final.
+    /// A keyed hash of the client's request and its id, set if retries of that request can produce different commands. `Some(0)`
+    /// means that the outcome is not remembered for retries.
     pub request_hash: Option<u64>,
     /// After a conflict, the node submits another command instead of answering.
     pub retries_conflict: bool,

@@ -262,7 +262,7 @@ fn split_exact<E>(entries: &mut Vec<E>) -> Vec<E> {
     upper
 }
 
-/// The entries of nodes as large as a split leaves them.
+/// Splits entries into half-full nodes, the size that a split produces.
 fn groups<E>(entries: Vec<E>) -> impl Iterator<Item = Vec<E>> {
     let (count, mut rest) = (entries.len().div_ceil(ENTRIES_MAX / 2), entries.into_iter());
     (0..count).map(move |_| rest.by_ref().take(ENTRIES_MAX / 2).collect::<Vec<E>>())

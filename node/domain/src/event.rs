@@ -1,4 +1,5 @@
-//! What happened: the records that the state is the fold of. The bytes of every event ever released are golden (`tests/golden`).
+//! Domain events, from which the state is derived. The encoding of every released event is pinned by golden files
+//! (`tests/golden`).
 
 use crate::areas::AreaEvent;
 use crate::guard::GuardEvent;
@@ -23,7 +24,7 @@ use crate::token::Token;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened. New kinds are added at the end.
+/// A recorded event. New variants must be added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 #[allow(clippy::large_enum_variant, reason = "versions are most of what changes: in a box each would cost an allocation more")]
@@ -37,11 +38,11 @@ pub enum Event {
         description: String,
         /// Empty in a journal leaf.
         wrapped_key: Bytes,
-        /// BLAKE3 of the wrapped key: what the journal keeps of it.
+        /// The BLAKE3 hash of the wrapped key, which the journal stores instead of the key.
         key_digest: [u8; 32],
     },
-    /// Versions below `oldest_kept` go with it. Where that is older than the versions that the secret keeps, those between go, too,
-    /// but for what was in use lately.
+    /// Also prunes the versions below `oldest_kept`. If that is below the secret's retention limit, the versions in between are
+    /// pruned too, except those that are spared, such as recently used ones. `about` is the metadata change.
     SecretVersionAdded {
         environment: EnvironmentName,
         path: SecretPath,
@@ -92,7 +93,7 @@ pub enum Event {
     TokenCreated {
         token: Box<Token>,
     },
-    /// The tokens that it made end with it, and those that they made.
+    /// Also revokes all descendants of the token.
     TokenRevoked {
         accessor: Accessor,
         principal: PrincipalName,
@@ -105,13 +106,13 @@ pub enum Event {
     PolicyDeleted {
         name: PolicyName,
     },
-    /// Something was looked at, or asked of the cluster, that changes no state.
+    /// An audited request that changes no state.
     Observed {
         operation: Operation,
         environment: Option<EnvironmentName>,
         subject: String,
     },
-    /// A request id was asked again and answered with what its first asking did.
+    /// A retry with a known request id, answered with the result of record `first`.
     AnsweredAgain {
         operation: Operation,
         first: Revision,
@@ -136,7 +137,7 @@ pub enum Event {
     Keys(KeysEvent),
     Identity(IdentityEvent),
     Guard(GuardEvent),
-    /// As `SecretMoved`, and the path that it leaves remembers how far its versions had come.
+    /// Like `SecretMoved`, but the old path remembers its last version number.
     SecretRenamed {
         environment: EnvironmentName,
         from: SecretPath,
@@ -147,9 +148,10 @@ pub enum Event {
     Repair(RepairEvent),
     Members(MembersEvent),
     Rotation(RotationEvent),
-    /// Every area that came later.
+    /// An event of one of the feature areas in `crate::areas`.
     Area(AreaEvent),
-    /// A change gave the secret a new destination. `unlisted` counts further secrets of that change that have no record.
+    /// A configuration change causes the secret to be sent to a new destination. `unlisted` is the number of other affected
+    /// secrets that got no record.
     SecretForwarded {
         environment: EnvironmentName,
         path: SecretPath,
@@ -174,9 +176,9 @@ pub enum Cause {
         version: u64,
     },
     Transaction,
-    /// It was approved for another environment and came from there.
+    /// Promoted from another environment.
     Promotion(Box<PromotedFrom>),
-    /// It changed by itself: readers have the new value of this rotation from here on.
+    /// Published by the rotation `run`.
     Rotation {
         run: u64,
     },
@@ -193,14 +195,14 @@ pub struct PromotedFrom {
 }
 
 impl Event {
-    /// An environment is there from now on, with the first of its keys.
+    /// Builds the event that creates an environment with its first key.
     #[must_use]
     pub fn environment_created(name: EnvironmentName, id: EnvironmentId, description: String, wrapped_key: Bytes) -> Event {
         let key_digest = *blake3::hash(&wrapped_key).as_bytes();
         Event::EnvironmentCreated { name, id, description, wrapped_key, key_digest }
     }
 
-    /// What was asked.
+    /// The operation that the journal shows for this event.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
@@ -242,7 +244,7 @@ impl Event {
         }
     }
 
-    /// Whether the state changes by it, beyond the count of records.
+    /// Whether the event changes the state, apart from its revision.
     #[must_use]
     pub fn is_change(&self) -> bool {
         match self {
@@ -271,13 +273,13 @@ impl Event {
         }
     }
 
-    /// Whether somebody logged in by it, without showing another token.
+    /// Whether the event creates a token by a login, rather than from another token.
     #[must_use]
     pub fn is_login(&self) -> bool {
         self.new_token().is_some_and(|token| token.login.is_auth_method())
     }
 
-    /// The token that the event makes, if it makes one.
+    /// The token that the event creates, if any.
     #[must_use]
     pub fn new_token(&self) -> Option<&Token> {
         match self {
@@ -291,8 +293,8 @@ impl Event {
         self.is_side_effect() || matches!(self, Event::Identity(IdentityEvent::TokenUsed { .. }))
     }
 
-    /// Whether it goes along with what was asked rather than being it: a receipt does not answer with it, and a request that led to
-    /// nothing else may be asked again.
+    /// Whether the event is a side effect of a request rather than its result. Receipts omit it, and a request with no other
+    /// events may be repeated.
     #[must_use]
     pub fn is_side_effect(&self) -> bool {
         match self {
@@ -304,10 +306,10 @@ impl Event {
         }
     }
 
-    /// About how many bytes the event takes in the log, never much less than it does.
+    /// The approximate size of the event in the log, in bytes. It never underestimates by much.
     #[must_use]
     pub fn size_hint(&self) -> usize {
-        /// Names, numbers and lengths of any event.
+        /// An allowance for the names, numbers and length prefixes of any event.
         const FIXED: usize = 1536;
         let varying = match self {
             Event::SecretVersionAdded { sealed, about: metadata, .. } => {
@@ -336,7 +338,7 @@ impl Event {
         FIXED + varying
     }
 
-    /// The event as a journal leaf holds it: a sealed value and the key of an environment are there by their digests only.
+    /// The event as stored in a journal leaf, where encrypted values and keys appear only as digests.
     #[must_use]
     pub fn without_payload(&self) -> std::borrow::Cow<'_, Event> {
         match self {

@@ -1,4 +1,4 @@
-//! Folders of secrets: what a prefix means in every call that takes one.
+//! Folders of secrets, which define the meaning of a prefix in every request.
 
 use crate::ids::{BadName, SecretPath};
 
@@ -8,10 +8,10 @@ use crate::ids::{BadName, SecretPath};
 pub struct Folder(String);
 
 impl Folder {
-    /// Parses what somebody typed: the only constructor.
+    /// Parses a folder from user input.
     ///
     /// # Errors
-    /// When no secret could ever be there; the error says why.
+    /// If no secret path could start with it.
     pub fn parse(text: &str) -> Result<Folder, BadName> {
         if text.is_empty() {
             return Ok(Folder(String::new()));
@@ -42,7 +42,7 @@ impl From<Folder> for String {
     }
 }
 
-/// What people type who come from patterns or from file systems.
+/// A hint for common mistakes: glob patterns and absolute paths.
 fn hint(name: &str) -> Option<&'static str> {
     match name {
         "" => Some("omit the folder to select the whole environment"),

@@ -1,4 +1,4 @@
-//! The head: the committed state and all that the leader has decided since. Decisions are made here, one after the other.
+//! The leader's speculative state: the committed state plus all decisions made since. Requests are decided here, one at a time.
 
 use crate::areas::AreaSystemCommand;
 use crate::batch::Decision;
@@ -22,10 +22,10 @@ use crate::token::Token;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// Who asks, as the door found out: what does not depend on the state.
+/// What the receiving node knows about a request and its caller, independent of the state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestMeta {
-    /// Keyed hash of the token shown.
+    /// Keyed hash of the presented token.
     pub credential: Option<TokenHash>,
     /// The caller's request id.
     pub request: RequestId,
@@ -33,12 +33,12 @@ pub struct RequestMeta {
     pub fingerprint: u64,
     /// `node/address` of the caller.
     pub source: String,
-    /// The address by itself, where it is known: what conditions are judged on.
+    /// The caller's IP address, if known, for evaluating policy conditions.
     pub address: Option<IpAddr>,
 }
 
 impl RequestMeta {
-    /// What is known of the request when it is decided at this time.
+    /// Builds the context for deciding the request at this time.
     #[must_use]
     pub fn context_at(&self, times: Times) -> Context {
         let Times { log: stamp, clock, retention } = times;
@@ -48,7 +48,7 @@ impl RequestMeta {
 }
 
 impl State {
-    /// The answer to this request, if it changed nothing and never will.
+    /// The stored outcome of this request, if it changed nothing and never will.
     #[must_use]
     pub fn final_answer(&self, meta: &RequestMeta, attempt: Attempt) -> Option<&FinalAnswer> {
         let context = Context { attempt, ..meta.context_at(Times::at(self.stamp())) };
@@ -74,7 +74,8 @@ impl Head {
     /// A head that starts at a committed state.
     #[must_use]
     pub fn new(committed: State) -> Head {
-        // Nobody asks for its digest, which costs each change two hashes; and each request looks for a receipt.
+        // The head's digest is never read, and would cost two hashes per change. Receipts are indexed, because each request looks
+        // one up.
         let (digest, receipts) = (Digest::disabled(), committed.receipts.clone().with_index());
         let last_writes = LastWrites::starting_at(committed.revision());
         Head { state: State { digest, receipts, ..committed }, recent: RecentDenials::default(), last_writes }
@@ -86,17 +87,17 @@ impl Head {
         self.state
     }
 
-    /// The revision that the next decision rests on.
+    /// The revision that the next decision is based on.
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.state.revision()
     }
 
-    /// Builds the same state again from `committed` and the decisions made since, so that the two share their memory. Each applies every
-    /// change by itself, so all that was written since the last call exists twice.
+    /// Rebuilds the head from `committed` and the decisions made since, so that both states share memory again. The head and the
+    /// committed state apply each change separately, so everything written since the last call is in memory twice.
     ///
-    /// `committed` must be a state that this head has passed through. Returns `false`, and changes nothing, if `pending` does not lead from
-    /// there to the head's newest record.
+    /// `committed` must be a state that this head has passed through. Returns `false`, and changes nothing, if `pending` does not
+    /// lead from there to the head's newest record.
     #[must_use]
     pub fn rebase<'a>(&mut self, committed: &State, pending: impl IntoIterator<Item = &'a Decision>) -> bool {
         let mut state = State { digest: Digest::disabled(), ..committed.clone() };
@@ -109,10 +110,10 @@ impl Head {
         true
     }
 
-    /// As [`Head::decide_at`], while the clock agrees with the log.
+    /// Like [`Head::decide_at`], with clock time equal to log time.
     ///
     /// # Errors
-    /// The same.
+    /// See [`Head::decide_at`].
     pub fn decide(
         &mut self,
         log: Stamp,
@@ -122,12 +123,12 @@ impl Head {
         self.decide_at(Times::at(log.max(Stamp(self.state.stamp().0 + 1))), meta, command)
     }
 
-    /// Decides one request and moves on by what was decided; a refusal is decided and moved on by too.
+    /// Decides one request and applies the decision to the head. A refusal is a decision too.
     ///
-    /// The stamp is later than every stamp before it even where the clock went back.
+    /// Stamps increase strictly, even if the clock goes back.
     ///
     /// # Errors
-    /// When what was decided does not fit the state it was decided on: a bug, and the node must stop.
+    /// If the decision cannot be applied to the state that it was made on. That is a bug, and the node must stop.
     pub fn decide_at(
         &mut self,
         times: Times,
@@ -139,7 +140,7 @@ impl Head {
         let (read, command) = concurrent_edits::split_condition(&self.state, command);
         let presented = context.credential.as_ref().and_then(|hash| self.state.token(hash)).cloned();
         let token = authenticate(&self.state, &context, &command).ok().cloned();
-        // A refusal quotes the command, so keep what it needs; cloning costs reference counts, not payloads.
+        // The record of a refusal describes the command, so keep a copy. Cloning only increments the payloads' reference counts.
         let original = command.clone();
         let decided = decide_as(&self.state, &context, token.as_ref(), command).and_then(check_size);
         let decided = decided.and_then(|decided| self.last_writes.check(read, &original, &decided.0).map(|()| decided));
@@ -147,7 +148,7 @@ impl Head {
             Ok((events, reply)) => (events, Ok(reply)),
             Err(rejection) => (self.refusal_events(&context, &original, &rejection), Err(rejection)),
         };
-        // Whatever led here, a record quotes no token: neither of a part that was refused, nor of an alert somebody wrote.
+        // Redact tokens on every path, including partial refusals and caller-supplied alert texts.
         events.iter_mut().for_each(Event::redact_tokens);
         if let Some(token) = &token {
             disclosure::consequences(&self.state, &context, token, &mut events);
@@ -164,7 +165,7 @@ impl Head {
         let decision = Decision {
             stamp,
             actor,
-            // A token that has ended, or is shown from where it does not count, is named all the same.
+            // The accessor is recorded even if the token has expired or is not valid from this address.
             accessor: login_accessor(&events).or_else(|| presented.map(|token| token.accessor)),
             policies: self.state.policies_changed(),
             request: meta.request,
@@ -177,7 +178,7 @@ impl Head {
         Ok((decision, reply))
     }
 
-    /// The record of a refusal, and what goes with it.
+    /// Builds the refusal event and the events that accompany it.
     fn refusal_events(&self, context: &Context, command: &Command, rejection: &Rejection) -> Vec<Event> {
         let mut events = vec![refusal(command, rejection)];
         if let Event::Refused { operation, subject, .. } = &mut events[0] {
@@ -199,7 +200,7 @@ impl Head {
     }
 }
 
-/// The token that was made by logging in just now.
+/// The accessor of the token that a login in these events created.
 fn login_accessor(events: &[Event]) -> Option<Accessor> {
     events.iter().filter(|event| event.is_login()).find_map(Event::new_token).map(|token| token.accessor)
 }

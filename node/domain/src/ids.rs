@@ -1,4 +1,4 @@
-//! Names and numbers, each its own type. Texts are parsed here and nowhere else.
+//! Types for names and ids. All parsing of names happens here.
 
 mod time;
 
@@ -11,9 +11,9 @@ use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
-/// Sixteen random bytes that name a cluster.
+/// Sixteen random bytes that identify a cluster.
 pub type ClusterId = [u8; 16];
-/// Sixteen random bytes that name an environment for ever; keys and ciphertexts are bound to it.
+/// Sixteen random bytes that permanently identify an environment. Keys and ciphertexts are bound to it.
 pub type EnvironmentId = [u8; 16];
 /// The caller's id of one request.
 pub type RequestId = [u8; 16];
@@ -24,17 +24,17 @@ pub type TokenHash = [u8; 32];
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Revision(pub u64);
 
-/// The record number at which a secret was created: unique for ever.
+/// The number of the record that created a secret. It is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SecretId(pub u64);
 
-/// Why a text is not the name that it should be.
+/// The error for an invalid name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{kind} {quoted}: {why}")]
 pub struct BadName {
-    /// What it should have been.
+    /// The expected kind of name.
     pub kind: String,
-    /// The text, cut and escaped. Only its length, where it may be a misplaced secret.
+    /// The input, truncated and escaped. Only its length, if it may be a misplaced secret.
     pub quoted: String,
     /// The rule it breaks.
     pub why: String,
@@ -48,7 +48,7 @@ fn bad_name(kind: &'static str, text: &str, why: &str) -> BadName {
     BadName { kind: kind.into(), quoted: format!("{:?}", &text[..end]), why: why.into() }
 }
 
-/// As `bad`, for the places where people paste secrets by mistake.
+/// Like `bad_name`, but omits the input. For fields into which users paste secrets by mistake.
 pub(crate) fn bad_name_redacted(kind: &'static str, text: &str, why: &str) -> BadName {
     BadName { kind: kind.into(), quoted: format!("of length {}", text.len()), why: why.into() }
 }
@@ -146,7 +146,7 @@ name!(
     intern
 );
 name!(
-    /// Where a secret stands in its environment: `db/primary/password`.
+    /// The path of a secret in its environment: `db/primary/password`.
     SecretPath,
     check_path
 );
@@ -156,27 +156,27 @@ name!(
     check_policy
 );
 name!(
-    /// A name of a role: policies under one name.
+    /// The name of a role (a set of policies).
     RoleName,
     check_role
 );
 name!(
-    /// A name of a place that alerts go to.
+    /// The name of a sink (an alert destination).
     SinkName,
     check_sink
 );
 name!(
-    /// A name of a rule for values.
+    /// The name of a value rule.
     RuleName,
     check_rule
 );
 name!(
-    /// A name of an outside system that holds credentials.
+    /// The name of a connection to an external system, such as a database.
     ConnectionName,
     check_connection
 );
 name!(
-    /// Who asks: a person, a service, a pipeline.
+    /// The name of a caller: a person, service or pipeline.
     PrincipalName,
     check_principal,
     SharedText,
@@ -194,18 +194,18 @@ name!(
     check_creds_role
 );
 name!(
-    /// A lease: the role for credentials that it came of, and the number of its first record: `orders-db/1842`.
+    /// A lease id: its credentials role and the number of its first record, as in `orders-db/1842`.
     LeaseName,
     check_lease
 );
 
 name!(
-    /// A name that is one segment of a path: of a certificate authority, a role for its certificates, a key or certificate of its own.
+    /// The name of a CA, or of one of its roles, keys or issuers. It is a single path segment.
     PkiName,
     check_pki
 );
 name!(
-    /// The serial number of a certificate, as people see it: `39:dd:2e:90`.
+    /// A certificate's serial number in display form: `39:dd:2e:90`.
     SerialNumber,
     check_serial
 );
@@ -217,7 +217,7 @@ impl LeaseName {
         LeaseName(Arc::from(format!("{role}/{record}")))
     }
 
-    /// The role that it came of.
+    /// The role that issued the lease.
     #[must_use]
     pub fn role(&self) -> &str {
         self.0.split('/').next().unwrap_or_default()
@@ -270,7 +270,7 @@ fn check_principal(text: &str) -> Result<(), BadName> {
     check_name("principal", text)
 }
 
-/// Narrower than a principal's: `machine/ci` and `jwt/github/…` are principals that nobody can take by calling a user so.
+/// Stricter than for principals, so that no user can be named like `machine/ci` or `jwt/github/…`.
 fn check_identity(text: &str) -> Result<(), BadName> {
     check_plain(text, limits::IDENTITY_NAME_BYTES_MAX)
 }
@@ -349,7 +349,7 @@ pub(crate) fn check_segment(segment: &str) -> Result<(), &'static str> {
     }
 }
 
-/// Public id of a token, for lists and revocation; no token can be made from it.
+/// The public id of a token, for lists and revocation. The token cannot be derived from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Accessor(pub [u8; 12]);
 
@@ -363,12 +363,12 @@ impl Accessor {
         Accessor(bytes)
     }
 
-    /// Parses the 24 hexadecimal digits that people see.
+    /// Parses an accessor.
     ///
     /// # Errors
-    /// When the text is anything else.
+    /// If the text is not 24 hexadecimal digits.
     pub fn parse(text: &str) -> Result<Accessor, BadName> {
-        // It is not quoted: what stands where an accessor belongs is often the token itself.
+        // Do not echo the input: users often pass the token itself instead of its accessor.
         let invalid = || BadName {
             kind: "accessor".into(),
             quoted: format!("of {} bytes", text.len()),

@@ -1,10 +1,10 @@
-//! The rules of Holdfast, pure: what a request leads to ([`decide()`]) and what that changes ([`State::apply`]).
+//! Holdfast's pure domain logic: [`decide()`] turns a request into events, and [`State::apply`] folds events into the state.
 //!
-//! `decide` may refuse and never changes anything; `apply` folds what was decided and never refuses. The leader decides on a
-//! *head* (the committed state and all that it has decided since), every node applies, and both are this code.
+//! `decide` may reject a request and never changes anything; `apply` never rejects what was decided. The leader decides against a
+//! *head* (the committed state plus its uncommitted decisions), and every node applies the result.
 //!
 //! # This crate never
-//! awaits, reads a clock, draws chance, touches a disk or a socket, or sees a plaintext value.
+//! awaits, reads a clock, generates random numbers, touches a disk or a socket, or sees a plaintext value.
 
 pub mod areas;
 pub mod batch;

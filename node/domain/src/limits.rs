@@ -1,6 +1,6 @@
-//! Every bound of the domain, with the relations among them checked at compile time.
+//! The domain's limits, with compile-time checks of the relations among them.
 //!
-//! A new area has its bounds in its own file, below `areas`. Those of earlier areas are beside this one.
+//! A new area defines its limits in its own file below `areas`. Those of earlier areas are in submodules of this one.
 
 mod acl;
 mod audit_streams;
@@ -30,13 +30,13 @@ pub use transit::*;
 
 /// Largest plaintext value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
-/// What sealing may add to a value: header, commitment, tag, and the encoding of a structured value.
+/// Largest encrypted value, allowing for the header, commitment, tag and the encoding of a structured value.
 pub const SEALED_BYTES_MAX: usize = VALUE_BYTES_MAX + 1024;
 /// Deepest nesting in a field of a value. Common JSON parsers stop at 128 levels, and the APIs add some around the field.
 pub const VALUE_DEPTH_MAX: usize = 120;
 /// Most JSON values in all fields of a value. Vault's API and value rules parse them into a tree.
 pub const VALUE_ELEMENTS_MAX: usize = 131_072;
-/// Most JSON objects among them, most fields of a value, and most members of one object. A parsed object takes over 600 bytes.
+/// Most JSON objects in a value, most fields of a value, and most members of one object. A parsed object takes over 600 bytes.
 pub const VALUE_OBJECTS_MAX: usize = 16_384;
 /// Longest path, in bytes.
 pub const PATH_BYTES_MAX: usize = 512;
@@ -47,7 +47,7 @@ pub const NAME_BYTES_MAX: usize = 63;
 /// Longest description, owner or type, in bytes.
 pub const TEXT_BYTES_MAX: usize = 1024;
 
-/// Starts of timelines that are remembered.
+/// Most timelines (restores and recoveries) that the state keeps.
 pub const TIMELINES_MAX: usize = 64;
 /// Most tags on one secret.
 pub const TAGS_MAX: usize = 64;
@@ -57,13 +57,14 @@ pub const TAG_BYTES_MAX: usize = 128;
 pub const CUSTOM_ENTRIES_MAX: usize = 64;
 /// Longest value in custom metadata, in bytes.
 pub const CUSTOM_VALUE_BYTES_MAX: usize = 512;
-/// Versions kept where nothing else is said.
+/// Default number of versions kept of a secret.
 pub const VERSIONS_DEFAULT: u32 = 10;
 /// Most versions kept of one secret.
 pub const VERSIONS_MAX: u32 = 100;
-/// A version that was the current one for so long was in use, in milliseconds: one hour.
+/// How long a version must have been current to be considered in use, in milliseconds: one hour.
 pub const IN_USE_MS_MIN: u64 = 60 * 60 * 1000;
-/// How long after that nobody pushes it out who may not destroy, in milliseconds: a weekend.
+/// How long such a version, once replaced, is safe from pruning by writers without `destroy`, in milliseconds: three days, to
+/// span a weekend.
 pub const PRUNE_GRACE_MS: u64 = 3 * 24 * 60 * 60 * 1000;
 /// Most secrets read by one call.
 pub const READ_MANY_MAX: usize = 256;
@@ -71,9 +72,9 @@ pub const READ_MANY_MAX: usize = 256;
 pub const WATCH_PATHS_MAX: usize = 1000;
 /// Most changes in one transaction.
 pub const TRANSACTION_ITEMS_MAX: usize = 128;
-/// Most sealed bytes in one transaction: it must fit a batch.
+/// Most encrypted bytes in one transaction, which must fit in a batch.
 pub const TRANSACTION_BYTES_MAX: usize = 4 << 20;
-/// Most paths of one environment that secrets were moved away from and where nothing was put since.
+/// Most paths of one environment that a move has vacated and that are still unused.
 pub const VACATED_PATHS_MAX: usize = 100_000;
 /// Most environments.
 pub const ENVIRONMENTS_MAX: usize = 256;
@@ -91,21 +92,21 @@ pub const ROLES_MAX: usize = 10_000;
 pub const TOKEN_ROLES_MAX: usize = 64;
 /// Most networks in the conditions of one rule.
 pub const RULE_NETWORKS_MAX: usize = 32;
-/// Most pairs of rules compared when somebody gives policies and leaves out one that denies.
+/// Most rule pairs compared when a caller grants policies but omits one with deny rules.
 pub const DENIALS_COMPARED_MAX: usize = 1 << 20;
-/// Most rules made ready to be asked, of all tokens together; a token with more has them asked one after the other.
+/// Most compiled rules cached for all tokens together. A token with more is evaluated by a linear scan.
 pub const COMPILED_RULES_MAX: usize = 200_000;
-/// Most tokens, and most sets of policies and roles, whose rules are made ready to be asked.
+/// Most tokens, and most sets of policies and roles, in the cache of compiled rules.
 pub const COMPILED_TOKENS_MAX: usize = 65_536;
 /// Most rules that one explanation lists.
 pub const EXPLAINED_RULES_MAX: usize = 1_000;
-/// Most tokens of one principal that one question is answered for.
+/// Most tokens of one principal that a policy test evaluates.
 pub const TESTED_TOKENS_MAX: usize = 32;
 /// Most records that one simulation replays.
 pub const REPLAYED_RECORDS_MAX: usize = 100_000;
-/// Most changes that one simulation tells apart.
+/// Most distinct changes that one simulation lists.
 pub const REPLAYED_CHANGES_MAX: usize = 1_000;
-/// Most versions of one environment's key at once; older ones are retired when nothing is sealed by them any more.
+/// Most versions of one environment's key at once. Older ones are retired when they no longer encrypt anything.
 pub const ENVIRONMENT_KEYS_MAX: usize = 16;
 /// Most versions of the system's key. None is ever retired, so this allows a daily rotation for eleven years.
 pub const SYSTEM_KEYS_MAX: usize = 4096;
@@ -113,19 +114,19 @@ pub const SYSTEM_KEYS_MAX: usize = 4096;
 pub const WRAPPED_KEY_BYTES_MAX: usize = 256;
 /// Most values rewrapped by one record.
 pub const REWRAP_ITEMS_MAX: usize = 256;
-/// Most names that one token is held to be in the hands of.
+/// Most principals tracked as controlling one token or login.
 pub const CONTROLLERS_MAX: usize = 10_000;
 /// Most live tokens.
 pub const TOKENS_MAX: usize = 1_000_000;
-/// How long after its last use a token may still have the answer to that wrapped, in milliseconds.
+/// How long after its final use a limited-use token can still wrap the response, in milliseconds.
 pub const LAST_USE_GRACE_MS: u64 = 60 * 1000;
-/// Most live tokens that came of logins of one principal.
+/// Most live login tokens of one principal.
 pub const OWN_LOGINS_MAX: usize = 10_000;
-/// Most tokens that have ended which one new token takes away.
+/// Most expired tokens that are removed when a token is created.
 pub const TOKENS_SWEPT_MAX: usize = 16;
-/// Receipts remembered: a request id asked again within this many writes is answered with the first outcome.
+/// Most stored receipts. A request that is retried within this many writes gets its original outcome.
 pub const RECEIPTS_MAX: usize = 100_000;
-/// The text of all remembered refusals. They have the count and age limits of receipts, but a list of their own.
+/// Most bytes of text in all stored refusals. They have the count and age limits of receipts, but a separate list.
 pub const FINAL_ANSWERS_BYTES_MAX: usize = 16 << 20;
 /// How long a receipt is remembered, in microseconds of log time.
 pub const RECEIPT_AGE_US_MAX: u64 = 60 * 60 * 1_000_000;
@@ -135,61 +136,61 @@ pub const SOURCE_BYTES_MAX: usize = 128;
 pub const QUOTE_BYTES_MAX: usize = 128;
 /// Longest text of a refusal, in bytes.
 pub const REFUSAL_TEXT_BYTES_MAX: usize = 1024;
-/// Most bytes of what one request led to, as it stands in the log: a batch holds at least one such.
+/// Largest decision (the events of one request) in the log, in bytes. A batch holds at least one.
 pub const DECISION_BYTES_MAX: usize = TRANSACTION_BYTES_MAX * 3 / 2;
 /// Prefixes that one promotion is planned from.
 pub const PROMOTION_PREFIXES_MAX: usize = 64;
 /// Entries of one page of a listing.
 pub const PAGE_ENTRIES_MAX: usize = 10_000;
-/// Entries of one page where nothing else is said.
+/// Default number of entries per page.
 pub const PAGE_ENTRIES_DEFAULT: usize = 1_000;
 /// Alerts kept.
 pub const ALERTS_MAX: usize = 1_000;
-/// The same alert within this time counts up instead of adding.
+/// Deduplication window: within it, a repeated alert increments the count of the first.
 pub const ALERT_REPEAT_MS: u64 = 10 * 60 * 1000;
 /// Repetitions of one alert that are recorded.
 pub const ALERT_COUNT_MAX: u64 = 10_000;
-/// Longest subject of an alert, in bytes: two names and what stands between them.
+/// Longest subject of an alert, in bytes: two names and a separator.
 pub const ALERT_SUBJECT_BYTES_MAX: usize = 192;
-/// Longest text of an alert, or of what went wrong with its delivery, in bytes.
+/// Longest alert text or delivery error, in bytes.
 pub const ALERT_TEXT_BYTES_MAX: usize = 1024;
-/// Most places that alerts go to.
+/// Most sinks (alert destinations).
 pub const SINKS_MAX: usize = 32;
-/// Most sealed bytes of one such place.
+/// Largest encrypted configuration of a sink, in bytes.
 pub const SINK_BYTES_MAX: usize = 8 << 10;
-/// How long a sink that failed once is left alone.
+/// Backoff after a sink's first failure.
 pub const SINK_WAIT_MS_MIN: u64 = 1_000;
-/// How long a sink that fails again and again is left alone.
+/// Longest backoff of a failing sink.
 pub const SINK_WAIT_MS_MAX: u64 = 10 * 60 * 1000;
-/// So many denials …
+/// The number of denials within `BURST_WINDOW_MS` that make a burst.
 pub const BURST_DENIALS: u32 = 10;
-/// … within this time are a burst.
+/// The window for detecting a burst of denials.
 pub const BURST_WINDOW_MS: u64 = 60 * 1000;
-/// Principals and addresses whose denials the leader counts.
+/// Most principals and addresses for which the leader counts denials.
 pub const BURST_PRINCIPALS_MAX: usize = 10_000;
-/// Principals whose addresses are remembered.
+/// Most principals in the address history.
 pub const KNOWN_PRINCIPALS_MAX: usize = 10_000;
-/// Addresses remembered of each.
+/// Most addresses stored per principal.
 pub const KNOWN_ADDRESSES_MAX: usize = 16;
 /// Secrets of one promotion.
 pub const PROMOTION_ITEMS_MAX: usize = 64;
 /// Secrets in one promotion that is part of a large copy.
 pub const LARGE_PROMOTION_ITEMS_MAX: usize = 1024;
-/// Bytes of its paths and field names: about what an ordinary promotion can reach.
+/// Most bytes of paths and field names in a large promotion: about what an ordinary promotion can reach.
 pub const LARGE_PROMOTION_BYTES_MAX: usize = 1 << 20;
 /// Secrets of a folder that is moved or copied.
 pub const TRANSFER_ITEMS_MAX: usize = 250_000;
-/// Those of them in one decision, so that each one that a route forwards has its own record.
+/// Most moved or copied secrets in one decision, so that each one that a route forwards has its own record.
 pub const TRANSFER_BATCH_MAX: usize = FORWARDED_RECORDS_MAX;
 /// Promotions remembered.
 pub const PROMOTIONS_MAX: usize = 256;
-/// Most that one principal has open.
+/// Most open promotions of one principal.
 pub const OWN_PROMOTIONS_MAX: usize = 16;
 /// How long a promotion waits to be approved and applied.
 pub const PROMOTION_AGE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
-/// Names of fields that a difference lists of each kind.
+/// Most field names in each list (added, removed, changed) of a diff.
 pub const DIFFERENCE_FIELDS_MAX: usize = 32;
-/// Approvals that a promotion needs where nothing else is said.
+/// Default number of approvals that a promotion needs.
 pub const APPROVALS_DEFAULT: u32 = 1;
 /// Most approvals that a promotion can need.
 pub const APPROVALS_MAX: u32 = 8;
@@ -202,21 +203,21 @@ pub const RULE_TEXT_BYTES_MAX: usize = 16 << 10;
 
 /// Longest name of a user, a machine, a certificate role or an issuer, in bytes: with `machine/` before it, it is a principal.
 pub const IDENTITY_NAME_BYTES_MAX: usize = 40;
-/// Most tokens that one token may have made and that live.
+/// Most live child tokens of one token.
 pub const TOKEN_CHILDREN_MAX: usize = 100_000;
-/// Longest line of tokens that each made the next.
+/// Longest chain of parent and child tokens.
 pub const TOKEN_DEPTH_MAX: usize = 8;
 /// Most networks of a token or of a login.
 pub const NETWORKS_MAX: usize = 32;
-/// Longest time between two logins, renewals included, in milliseconds: 32 days.
+/// Longest lifetime of a login token, renewals included, in milliseconds: 32 days.
 pub const LOGIN_TTL_MS_MAX: u64 = 32 * 24 * 60 * 60 * 1000;
 /// Most users, machines, certificate roles and issuers, of each kind.
 pub const IDENTITIES_MAX: usize = 100_000;
-/// Wrong passwords or codes after which a user is locked …
+/// The number of wrong passwords or codes that locks a user out.
 pub const LOGIN_FAILURES_MAX: usize = 5;
-/// … when they all came within this time, in microseconds of log time …
+/// The window in which failed logins are counted, in microseconds of log time.
 pub const LOGIN_FAILURES_WINDOW_US: u64 = 15 * 60 * 1_000_000;
-/// … for this long, in milliseconds, unless a longer period is set.
+/// Default and shortest lockout period, in milliseconds.
 pub const LOCKOUT_MS: u64 = 15 * 60 * 1000;
 /// Longest lockout period, in milliseconds. Anyone who knows the name of a user can cause a lockout.
 pub const LOCKOUT_MS_MAX: u64 = 24 * 60 * 60 * 1000;
@@ -224,13 +225,13 @@ pub const LOCKOUT_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 pub const TOTP_STEP_US: u64 = 30 * 1_000_000;
 /// How many steps a code may be early or late.
 pub const TOTP_WINDOW: u64 = 1;
-/// Steps that a door may find to fit one code: it looks further around than counts.
+/// Most time steps that a node may report as matching one code. It searches a wider window than the leader accepts.
 pub const TOTP_MATCHING_STEPS_MAX: usize = 8;
 /// Most members of a cluster, learners included.
 pub const MEMBERS_MAX: usize = 64;
-/// Read nodes among them. The leader sends its log to each.
+/// Most read nodes. The leader replicates its log to each.
 pub const READ_NODES_MAX: usize = 32;
-/// Most nodes that say what they run before they are members.
+/// Most stored build announcements of nodes that are not members yet.
 pub const ANNOUNCED_MAX: usize = 64;
 /// Recovery codes made with a TOTP secret.
 pub const RECOVERY_CODES: usize = 10;
@@ -238,41 +239,41 @@ pub const RECOVERY_CODES: usize = 10;
 pub const SECRET_IDS_MAX: usize = 1_000;
 /// Most live secret ids.
 pub const ALL_SECRET_IDS_MAX: usize = 100_000;
-/// Largest payload that is wrapped for hand-over, sealed, in bytes.
+/// Largest encrypted payload of a wrapping token, in bytes.
 pub const WRAPPED_BYTES_MAX: usize = 64 << 10;
-/// Most bytes of his own that somebody may wrap.
+/// Most bytes of caller-supplied data in one wrapping token.
 pub const WRAP_INPUT_BYTES_MAX: usize = 60 << 10;
-/// Most sealed bytes that wait for their hand-over, all together.
+/// Most encrypted bytes in all wrapping tokens together.
 pub const ALL_WRAPPED_BYTES_MAX: usize = 64 << 20;
-/// Most wrappings that are remembered, used ones included until they end.
+/// Most stored wrapping tokens, including used ones until they expire.
 pub const WRAPPED_MAX: usize = 10_000;
-/// Most of them that one principal made.
+/// Most wrapping tokens of one principal.
 pub const OWN_WRAPPED_MAX: usize = 1_000;
-/// Most sealed bytes of one principal that wait for their hand-over.
+/// Most encrypted bytes in the wrapping tokens of one principal.
 pub const OWN_WRAPPED_BYTES_MAX: usize = 8 << 20;
-/// Largest value that a token's cubbyhole holds, sealed, in bytes.
+/// Largest encrypted cubbyhole value, in bytes.
 pub const CUBBYHOLE_BYTES_MAX: usize = 64 << 10;
 /// Most values in all cubbyholes.
 pub const CUBBYHOLES_MAX: usize = 10_000;
-/// Most of them that tokens of one principal hold.
+/// Most cubbyhole values of one principal's tokens.
 pub const OWN_CUBBYHOLES_MAX: usize = 1_000;
-/// Most sealed bytes in all cubbyholes.
+/// Most encrypted bytes in all cubbyholes.
 pub const ALL_CUBBYHOLE_BYTES_MAX: usize = 64 << 20;
-/// Most sealed bytes that tokens of one principal hold there.
+/// Most encrypted bytes in the cubbyholes of one principal's tokens.
 pub const OWN_CUBBYHOLE_BYTES_MAX: usize = 8 << 20;
 /// Most entries of metadata of one secret id.
 pub const SECRET_ID_METADATA_MAX: usize = 16;
 /// Most entries of metadata of one token.
 pub const TOKEN_METADATA_MAX: usize = 16;
-/// Most bytes of them all. Whoever may make tokens may make very many.
+/// Most bytes of one token's metadata. It is small because a caller can create very many tokens.
 pub const TOKEN_METADATA_BYTES_MAX: usize = 1 << 10;
-/// Most names that are written down of who led to a token without a parent.
+/// Most creators recorded for an orphan token.
 pub const TOKEN_CREATORS_MAX: usize = 64;
-/// Longest time that a wrapping waits, in milliseconds: 7 days.
+/// Longest TTL of a wrapping token, in milliseconds: 7 days.
 pub const WRAP_TTL_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
-/// Ended rows of one kind that one request takes away.
+/// Most expired rows of one kind that one request removes.
 pub const EXPIRED_SWEPT_MAX: usize = 16;
-/// Names that a certificate role may match, and that one certificate may show.
+/// Most names in a certificate role, and in a client certificate.
 pub const CERTIFICATE_NAMES_MAX: usize = 64;
 /// Longest such name, in bytes.
 pub const CERTIFICATE_NAME_BYTES_MAX: usize = 255;
@@ -287,15 +288,15 @@ pub const BOUND_CLAIMS_MAX: usize = 16;
 pub const CONNECTIONS_MAX: usize = 1_000;
 /// Most schedules of one environment.
 pub const SCHEDULES_MAX: usize = 10_000;
-/// Longest address of an outside system, in bytes.
+/// Longest address of an external system, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 2048;
-/// Longest name of a user or a database of an outside system, in bytes.
+/// Longest user or database name in an external system, in bytes.
 pub const USER_BYTES_MAX: usize = 128;
 /// Longest name of a role for dynamic credentials, in bytes. Builds below level 8 read only [`IDENTITY_NAME_BYTES_MAX`].
 pub const CREDS_ROLE_NAME_BYTES_MAX: usize = 128;
-/// Longest statements that give such a user its rights, in bytes.
+/// Most bytes of the statements that grant a database user its privileges.
 pub const STATEMENTS_BYTES_MAX: usize = 2048;
-/// Largest certificates of the authorities of an outside system, in bytes.
+/// Largest CA bundle of an external system, in bytes.
 pub const CA_BUNDLE_BYTES_MAX: usize = 64 << 10;
 /// Longest cron expression or name of a time zone, in bytes.
 pub const CRON_BYTES_MAX: usize = 256;
@@ -303,40 +304,41 @@ pub const CRON_BYTES_MAX: usize = 256;
 pub const ROTATION_MS_MIN: u64 = 60 * 1000;
 /// Longest time between two rotations of a secret, and longest grace, in milliseconds: ten years.
 pub const ROTATION_MS_MAX: u64 = 3653 * 24 * 60 * 60 * 1000;
-/// How long an old value goes on at most where nothing else is said, in milliseconds: one day.
+/// Longest default grace period of an old value, in milliseconds: one day.
 pub const GRACE_MS_DEFAULT: u64 = 24 * 60 * 60 * 1000;
-/// Fewest and most characters of a value that is drawn, without its prefix.
+/// Fewest characters of a generated value, without its prefix.
 pub const GENERATED_CHARS_MIN: u32 = 8;
-/// See [`DRAWN_CHARS_MIN`].
+/// Most characters of a generated value, without its prefix.
 pub const GENERATED_CHARS_MAX: u32 = 1024;
-/// Most names in a certificate that is drawn.
+/// Most names in a generated certificate.
 pub const GENERATED_NAMES_MAX: usize = 64;
-/// Secrets that one request has changed.
+/// Most secrets that one request rotates.
 pub const ROTATE_NOW_MAX: usize = 1_000;
-/// Emergencies of one environment that wait for approvals.
+/// Most emergency rotations awaiting approval in one environment.
 pub const EMERGENCIES_MAX: usize = 32;
-/// Most of them that one principal has asked for.
+/// Most of them from one requester.
 pub const OWN_EMERGENCIES_MAX: usize = 4;
-/// How long one waits at most, in milliseconds: a day.
+/// How long an emergency rotation waits for approval, in milliseconds: one day.
 pub const EMERGENCY_AGE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
-/// Largest new value, sealed, that waits until an outside system has accepted it, in bytes.
+/// Largest encrypted candidate (a new value that an external system has yet to accept), in bytes.
 pub const CANDIDATE_BYTES_MAX: usize = 64 << 10;
-/// Most rotations of one environment that readers do not have the value of yet.
+/// Most rotations of one environment that have not published their new value yet.
 pub const UNFINISHED_RUNS_MAX: usize = 1_000;
-/// How far rotations that somebody has requested may exceed `UNFINISHED_RUNS_MAX`.
+/// How far requested rotations may exceed `UNFINISHED_RUNS_MAX`.
 pub const REQUESTED_RUNS_MAX: usize = 1_000;
-/// How long a rotation waits after its first failure while an outside system may have either value, in milliseconds …
+/// First retry delay of a rotation while the external system may have either value, in milliseconds. It doubles with each
+/// failure.
 pub const IN_DOUBT_WAIT_MS_MIN: u64 = 5 * 1000;
-/// … and while it has the current one. Both double with each failure.
+/// First retry delay while the external system has the current value, in milliseconds. It doubles with each failure.
 pub const FAILURE_WAIT_MS_MIN: u64 = 60 * 1000;
 /// How long a rotation waits after many failures, in milliseconds: one hour.
 pub const FAILURE_WAIT_MS_MAX: u64 = 60 * 60 * 1000;
-/// How long a rotation waits at most between its first effect outside and its last, in milliseconds: readers may have no password meanwhile,
-/// or an old one goes on.
+/// Longest retry delay of a partly applied or emergency rotation, in milliseconds. Meanwhile, readers may have no working
+/// password, or an old one stays valid.
 pub const HALFWAY_WAIT_MS_MAX: u64 = 60 * 1000;
 /// How long a rotation target may take until an issued key works, or a revoked one no longer does, in milliseconds.
 pub const KEY_PROPAGATION_MS_MAX: u64 = 60 * 1000;
-/// So long after it was due a rotation is late, in milliseconds: one day.
+/// How long after its due time a rotation is considered late, in milliseconds: one day.
 pub const LATE_MS: u64 = 24 * 60 * 60 * 1000;
 
 const _: () = {
@@ -373,13 +375,13 @@ const _: () = {
     assert!(POLICY_RULES_MAX <= COMPILED_RULES_MAX, "one largest policy must be ready to be asked");
 };
 
-/// The part of a shared limit that one holder can fill. The rest is reserved for small holders.
+/// The part of a shared quota that a single principal can use. The last fifth is reserved for principals that use little.
 #[must_use]
 pub const fn unreserved(total: usize) -> usize {
     total - total / 5
 }
 
-/// The start of `text` that is no longer than `bytes_max`, cut between characters.
+/// Truncates `text` to at most `bytes_max` bytes, at a character boundary.
 #[must_use]
 pub fn truncate(mut text: String, bytes_max: usize) -> String {
     text.truncate(text.floor_char_boundary(bytes_max));

@@ -1,5 +1,5 @@
-//! Who belongs to the cluster, as far as the journal and the state know: who came, who votes, who left for good, and what all of them
-//! understand. The membership itself is replication's; the node that leads reports it.
+//! Cluster membership as recorded in the journal and the state: joins, voters, removals and the feature level. Raft owns the
+//! actual membership, and the leader reports it.
 
 use crate::ids::Stamp;
 use crate::limits;
@@ -10,19 +10,19 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// Kinds of rows in the digest: 120 to 127 are of members.
+/// Row kinds in the digest. Membership uses 120 to 127.
 mod row {
     pub(super) const MEMBERS: u8 = 120;
 }
 
-/// From this feature level on, versions that were in use lately are spared. Older builds know no gaps between versions.
+/// From this feature level on, recently used versions are exempt from pruning. Older builds do not support gaps between versions.
 pub const PRUNE_GRACE_LEVEL: u32 = 2;
 
-/// From this feature level on, whatever was wrapped of an environment waits while that is sealed. Older builds know that of secrets alone.
+/// From this feature level on, no data from a sealed environment can be unwrapped. Older builds enforce that only for secrets.
 pub const WRAP_SOURCES_LEVEL: u32 = 5;
 
-/// From this feature level on, the journal is asked who has read what under words of their own. Below it such a question is recorded as any
-/// other search of the journal.
+/// From this feature level on, queries for who has read what are recorded as operations of their own. Below it, they are recorded
+/// as ordinary journal searches.
 pub const READERS_LEVEL: u32 = 3;
 
 /// The ids of read nodes: members that never vote, and choose a new id at each start.
@@ -31,44 +31,45 @@ pub const READ_NODE_IDS: Range<u64> = 9_000_000_000..10_000_000_000;
 /// From this feature level on, all members accept the certificate of read nodes.
 pub const READ_NODES_LEVEL: u32 = ACL_LEVEL;
 
-/// One thing that happened. New kinds are added at the end.
+/// An event in the replicated log. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum MembersEvent {
-    /// The cluster agreed that a node belongs to it, or that it votes from now on or no longer.
+    /// A node joined the cluster, or its placement changed.
     MemberSeen { node: NodeName, seat: Placement },
-    /// The cluster agreed that a node does not belong to it any more. Only a node of an earlier epoch can use its number again.
+    /// A node was removed from the cluster. Only a node of an earlier epoch can use its id again.
     MemberLeft { node: NodeName },
-    /// A node says what it understands.
+    /// A node announced its version and feature level.
     MemberAnnounced { node: NodeName, build: Build },
-    /// All members understand this level: what needs it may happen from now on, and a build that does not understand it may not join.
+    /// All members support this feature level. Its features are now enabled, and builds that lack it cannot join.
     LevelRaised { level: u32 },
-    /// A member is a standby whenever it has no vote. A planned switch marks the voters before it takes their votes.
+    /// A member was marked as a standby, which takes effect whenever it is not a voter. A planned region switch marks the voters
+    /// before it demotes them.
     StandbyMarked { node: NodeName },
-    /// A voter has lost that mark.
+    /// A voter's standby mark was cleared.
     StandbyUnmarked { node: NodeName },
     /// A learner is to become a voter once it has caught up.
     AutoPromotionRequested { node: NodeName },
 }
 
-/// A node's number as records name it: `node-<number>`.
+/// A node's name in records: `node-<id>`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeName(String);
 
 impl NodeName {
-    /// The name of the node with this number.
+    /// The name of the node with this id.
     #[must_use]
     pub fn from_id(node: u64) -> NodeName {
         NodeName(format!("node-{node}"))
     }
 
-    /// Its number; none where a record names something else.
+    /// The node id; `None` if the name is malformed.
     fn id(&self) -> Option<u64> {
         self.0.strip_prefix("node-")?.parse().ok()
     }
 }
 
-/// Where a member stands.
+/// A member's zone and voting status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
     /// Two nodes of one zone may fail together.
@@ -77,20 +78,20 @@ pub struct Placement {
     pub voter: bool,
 }
 
-/// What a node runs.
+/// The software build that a node runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Build {
-    /// The highest feature level that it understands, from 1.
+    /// The highest feature level that it supports, at least 1.
     pub level: u32,
-    /// Its version, for people.
+    /// Its version, for display.
     pub version: String,
 }
 
-/// What nodes say of themselves and of each other, without a token.
+/// A membership command that a node issues without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum MembersSystemCommand {
-    /// All members, as replication has them.
+    /// Reports the current Raft membership.
     See {
         members: Vec<(u64, Placement)>,
     },
@@ -103,7 +104,7 @@ pub enum MembersSystemCommand {
         nodes: Vec<u64>,
         is_marked: bool,
     },
-    /// Has a learner promoted once it has caught up.
+    /// Marks a learner for promotion once it has caught up.
     AutoPromote {
         node: u64,
     },
@@ -112,33 +113,33 @@ pub enum MembersSystemCommand {
 /// One member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Where it stands.
+    /// Its zone and voting status.
     pub placement: Placement,
-    /// What it runs, where it has said so.
+    /// Its build, once announced.
     pub build: Option<Build>,
     /// Since when it has been a member.
     pub since: Stamp,
 }
 
-/// The part of the state that is about members.
+/// The replicated membership state.
 #[derive(Clone, Debug, Default)]
 pub struct MembersState {
     pub(crate) members: OrdMap<u64, Member>,
-    /// Numbers of nodes that left. Invariant: none of them is in `members`.
+    /// The ids of removed nodes. Invariant: none of them is in `members`.
     pub(crate) removed: OrdSet<u64>,
-    /// What a node says before it is reported as a member.
+    /// Builds announced by nodes that are not recorded as members yet.
     pub(crate) announced: OrdMap<u64, Build>,
-    /// The feature level of the cluster; 0 before anybody has said anything.
+    /// The cluster's feature level; 0 until it is first raised.
     pub(crate) level: u32,
     /// Members with the standby mark. Invariant: all of them are in `members`.
     pub(crate) marked_standbys: OrdSet<u64>,
-    /// Nodes that a recovery or a promotion left behind, and that have not been members since.
+    /// Former members that a recovery or a standby promotion excluded, and that have not rejoined.
     pub(crate) left_behind: OrdSet<u64>,
     /// Learners that the leader promotes by itself. Invariant: all of them are in `members`, and none is a standby.
     pub(crate) auto_promoted: OrdSet<u64>,
 }
 
-/// One piece of it in a snapshot.
+/// One row of this state in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum MembersRow {
@@ -152,7 +153,7 @@ pub enum MembersRow {
 }
 
 impl MembersEvent {
-    /// What was asked.
+    /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
@@ -166,7 +167,7 @@ impl MembersEvent {
         }
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the size of its variable-length fields in the log, never far too low.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
@@ -180,7 +181,7 @@ impl MembersEvent {
         }
     }
 
-    /// Environment, subject, secret and version as a record shows them.
+    /// The environment, subject, secret and version for the audit record.
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
@@ -196,7 +197,7 @@ impl MembersEvent {
 }
 
 impl MembersSystemCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let operation = match self {
@@ -211,7 +212,7 @@ impl MembersSystemCommand {
 }
 
 impl MembersState {
-    /// All members by their number.
+    /// All members, ordered by id.
     pub fn members(&self) -> impl Iterator<Item = (u64, &Member)> {
         self.members.iter().map(|(node, member)| (*node, member))
     }
@@ -238,13 +239,14 @@ impl MembersState {
         self.auto_promoted.iter().copied().filter(|node| self.build(*node).is_some())
     }
 
-    /// Whether a node was a member and is none any more.
+    /// Whether a node was removed from the cluster.
     #[must_use]
     pub fn has_left(&self, node: u64) -> bool {
         self.removed.contains(&node)
     }
 
-    /// Whether a node may join again under its id. It has never voted in this epoch, so it cannot contradict itself.
+    /// Whether a node may rejoin under its old id. That is safe for a member of an earlier epoch: it has never voted in this one,
+    /// so it cannot cast a conflicting Raft vote.
     #[must_use]
     pub fn may_rejoin(&self, node: u64) -> bool {
         self.left_behind.contains(&node)
@@ -256,32 +258,32 @@ impl MembersState {
         self.has_left(node) || (READ_NODE_IDS.contains(&node) && !self.members.contains_key(&node))
     }
 
-    /// What a node has said that it runs.
+    /// The build that a node has announced.
     #[must_use]
     pub fn build(&self, node: u64) -> Option<&Build> {
         self.members.get(&node).and_then(|member| member.build.as_ref()).or_else(|| self.announced.get(&node))
     }
 
-    /// The feature level of the cluster: what a build must understand to be a member.
+    /// The cluster's feature level, which every member's build must support.
     #[must_use]
     pub fn level(&self) -> u32 {
         self.level
     }
 
-    /// Whether all members understand more than the cluster uses. The leader's next report of the members then raises the level.
+    /// Whether all members support a higher level than the cluster uses. The leader's next membership report then raises it.
     #[must_use]
     pub fn is_level_rising(&self) -> bool {
         self.common_level().is_some_and(|common| common > self.level)
     }
 
-    /// The lowest number that no node has had.
+    /// The next unused node id: one above those of all removed nodes and of all members except read nodes.
     #[must_use]
     pub fn next_id(&self) -> u64 {
         let newest = self.members.keys().rfind(|node| !READ_NODE_IDS.contains(node)).max(self.removed.iter().next_back());
         newest.map_or(1, |newest| newest + 1)
     }
 
-    /// Whether these are the members that the state has already.
+    /// Whether the recorded members and their placements equal `reported`.
     #[must_use]
     pub fn matches(&self, reported: &[(u64, Placement)]) -> bool {
         reported.len() == self.members.len()
@@ -290,7 +292,7 @@ impl MembersState {
                 .all(|(node, placement)| self.members.get(node).is_some_and(|member| member.placement == *placement))
     }
 
-    /// What all members have said that they understand, where all of them have.
+    /// The highest feature level that all members support; `None` until all have announced their builds.
     pub(crate) fn common_level(&self) -> Option<u32> {
         self.members.values().map(|member| member.build.as_ref().map_or(0, |build| build.level)).min().filter(|level| *level > 0)
     }
@@ -317,7 +319,7 @@ impl MembersState {
                 self.marked_standbys.remove(&node);
                 self.auto_promoted.remove(&node);
                 self.announced.remove(&node);
-                // Autoscaling would make this set grow without a bound.
+                // Read nodes are not added to `removed`, because autoscaling would make it grow without bound.
                 if ctx.level < READ_NODES_LEVEL || !READ_NODE_IDS.contains(&node) {
                     self.removed.insert(node);
                 }
@@ -357,7 +359,7 @@ impl MembersState {
         Ok(())
     }
 
-    /// All pieces, lazily.
+    /// Iterates over all snapshot rows.
     pub(crate) fn rows(&self) -> impl Iterator<Item = MembersRow> + '_ {
         let members = self.members.iter().map(|(node, member)| MembersRow::Member(*node, member.clone()));
         members
@@ -369,7 +371,7 @@ impl MembersState {
             .chain(self.auto_promoted.iter().copied().map(MembersRow::AutoPromoted))
     }
 
-    /// Takes in one piece of a snapshot.
+    /// Loads one snapshot row.
     pub(crate) fn load_row(&mut self, row: MembersRow) {
         match row {
             MembersRow::Member(node, member) => drop(self.members.insert(node, member)),
@@ -382,7 +384,7 @@ impl MembersState {
         }
     }
 
-    /// Adds all rows to a digest that is computed anew.
+    /// Adds all rows to a digest that is being recomputed.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
         self.rows().for_each(|row| digest.add(row::MEMBERS, &row));
     }

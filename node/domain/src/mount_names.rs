@@ -5,7 +5,7 @@
 
 use crate::limits::IDENTITY_NAME_BYTES_MAX;
 
-/// The longest that [`short_start`] is.
+/// The maximum length of a [`short_prefix`].
 const PREFIX_BYTES_MAX: usize = 20;
 /// Hexadecimal digits of the hash in a shortened path, and in a shortened name.
 const PATH_DIGITS: usize = 12;
@@ -18,13 +18,13 @@ pub const APPROLE: &str = "approle";
 /// Types of auth mounts that are built in. Each is mounted from the start, at the path of its name.
 pub const BUILT_IN: [&str; 6] = ["token", APPROLE, USERPASS, "jwt", "kubernetes", "cert"];
 
-/// How the names of the mount at this path begin.
+/// The prefix of the identity names of the mount at this path.
 #[must_use]
 pub fn name_prefix(path: &str) -> String {
     format!("{}.", path.replace('/', "."))
 }
 
-/// As [`start_of_names`], shortened if that leaves too little room for a name.
+/// Like [`name_prefix`], but shortened with a hash if it leaves too little space for a name.
 #[must_use]
 pub fn short_prefix(path: &str) -> String {
     let prefix = name_prefix(path);
@@ -50,7 +50,7 @@ pub fn name_in_mount<'a>(path: &str, identity: &'a str) -> Option<&'a str> {
     identity.strip_prefix(&name_prefix(path)).or_else(shortened)
 }
 
-/// A name that no other name and no other mount has. It fits after `start_bytes` bytes.
+/// A shortened name, made unique by a hash of mount path and name. It fits after a prefix of `prefix_bytes` bytes.
 #[must_use]
 pub fn hashed_name(path: &str, name: &str, prefix_bytes: usize) -> String {
     let bytes_max = IDENTITY_NAME_BYTES_MAX.saturating_sub(prefix_bytes + NAME_DIGITS + 1);

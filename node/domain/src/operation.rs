@@ -71,9 +71,9 @@ table! {
     // These areas have their rows in files of their own. New areas go to the end.
     [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration]
 
-    // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three.
-    // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
-    // along with a request.
+    // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three. The
+    // capability is `nothing` if any token is allowed, if the request is unauthenticated, or if the cluster writes the record by
+    // itself or as a side effect.
 
     /// Initialize a new cluster. This is the first record of its journal.
     Found = 1 "cluster.found" nothing Progress Admin Replayed,
@@ -99,7 +99,7 @@ table! {
     SecretUndelete = 19 "secret.undelete" Delete SecretChange Allowed,
     /// Permanently delete the values of versions.
     SecretDestroy = 20 "secret.destroy" Destroy SecretChange Allowed,
-    // A copy, a move and a transaction take the rights of all their parts. The row has that of the first part.
+    // A copy, move or transaction requires the permissions of all its parts. The row lists that of the first part.
     /// Copy the newest version to another path of the environment.
     SecretCopy = 21 "secret.copy" Read SecretChange Allowed,
     /// Move a secret to another path of the environment.
@@ -148,7 +148,7 @@ table! {
     RoleDelete = 67 "role.delete" Policies AccessChange Admin,
     /// Test whether a request would be allowed, and by which rule.
     PolicyTest = 68 "policy.test" Policies Query Allowed,
-    // It looks at the journal, and takes `audit`, too.
+    // It reads the journal, so it also requires `audit`.
     /// Replay past requests from the journal against a changed policy.
     PolicySimulate = 69 "policy.simulate" Policies Query Allowed,
     /// Search the journal.
@@ -159,7 +159,7 @@ table! {
     AuditExport = 72 "audit.export" Audit Query Allowed OfJournal,
     /// Get the number and hash of the newest audit record.
     AuditHead = 73 "audit.head" Audit Query Allowed OfJournal,
-    // Takes `audit` on the path of the secret. All other questions to the journal take it on the system.
+    // Requires `audit` on the secret's path. All other journal queries require it on the system.
     /// List who has read a secret.
     AuditReaders = 74 "audit.readers" Audit Query Allowed,
     /// List the secrets that a principal has read.
@@ -229,7 +229,7 @@ table! {
     UserTotpRemove = 119 "user.totp-remove" Identities AccessChange Admin,
     /// Unlock a user who was locked out after failed logins.
     UserUnlock = 120 "user.unlock" Identities AccessChange Admin NotReplayed,
-    // Whoever logs in or unwraps has no token yet.
+    // Logins and unwrapping need no token.
     /// Log in with a password.
     LoginPassword = 121 "login.password" nothing Credential Admin,
     /// Log in with a role id and a secret id.
@@ -252,7 +252,7 @@ table! {
     MachineSecretIds = 130 "machine.secret-ids" Identities Query Allowed,
     /// Revoke a secret id.
     MachineRevokeSecretId = 131 "machine.revoke-secret-id" Identities AccessChange Allowed,
-    // A caller may hand over what he has without any right.
+    // Callers need no permission to wrap data that they already have.
     /// Wrap data in a single-use token (response wrapping).
     Wrap = 132 "wrap.wrap" nothing Credential Allowed,
     /// Unwrap a wrapping token. This works only once.
@@ -273,7 +273,7 @@ table! {
     IssuerList = 140 "issuer.list" Identities Query Allowed,
     /// Delete an issuer.
     IssuerDelete = 141 "issuer.delete" Identities AccessChange Admin,
-    // The cubbyhole of a token belongs to whoever holds that.
+    // A token needs no capability to use its own cubbyhole.
     /// Write a value to the calling token's cubbyhole.
     CubbyholeWrite = 142 "cubbyhole.write" nothing Action Allowed,
     /// Read a value from the cubbyhole.
@@ -302,7 +302,8 @@ table! {
     AddressSeen = 178 "address.seen" nothing Progress Admin,
     /// Request a promotion of values to another environment.
     PromotionPlan = 180 "promotion.plan" Promote Action Admin,
-    // A plan is shown to who asked for it and to who may promote or approve what it touches. Only the first takes it back.
+    // A plan is visible to its requester, and to callers who may promote or approve its secrets. Only the requester can cancel
+    // it.
     /// Show promotions.
     PromotionRead = 181 "promotion.read" nothing Query Allowed,
     /// Approve a promotion.
@@ -397,7 +398,8 @@ table! {
     /// Record the state digest that a majority agrees on; each node compares its own with it. Recorded by the leader.
     StateCheck = 273 "state.check" nothing Progress Admin,
     // 300 to 319: rotation.
-    // It takes `read` on the secret of the administrator, too.
+    //
+    // Also requires `read` on the admin secret.
     /// Add or change a connection to a rotation target, after testing its admin login.
     ConnectionPut = 300 "connection.put" Governance Destination AdminLasting,
     /// Test the admin login of a connection, and report missing privileges.
@@ -406,7 +408,7 @@ table! {
     ConnectionList = 302 "connection.list" Governance Query Allowed Below,
     /// Delete a connection.
     ConnectionDelete = 303 "connection.delete" Governance Destination Admin,
-    // Where new values go to a connection, it takes `read` and `update` on what it is about, too.
+    // If new values are sent to a connection, it also requires `read` and `update` on the secrets that it covers.
     /// Write a rotation schedule: which secrets are rotated, when and how.
     SchedulePut = 304 "schedule.put" Governance Destination Admin NotReplayed,
     /// List rotation schedules.
@@ -435,24 +437,24 @@ table! {
     RotationRead = 316 "rotation.read" nothing Progress Admin,
     /// Approve an emergency rotation that someone else requested.
     RotationApprove = 317 "rotation.approve" Approve Action Never,
-    // Whoever asked for an emergency takes it back without any right.
+    // The requester needs no permission to cancel an emergency rotation.
     /// Reject an emergency rotation, or cancel your own.
     RotationReject = 318 "rotation.reject" Approve Action Allowed,
-    // 320 to 339: credentials for a while.
+    // 320 to 339: dynamic credentials.
     /// Write a role for dynamic credentials.
     CredsRolePut = 320 "creds-role.put" Governance AccessChange Admin NotReplayed,
     /// List roles for dynamic credentials.
     CredsRoleList = 321 "creds-role.list" List Query Allowed Below,
     /// Delete a role for dynamic credentials.
     CredsRoleDelete = 322 "creds-role.delete" Governance AccessChange Admin NotReplayed,
-    // Credentials are asked for at the path `creds/ROLE`.
+    // Credentials are requested at the path `creds/ROLE`.
     /// Create dynamic credentials: a temporary database user with a lease.
     CredsCreate = 323 "creds.create" Read Credential Allowed,
     /// Record that the database user was created. Recorded by the node that created it.
     CredsMade = 324 "creds.made" nothing Progress Admin,
     /// List leases.
     LeaseList = 325 "lease.list" List Query Allowed Below,
-    // Whoever has a lease renews and revokes it without any right.
+    // The holder of a lease needs no permission to renew or revoke it.
     /// Renew a lease.
     LeaseRenew = 326 "lease.renew" Update Credential Allowed,
     /// Revoke leases.

@@ -9,7 +9,7 @@ pub struct PrefixMap<T> {
 }
 
 impl<T> PrefixMap<T> {
-    /// The values whose key is a prefix of `text`, in the order in which they were inserted.
+    /// The values of all keys that are a prefix of `text`, in insertion order.
     pub fn matching<'a>(&'a self, text: &str) -> impl Iterator<Item = &'a T> + use<'a, T> {
         let (mut keys, mut text, mut found) = (self.keys.as_slice(), text.as_bytes(), Vec::new());
         while let Some(((key, at), before)) = keys[..keys.partition_point(|(key, _)| key.as_bytes() <= text)].split_last() {

@@ -1,4 +1,4 @@
-//! Counts in messages for people.
+//! Formats counts with singular or plural wording.
 
 /// A count with the words that agree with it: `count(1, "secret is", "secrets are")` is `1 secret is`.
 #[must_use]

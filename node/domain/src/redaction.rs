@@ -1,10 +1,10 @@
-//! What a record may quote of what somebody typed: so much of it at most, and nothing that looks like a token.
+//! Sanitizes user input before it is recorded: limits its length, and redacts anything that looks like a token.
 //!
-//! People paste a token where its accessor belongs, and a file of keys where a path belongs. What is refused for it stands in the
-//! journal for ever, so the text of it may not.
+//! Users paste tokens in place of accessors, and key files in place of paths. The refusal stays in the journal permanently, so it
+//! must not contain that input.
 //!
-//! A path or environment name that does not parse may be any secret, so none of it is quoted. The parsers' errors give only
-//! its length, and whatever records or echoes unparsed text passes it through a function of this module.
+//! A path or environment name that does not parse may be any secret, so none of it is quoted. The parsers' errors give only its
+//! length, and code that records or echoes unparsed text passes it through this module.
 
 use crate::event::Event;
 use crate::folder::Folder;
@@ -27,7 +27,7 @@ pub fn path_or_placeholder(text: &str) -> &str {
     if Folder::parse(folder.unwrap_or(text)).is_ok() { text } else { PLACEHOLDER }
 }
 
-/// The same for a path of the Vault API, which can have any character.
+/// Like [`path_or_placeholder`], for a Vault API path, which can contain any character.
 #[must_use]
 pub fn vault_path_or_placeholder(text: &str) -> &str {
     if Folder::parse(&folder_to_holdfast(text)).is_ok() { text } else { path_or_placeholder(text) }
@@ -53,7 +53,7 @@ pub fn prefix_or_placeholder(text: &str) -> Result<String, Rejection> {
 }
 
 impl Rejection {
-    /// The refusal as it is told and recorded: none of its texts is long, and none holds a token.
+    /// Redacts tokens and truncates all texts, so that the refusal can be returned and recorded.
     #[must_use]
     pub fn sanitize(mut self) -> Rejection {
         for text in self.texts() {
@@ -64,7 +64,7 @@ impl Rejection {
 }
 
 impl Event {
-    /// The event as it is recorded: nothing in it that somebody typed looks like a token.
+    /// Redacts anything that looks like a token in the event's user-supplied texts.
     pub(crate) fn redact_tokens(&mut self) {
         let clean = |text: &mut String| *text = mask_tokens(std::mem::take(text));
         match self {

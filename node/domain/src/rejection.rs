@@ -1,19 +1,19 @@
-//! Refusals: answers in the domain's words, with both sides in them.
+//! The domain's errors: the reasons for which a request is refused.
 //!
-//! The text of a refusal is part of its record, and every node writes that record by itself: it never changes. What callers are told
-//! instead is in `node/core/src/status/message.rs`.
+//! A refusal's text is part of its audit record, which every node computes independently, so it must never change. The messages
+//! for callers are in `node/core/src/status`.
 
 use crate::ids::{BadName, Revision, Stamp};
 use serde::{Deserialize, Serialize};
 
-/// The `why` of a [`Rejection::Denied`] where no rule matches. Callers are then told which rule to ask for.
+/// The `why` of a [`Rejection::Denied`] if no rule matches. The caller's message then suggests a rule to request.
 pub const NO_RULE: &str = "no rule allows it";
 /// The `found` or `expected` of a [`Rejection::Conflict`] where there is no version.
 pub const ABSENT: &str = "absent";
 /// The `environment` of a [`Rejection::Denied`] about something outside all environments.
 pub const SYSTEM: &str = "the system";
-/// Introduces a second permission in the `why` of a [`Rejection::Denied`]. Role ids are masked behind it, also in old logs, so it must
-/// never change.
+/// Introduces a second required permission in the `why` of a [`Rejection::Denied`]. Role id masking searches for this text, also
+/// when it replays old logs, so it must never change.
 pub(crate) const ALSO_NEEDS: &str = "; it takes ";
 /// What precedes and follows the time in the `state` of an expired version. A stored variant cannot get a field for it.
 const EXPIRED: (&str, &str) = ("expired since ", " ms");
@@ -21,27 +21,27 @@ const EXPIRED: (&str, &str) = ("expired since ", " ms");
 /// Why a request was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum Rejection {
-    /// No token, or none that the cluster knows.
+    /// The token is missing or invalid.
     #[error("the token is missing, unknown, expired or revoked")]
     NotAuthenticated,
     /// No rule allows it, or one denies it. Says nothing about what exists.
     #[error("{principal} may not {capability} {subject} in {environment}: {why}")]
     Denied {
-        /// Who asked.
+        /// The caller.
         principal: String,
-        /// What was asked for.
+        /// The required capability.
         capability: String,
-        /// Where.
+        /// The path or name of the resource.
         subject: String,
-        /// In which environment.
+        /// Its environment.
         environment: String,
         /// Which rule decided.
         why: String,
     },
-    /// A name, a size or a combination that can never be right.
+    /// An invalid name, size or combination of arguments.
     #[error("{0}")]
     Invalid(String),
-    /// Nothing stands there.
+    /// The object does not exist.
     #[error("{what} {name} does not exist")]
     NotFound {
         /// The kind of thing.
@@ -49,12 +49,12 @@ pub enum Rejection {
         /// Its name.
         name: String,
     },
-    /// The version is hidden or gone.
+    /// The version is deleted, destroyed or expired.
     #[error("{path} v{version} is {state}{hint}")]
     NotReadable {
-        /// Which secret.
+        /// The secret's path.
         path: String,
-        /// Which version.
+        /// The requested version.
         version: u64,
         /// `deleted`, `destroyed`, `expired`.
         state: String,
@@ -64,14 +64,14 @@ pub enum Rejection {
     /// The condition of a write does not hold.
     #[error("{path} is at {found}, not {expected}")]
     Conflict {
-        /// Which secret.
+        /// The secret's path.
         path: String,
-        /// What is there.
+        /// The actual version or state.
         found: String,
         /// What was expected.
         expected: String,
     },
-    /// It is there already.
+    /// The object already exists.
     #[error("{what} {name} exists already")]
     Exists {
         /// The kind of thing.
@@ -79,47 +79,47 @@ pub enum Rejection {
         /// Its name.
         name: String,
     },
-    /// A bound was reached.
+    /// A limit was reached.
     #[error("{0}")]
     Limit(String),
     /// The request id was used for something else.
     #[error("this request id was used for another request, at record {}", .0.0)]
     RequestReused(Revision),
-    /// An environment that the caller has nothing to do with.
+    /// The caller has no permissions at all in the environment.
     #[error("{principal} has no business in {environment} ({subject}): this attempt is recorded as a violation{hint}")]
     Violation {
-        /// Who asked.
+        /// The caller.
         principal: String,
-        /// For what.
+        /// The path or name of the resource.
         subject: String,
-        /// Where.
+        /// The requested environment.
         environment: String,
         /// Where to look instead, starting with `: `, or empty.
         hint: String,
     },
-    /// Too much was asked in too short a time.
+    /// A rate limit was exceeded.
     #[error("{what}: try again in {retry_ms} ms")]
     Throttled {
         /// Which limit was reached.
         what: String,
-        /// When it makes sense to ask again.
+        /// How long to wait before retrying.
         retry_ms: u64,
     },
-    /// What was asked cannot be done while the environment, or the node, is sealed.
+    /// The environment or the node is sealed.
     #[error("{what} is sealed{hint}")]
     Sealed {
-        /// What.
+        /// The sealed environment or node.
         what: String,
         /// What to do, starting with `: `, or empty.
         hint: String,
     },
-    /// The node that took the request could not do its part; nothing changed.
+    /// The receiving node failed internally. Nothing changed.
     #[error("the node that took the request failed: {0}")]
     NodeFault(String),
-    /// A login that failed: the same words whatever was wrong with it, so that they help nobody to guess.
+    /// A login failed. The message does not depend on the cause, so that it does not help an attacker.
     #[error("{0}")]
     NotLoggedIn(String),
-    /// A wrapping that somebody has opened before: whoever it was meant for should know.
+    /// The wrapping token was already unwrapped, so it may have been intercepted.
     #[error(
         "it was unwrapped before, at {at_ms} ms: unless that was you, somebody has intercepted it; revoke what was in it and ask for another"
     )]
@@ -127,24 +127,24 @@ pub enum Rejection {
         /// When, in milliseconds since 1970.
         at_ms: u64,
     },
-    /// The value, or how long it would be valid, breaks a rule for values. It never says what is in the value.
+    /// The value or its TTL violates a value rule. The message never reveals the value.
     #[error("rule {rule} refuses the value of {path} in {environment}: {why}")]
     AgainstRule {
-        /// Which secret.
+        /// The secret's path.
         path: String,
-        /// Where.
+        /// Its environment.
         environment: String,
-        /// Which rule.
+        /// The rule's name.
         rule: String,
-        /// What it wants.
+        /// The violated requirement.
         why: String,
     },
-    /// The value was checked by rules that are no longer in force, or for another type: it has to be checked again.
+    /// The value was checked against outdated rules, or for another type, and must be checked again.
     #[error("the rules for {path} have changed at record {}: try again", .rules.0)]
     RulesMoved {
-        /// Which secret.
+        /// The secret's path.
         path: String,
-        /// The record that changed a rule last.
+        /// The revision of the last rule change.
         rules: Revision,
     },
     /// The change is in a protected folder, and has to be proposed.
@@ -160,26 +160,26 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    /// A refusal of something that can never be right.
+    /// Creates a [`Rejection::Invalid`].
     #[must_use]
     pub fn invalid(why: impl Into<String>) -> Rejection {
         Rejection::Invalid(why.into())
     }
 
-    /// Nothing of this kind has this name.
+    /// Creates a [`Rejection::NotFound`] for an object of the kind `what`.
     #[must_use]
     pub fn not_found(what: &str, name: impl ToString) -> Rejection {
         Rejection::NotFound { what: what.into(), name: name.to_string() }
     }
 
-    /// The newest version is not the one that was expected; 0 is none.
+    /// Creates a version conflict. Version 0 means absent.
     #[must_use]
     pub fn conflict(path: &impl std::fmt::Display, found: u64, expected: u64) -> Rejection {
         let name = |version| if version == 0 { ABSENT.to_owned() } else { format!("v{version}") };
         Rejection::Conflict { path: path.to_string(), found: name(found), expected: name(expected) }
     }
 
-    /// A denial with more to say about why; anything else as it is.
+    /// Appends to the reason of a `Denied`. Other variants are unchanged.
     #[must_use]
     pub(crate) fn with_detail(self, detail: &str) -> Rejection {
         match self {
@@ -190,7 +190,7 @@ impl Rejection {
         }
     }
 
-    /// All its texts.
+    /// Mutable references to all its text fields.
     pub(crate) fn texts(&mut self) -> Vec<&mut String> {
         match self {
             Rejection::NotAuthenticated | Rejection::RequestReused(_) | Rejection::UnwrappedBefore { .. } => Vec::new(),
@@ -212,13 +212,13 @@ impl Rejection {
         }
     }
 
-    /// About how many bytes it takes in the log.
+    /// Its approximate size in the log, in bytes.
     pub(crate) fn size_hint(&self) -> usize {
-        // What it says holds all its texts.
+        // The message contains all text fields.
         self.to_string().len()
     }
 
-    /// Whether the caller lacks the right, rather than the state the fit.
+    /// Whether it is an authentication or authorization failure.
     #[must_use]
     pub fn is_denial(&self) -> bool {
         matches!(
@@ -231,7 +231,7 @@ impl Rejection {
         )
     }
 
-    /// Whether it is an attempt to cross from one environment to another.
+    /// Whether the caller tried to access an environment in which it has no permissions.
     #[must_use]
     pub fn is_violation(&self) -> bool {
         matches!(self, Rejection::Violation { .. })

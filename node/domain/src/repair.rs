@@ -1,4 +1,4 @@
-//! What nodes repair by themselves, and how they notice that they have come apart: facts for the journal, none of them changes the state.
+//! Self-repair reports and state divergence checks. They are recorded in the journal, and do not change the state.
 
 use crate::ids::Revision;
 use crate::limits;
@@ -6,29 +6,29 @@ use crate::operation::Operation;
 use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
-/// What of a node's disk is repaired. New parts are added at the end.
+/// The part of a node's storage that is repaired. New variants are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RepairPart {
     /// Records of its journal.
     Journal,
     /// A snapshot.
     Snapshot,
-    /// The sealed bytes of one value.
+    /// The ciphertext of one value.
     Value,
     /// A database.
     Database,
-    /// Its state, which had come apart from the others'.
+    /// Its state, which has diverged from the other members'.
     State,
-    /// Its log or its vote, which nobody else has: the node stays out.
+    /// Its Raft log or vote, which no peer can supply. The node stays out of the cluster.
     Log,
     /// Its copy of the seal file.
     Seal,
-    /// The file that says who it is.
+    /// Its node identity file.
     Identity,
 }
 
 impl RepairPart {
-    /// All of them.
+    /// All variants.
     pub const ALL: &[RepairPart] = &[
         RepairPart::Journal,
         RepairPart::Snapshot,
@@ -40,7 +40,7 @@ impl RepairPart {
         RepairPart::Identity,
     ];
 
-    /// The word people use.
+    /// Its user-facing name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -56,7 +56,7 @@ impl RepairPart {
     }
 }
 
-/// How far a repair has come.
+/// The progress of a repair.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RepairStep {
@@ -65,13 +65,13 @@ pub enum RepairStep {
         found: String,
     },
     Done,
-    /// It goes on being tried, and somebody should look.
+    /// The repair failed. It is retried, but needs an operator's attention.
     Failed {
         why: String,
     },
 }
 
-/// One thing that happened. New kinds are added at the end.
+/// An event in the replicated log. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RepairEvent {
@@ -81,11 +81,11 @@ pub enum RepairEvent {
         part: RepairPart,
         step: RepairStep,
     },
-    /// What the digest of the state was at an earlier record, on the node that led: a node that remembers another has come apart.
+    /// The leader's state digest at an earlier revision. A node that had a different digest there has diverged.
     StateChecked { revision: Revision, digest: [u8; 32] },
 }
 
-/// What nodes ask of the cluster about themselves, without a token.
+/// A repair report or state check, which a node issues without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RepairSystemCommand {
@@ -94,7 +94,7 @@ pub enum RepairSystemCommand {
 }
 
 impl RepairEvent {
-    /// What was asked.
+    /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
@@ -103,7 +103,7 @@ impl RepairEvent {
         }
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the size of its variable-length fields in the log, never far too low.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
@@ -112,7 +112,7 @@ impl RepairEvent {
         }
     }
 
-    /// Environment, subject, secret and version as a record shows them.
+    /// The environment, subject, secret and version for the audit record.
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
@@ -142,7 +142,7 @@ impl RepairStep {
 }
 
 impl RepairSystemCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match self {

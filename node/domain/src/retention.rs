@@ -1,21 +1,21 @@
-//! Which versions of a secret stay when another one comes.
+//! Version retention: which versions of a secret are pruned when a new one is written.
 
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::secret::{Secret, SecretMetadata, VersionState};
 use std::collections::BTreeSet;
 
-/// The person who writes a version, under all names by which he logs in.
+/// All principals of the person who writes a version.
 pub(crate) type Writer = BTreeSet<PrincipalName>;
 
-/// The entry of custom metadata in which the API of Vault keeps words about a secret.
+/// The custom metadata key under which the Vault API stores its space-separated flags for a secret.
 pub const VAULT_FLAGS: &str = "vault";
-/// The setting of a mount of Vault: how many versions its secrets keep at least.
+/// The Vault mount setting for the minimum number of versions that its secrets retain.
 pub const MOUNT_VERSIONS: &str = "max_versions";
 
 impl SecretMetadata {
-    /// How many versions the secret itself keeps and for how many milliseconds, where its mount of Vault says something else. A write by the
-    /// API of Vault goes back to this once the mount allows it.
+    /// The secret's own version count and lifetime in milliseconds, if its Vault mount overrides them. A write through the Vault
+    /// API restores them once the mount allows it.
     #[must_use]
     pub fn own_retention(&self) -> Option<(u32, u64)> {
         let pair = self.custom.get(VAULT_FLAGS)?.split(' ').filter_map(|word| word.strip_prefix("own=")).next_back()?;
@@ -23,26 +23,26 @@ impl SecretMetadata {
         Some((versions.parse().ok()?, ms.parse().ok()?))
     }
 
-    /// The fewest versions that are kept from now on, without anybody saying so again.
+    /// The lowest version count that can apply without another change to the secret's settings.
     pub(crate) fn min_versions_kept(&self) -> u64 {
         let own = self.own_retention().map(|(versions, _)| if versions == 0 { limits::VERSIONS_DEFAULT } else { versions });
         own.map_or(u64::MAX, u64::from).min(self.versions_kept())
     }
 
-    /// Of the settings of a mount: how many versions its secrets keep at least; 0 where they say nothing of it.
+    /// For a mount's settings: the minimum number of versions that its secrets retain, or 0 if unset.
     pub(crate) fn mount_versions(&self) -> u32 {
         self.custom.get(MOUNT_VERSIONS).and_then(|text| text.parse().ok()).unwrap_or(0)
     }
 }
 
 impl Secret {
-    /// The oldest version below `floor` that `writer` does not push out.
+    /// The oldest version below `floor` that a write by `writer` must not prune.
     pub(crate) fn protected_below(&self, floor: u64, writer: &Writer, now: Stamp) -> Option<u64> {
         self.protected_versions(writer, now).find(|number| *number < floor)
     }
 
-    /// Versions that were in use lately, and the last one that somebody else than `writer` made: many writes at once replace the work of
-    /// nobody else.
+    /// The versions exempt from pruning: those recently in use, and the last one by another writer if it was recently current. A
+    /// burst of writes thus cannot erase another person's work.
     fn protected_versions<'a>(&'a self, writer: &Writer, now: Stamp) -> impl Iterator<Item = u64> + 'a {
         let last_by_other = self.versions.iter().rposition(|version| !writer.contains(&version.created_by));
         let is_protected =
@@ -50,8 +50,8 @@ impl Secret {
         (0..self.versions.len()).filter(is_protected).map(|index| self.versions[index].number)
     }
 
-    /// Removes the versions that the newest one pushes out. `oldest_kept` is from its record. If that is below the newest versions that the
-    /// secret keeps, only some of those between stay: the ones that its `writer` may not push out.
+    /// Prunes old versions after a write. `oldest_kept` comes from the write's record. If it is below the retention floor, only
+    /// the versions in between that are protected from `writer` remain.
     pub(crate) fn prune(&mut self, oldest_kept: u64, writer: &Writer, now: Stamp) {
         let floor = self.retention_floor(self.newest);
         if oldest_kept >= floor {
@@ -61,7 +61,7 @@ impl Secret {
         let protected: Vec<u64> = self.protected_versions(writer, now).filter(|number| *number >= oldest_kept).collect();
         let is_protected = |number: u64| protected.binary_search(&number).is_ok();
         self.retain_versions(|version| version.number >= floor || is_protected(version.number));
-        // Room for them is made by the oldest of the others.
+        // To stay within the hard limit, drop the oldest unprotected versions.
         let mut excess = self.versions.len().saturating_sub(limits::VERSIONS_MAX as usize);
         self.retain_versions(|version| {
             let is_pruned = excess > 0 && !is_protected(version.number);
@@ -70,23 +70,23 @@ impl Secret {
         });
     }
 
-    /// The oldest of as many versions as the secret keeps, once `newest` has come.
+    /// The oldest version number within the secret's version count, once `newest` is written.
     pub(crate) fn retention_floor(&self, newest: u64) -> u64 {
         (newest + 1).saturating_sub(self.about.versions_kept())
     }
 
-    /// Whether the version at this place was the current one for long, and was so not long ago.
+    /// Whether this version was current recently, and for at least `limits::IN_USE_MS_MIN`.
     fn was_in_use(&self, index: usize, now: Stamp) -> bool {
         self.is_recent(index, now) && self.replaced_at(index, now) >= self.versions[index].created.plus_ms(limits::IN_USE_MS_MIN)
     }
 
-    /// Whether the version at this place was the current one not long ago.
+    /// Whether this version is not destroyed, and was current within `limits::PRUNE_GRACE_MS`.
     fn is_recent(&self, index: usize, now: Stamp) -> bool {
         self.versions[index].state != VersionState::Destroyed
             && now < self.replaced_at(index, now).plus_ms(limits::PRUNE_GRACE_MS)
     }
 
-    /// When another version took its place; now, for the current one.
+    /// When the next stored version was created; `now` for the current one.
     fn replaced_at(&self, index: usize, now: Stamp) -> Stamp {
         self.versions.get(index + 1).map_or(now, |next| next.created)
     }

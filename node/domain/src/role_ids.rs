@@ -16,7 +16,7 @@ use crate::rejection::ALSO_NEEDS;
 use crate::secret::MetadataPatch;
 use std::sync::Arc;
 
-/// Starts the `source` of a decision whose events are masked in the journal. A stored struct cannot get a field for it.
+/// Prefixes a decision's `source` if its events are masked in the journal. The stored format cannot gain a field for this.
 pub(crate) const FLAG: char = '\u{1}';
 /// What the journal shows instead of a role id.
 pub const MASK: &str = "~masked";
@@ -25,7 +25,7 @@ const APPROLE_ACCESSOR: &str = "approle_";
 /// Bytes of a generated role id that are random. The rest is a checksum of them.
 const RANDOM_BYTES: usize = 12;
 
-/// A role id that [`is_unrecorded`] recognizes, for a machine whose creation will be masked.
+/// Adds the checksum that [`is_unrecorded`] recognizes to a random role id. Use it if the machine's creation will be masked.
 #[must_use]
 pub fn mark_unrecorded(mut random: [u8; 16]) -> [u8; 16] {
     let checksum = blake3::derive_key("holdfast/v1/unrecorded-role-id", &random[..RANDOM_BYTES]);
@@ -68,7 +68,7 @@ pub fn masked(event: &Event) -> Option<Event> {
     (masked != *event).then_some(masked)
 }
 
-/// A quick test that spares most events the copy.
+/// A quick check that avoids cloning most events.
 fn may_contain_role_id(event: &Event) -> bool {
     let is_setting = |environment: &EnvironmentName, path: &SecretPath| {
         environment.as_str() == VAULT_ENV && [ROLE_IDS, MACHINES].iter().any(|folder| path.as_str().starts_with(folder))

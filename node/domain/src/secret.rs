@@ -24,14 +24,14 @@ use std::sync::Arc;
 /// The secrets of one environment, by path.
 pub type Secrets = CompactTree<SecretPath, Arc<Secret>>;
 
-/// One secret: metadata and every version that is remembered.
+/// One secret: its metadata and all retained versions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret {
     /// Record number of its creation.
     pub id: SecretId,
-    /// Where it stands.
+    /// Its path in the environment.
     pub path: SecretPath,
-    /// What people wrote about it.
+    /// Its metadata.
     pub about: StoredMetadata,
     /// When it was created.
     pub created: Stamp,
@@ -41,7 +41,7 @@ pub struct Secret {
     pub newest: u64,
     /// Invariant: ascending by number, none above `newest`, at most `limits::VERSIONS_MAX`.
     pub versions: Box<[Version]>,
-    /// What the secret has added to the digest of the state. Invariant: unknown, or computed from the secret as it is now.
+    /// The secret's cached contribution to the state digest. Invariant: unset, or computed from the secret as it is now.
     #[serde(skip)]
     pub summand: RowHash,
 }
@@ -58,26 +58,27 @@ impl Keyed<SecretId> for Arc<Secret> {
     }
 }
 
-/// What is known of a secret besides its value.
+/// The metadata of a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretMetadata {
     /// Free text.
     pub description: String,
-    /// Who answers for it.
+    /// Who is responsible for it.
     pub owner: String,
     /// Decides when new versions are due for rotation.
     pub kind: SecretType,
-    /// Words to find it by; sorted, no word twice.
+    /// Searchable tags, sorted and unique.
     pub tags: Vec<String>,
-    /// Named texts to find it by.
+    /// Searchable key-value pairs.
     pub custom: BTreeMap<String, String>,
     /// Versions kept; 0 for the default.
     pub max_versions: u32,
-    /// Validity of new versions in milliseconds, instead of what the type says; 0 for ever.
+    /// The TTL of new versions in milliseconds, which overrides the type's period; 0 for no expiry.
     pub ttl_ms: Option<u64>,
 }
 
-// These two are most of a large state. The allocator's size classes are 96, 112, 128 and 160 bytes, and an `Arc` adds 16 to a secret.
+// Secrets and versions take most of the memory of a large state. The allocator's size classes are 96, 112, 128 and 160 bytes, and
+// an `Arc` adds 16 to a secret.
 const _: () = assert!(size_of::<Secret>() <= 80 && size_of::<Version>() <= 128);
 
 /// The type of a secret decides when a new version is due for rotation (R2.1). It never makes one unreadable.
@@ -108,7 +109,7 @@ impl SecretType {
         SecretType::Database,
     ];
 
-    /// The word people use.
+    /// The type's user-facing name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -122,10 +123,10 @@ impl SecretType {
         }
     }
 
-    /// The type with this word.
+    /// Parses a type name.
     ///
     /// # Errors
-    /// When there is none; the error lists them.
+    /// If the name is unknown. The error lists the valid ones.
     pub fn parse(word: &str) -> Result<SecretType, Rejection> {
         SecretType::ALL.into_iter().find(|kind| kind.word() == word).ok_or_else(|| {
             let words: Vec<_> = SecretType::ALL.iter().map(|kind| kind.word()).collect();
@@ -133,7 +134,7 @@ impl SecretType {
         })
     }
 
-    /// How long after it was made a version is due for rotation, in milliseconds; `None` for never.
+    /// The age in milliseconds at which a version is due for rotation; `None` for never.
     #[must_use]
     pub fn validity_ms(self) -> Option<u64> {
         match self {
@@ -145,7 +146,7 @@ impl SecretType {
     }
 }
 
-/// A change of metadata: what is `None` stays.
+/// A partial metadata update. Fields that are `None` are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct MetadataPatch {
@@ -159,7 +160,7 @@ pub struct MetadataPatch {
 }
 
 impl MetadataPatch {
-    /// Says all of a new secret that is said of this one.
+    /// Builds a patch that copies all metadata except `max_versions`.
     #[must_use]
     pub fn from_metadata(metadata: &SecretMetadata) -> MetadataPatch {
         MetadataPatch {
@@ -179,7 +180,7 @@ impl MetadataPatch {
         *self == MetadataPatch::default()
     }
 
-    /// About how many bytes the change takes.
+    /// The approximate size in bytes.
     #[must_use]
     pub fn size_hint(&self) -> usize {
         let text = |text: &Option<String>| text.as_ref().map_or(0, String::len);
@@ -230,7 +231,7 @@ impl MetadataPatch {
 }
 
 impl SecretMetadata {
-    /// Folds a change in.
+    /// Applies a patch.
     pub fn apply(&mut self, change: &MetadataPatch) {
         fn set<T: Clone>(slot: &mut T, new: &Option<T>) {
             if let Some(new) = new {
@@ -254,7 +255,7 @@ impl SecretMetadata {
         u64::from(if self.max_versions == 0 { limits::VERSIONS_DEFAULT } else { self.max_versions })
     }
 
-    /// When a version made at `now` ends, where somebody said how long it lasts, or else is due for rotation by its type.
+    /// When a version created at `now` expires or, without a TTL, is due for rotation because of its type.
     #[must_use]
     pub fn expiry(&self, now: Stamp) -> Option<Stamp> {
         match self.ttl_ms {
@@ -266,11 +267,12 @@ impl SecretMetadata {
     }
 }
 
-/// So much later ends a version whose length somebody chose and a type has, too: what is chosen later does not make one the other.
+/// Added to an explicit TTL that equals some type's period, so that the expiry is not taken for a due date after the TTL changes.
 const EXPLICIT_TTL_US: u64 = 999;
 
-/// A due date is moved to this much before the end of its period when the secret gets a TTL of the same length. No decision has enough
-/// records to produce that distance by itself.
+/// Marks a due date so that it is not mistaken for an expiry: when a secret gets a TTL equal to a type's period, matching due
+/// dates are moved to this many microseconds before the period's end. Record stamps within one decision never differ by this
+/// much, so the offset cannot occur by chance.
 const DUE_ONLY_US: u64 = 999;
 
 fn is_type_period(ms: u64) -> bool {
@@ -278,7 +280,7 @@ fn is_type_period(ms: u64) -> bool {
 }
 
 impl Secret {
-    /// When a version stops being readable: only where somebody said how long it lasts.
+    /// When a version stops being readable. Only versions with an explicit TTL expire.
     #[must_use]
     pub fn expires_at(&self, version: &Version) -> Option<Stamp> {
         version.expires.get().filter(|_| !self.is_due_only(version))
@@ -290,13 +292,14 @@ impl Secret {
         version.expires.get().filter(|_| self.is_due_only(version))
     }
 
-    /// Whether `expires` came from a type. Without a length of its own a secret has never had another end. With one, the versions from
-    /// before are those that last exactly as long as a type says: their record came less than a millisecond after their decision.
+    /// Whether `expires` is only a due date from the type. That always holds for a secret without a TTL. Otherwise, versions that
+    /// predate the TTL are recognized by lasting exactly a type's period: a record follows its decision by less than a
+    /// millisecond.
     fn is_due_only(&self, version: &Version) -> bool {
         let (Some(expires), Some(ttl_ms)) = (version.expires.get(), self.about.ttl_ms) else { return true };
         let lifetime_us = expires.0.saturating_sub(version.created.0);
         let lifetime_ms = lifetime_us.div_ceil(1000);
-        // The earliest builds stored a TTL without `CHOSEN_US`, so an unmarked version of exactly that length expires.
+        // The earliest builds stored a TTL without `EXPLICIT_TTL_US`, so an unmarked version of exactly that length expires.
         is_type_period(lifetime_ms) && (lifetime_ms != ttl_ms || lifetime_us + DUE_ONLY_US == lifetime_ms * 1000)
     }
 
@@ -335,13 +338,13 @@ impl Secret {
         self.versions.get(at)
     }
 
-    /// The version with this number, to change.
+    /// The version with this number, mutably.
     pub fn version_mut(&mut self, number: u64) -> Option<&mut Version> {
         let at = self.versions.binary_search_by_key(&number, |version| version.number).ok()?;
         self.versions.get_mut(at)
     }
 
-    /// The version that a read without or with a number means, if it can be read.
+    /// Returns the given version, or else the newest, if it is readable.
     ///
     /// # Errors
     /// When there is no such version, or it is deleted or destroyed.

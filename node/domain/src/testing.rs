@@ -1,4 +1,4 @@
-//! Ways in for the tests of this crate (`tests/it`) and of the engine, and for nobody else: what stands behind a decision, and parts of the state by themselves.
+//! Exposes internals of decisions and the state, only for the tests of this crate (`tests/it`) and of the engine.
 
 use crate::decide::{self, CommandReply};
 use crate::event::Event;
@@ -13,16 +13,16 @@ use crate::state::acl::{Acl, MatchedRule};
 use crate::state::{Receipt, Receipts, State};
 use std::collections::BTreeMap;
 
-/// Whether an entry of the log holds these events.
+/// Checks that the events fit in one log entry.
 ///
 /// # Errors
-/// When they are too large; the refusal says how large they may be.
+/// If they are too large. The error states the limit.
 pub fn check_size(events: Vec<Event>) -> Result<(), Rejection> {
     decide::check_size((events, CommandReply::Done)).map(drop)
 }
 
-/// What it takes besides to use `capability` on a setting of clients of Vault: one of these rights, over what is called so. Nothing is said of other
-/// settings.
+/// The extra permission needed to use `capability` on a Vault API setting: any of the returned capabilities on the returned
+/// subject. Assumes that no other settings exist.
 #[must_use]
 pub fn extra_permission(
     capability: Capability,
@@ -32,19 +32,19 @@ pub fn extra_permission(
     vault_settings::extra_permission(capability, environment, path, |_| None).map(|extra| (extra.any_of, extra.subject))
 }
 
-/// The rights that it takes besides to use `capability` on everything below `prefix`.
+/// The extra capabilities needed to use `capability` on everything below `prefix`.
 #[must_use]
 pub fn extra_permissions_below(capability: Capability, environment: &EnvironmentName, prefix: &str) -> &'static [Capability] {
     vault_settings::extra_capabilities_under(capability, environment, prefix)
 }
 
-/// What gives other rights once somebody uses `capability` on a setting of clients of Vault, as it is printed.
+/// The source of permissions that changes when `capability` is used on a Vault API setting, in debug format.
 #[must_use]
 pub fn affected_grant(capability: Capability, environment: &EnvironmentName, path: &str) -> Option<String> {
     vault_settings::grant_source(capability, environment, path).map(|source| format!("{source:?}"))
 }
 
-/// Whether the folder that is said of a mount is one that a mount with this path can have.
+/// Whether the folder in a mount's settings is valid for a mount at `path`.
 #[must_use]
 pub fn has_own_folder(settings: &BTreeMap<String, String>, path: &str) -> bool {
     MountLocation::from_settings(settings).is_valid_for(path)
@@ -70,28 +70,28 @@ pub fn acl_rules_compared(acl: &Acl<'_>, path: &str) -> usize {
     acl.rules.candidates(path, false).count()
 }
 
-/// A rotation that begins.
+/// Starts a rotation.
 #[must_use]
 pub fn start_run(id: u64, secret: SecretId, beginning: RunStart, now: Stamp) -> Run {
     Run::new(id, secret, beginning, now)
 }
 
-/// Folds a step of a rotation; whether the rotation is still there after it.
+/// Applies a step to a rotation. Returns `false` if the rotation is over.
 pub fn apply_step(run: &mut Run, step: &RunStep, now: Stamp) -> bool {
     run.apply(step, now)
 }
 
-/// Somebody cannot wait for a rotation.
+/// Makes a rotation retry at once for a manual request.
 pub fn expedite(run: &mut Run, cause: RotationCause, now: Stamp) {
     run.expedite(cause, now);
 }
 
-/// Remembers a receipt, and forgets those beyond the bounds.
+/// Adds a receipt, and evicts those beyond the count and age limits.
 pub fn remember(receipts: &mut Receipts, receipt: Receipt) {
     receipts.remember(receipt);
 }
 
-/// The same receipts, as a head has them.
+/// Adds the lookup index that a head has.
 #[must_use]
 pub fn with_index(receipts: Receipts) -> Receipts {
     receipts.with_index()

@@ -1,4 +1,4 @@
-//! Tokens: who is calling. Only a keyed hash of the text is kept.
+//! Tokens, which identify callers. Only a keyed hash of a token's text is stored.
 
 use crate::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp, TokenHash};
 use crate::limits;
@@ -14,65 +14,65 @@ pub struct Token {
     pub hash: TokenHash,
     /// Public id.
     pub accessor: Accessor,
-    /// Who stands in the journal.
+    /// The name that the journal records for its requests.
     pub principal: PrincipalName,
-    /// What it may, by name: a changed policy counts at once.
+    /// Its policies, by name, so that a policy change applies at once.
     pub policies: Vec<PolicyName>,
-    /// What it may besides, by role: a changed role counts at once.
+    /// Its roles, which add policies. A role change applies at once.
     pub roles: Vec<RoleName>,
-    /// When it was made: the stamp of its record.
+    /// When it was created: the stamp of its record.
     pub created: Stamp,
-    /// Who made it.
+    /// Who created it.
     pub created_by: PrincipalName,
-    /// How its holder proved who it is.
+    /// How its holder authenticated.
     pub login: Login,
-    /// Whether a second factor was shown.
+    /// Whether a second factor was verified.
     pub mfa: bool,
-    /// When it ends, by the stamps of the log alone.
+    /// When it expires, in log time.
     pub expires: Option<Stamp>,
-    /// Terms that most tokens do not have.
+    /// Its optional limits, and its parent.
     pub terms: TokenLimits,
 }
 
-/// How the holder of a token proved who it is.
+/// The authentication method that produced a token.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Login {
-    /// The token was made by the holder of another.
+    /// Created with another token.
     #[default]
     Token,
-    /// It came with the founding of the cluster.
+    /// A root token, such as the one created when the cluster was initialized.
     Founding,
-    /// A user's password, and a second factor where `mfa` says so.
+    /// A user's password, plus a second factor if `mfa` is set.
     Password,
     /// A machine's role and secret id.
     Machine,
     /// A TLS client certificate.
     Certificate,
-    /// A signed token of another issuer.
+    /// A JWT from an external issuer, or an LDAP login.
     Jwt,
 }
 
-/// How long, how often, from where and for what a token counts, beyond its end.
+/// A token's limits other than its expiry: renewal, uses, networks, environments and parent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenLimits {
-    /// How long one renewal lasts; 0 where it cannot be renewed.
+    /// How long one renewal lasts; 0 if it is not renewable.
     pub renewal_ms: u64,
     /// No renewal goes beyond this.
     pub expires_latest: Option<Stamp>,
-    /// Requests left, where they are counted.
+    /// The remaining uses, if they are limited.
     pub uses_left: Option<u32>,
-    /// Networks from where it counts; empty: any.
+    /// The networks from which it is valid; empty for any.
     pub networks: Vec<IpNet>,
-    /// Environments in which it counts; empty: as its policies say.
+    /// The environments that it is bound to. If empty, only its policies restrict it.
     pub environments: Vec<EnvironmentName>,
-    /// The token that made it, and that it ends with.
+    /// The token that created it. Revoking the parent revokes this one.
     pub parent: Option<Accessor>,
 }
 
-/// A token that somebody asks for.
+/// The parameters of a token to create.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenSpec {
-    /// Keyed hash of the text that the door drew.
+    /// Keyed hash of the token text, which the API layer generated.
     pub hash: TokenHash,
     /// The name that the journal shows for requests with it.
     pub principal: PrincipalName,
@@ -80,24 +80,24 @@ pub struct TokenSpec {
     pub policies: Vec<PolicyName>,
     /// Its roles, which give more policies.
     pub roles: Vec<RoleName>,
-    /// How long it is valid; 0 for ever.
+    /// Its TTL; 0 for no expiry.
     pub ttl_ms: u64,
-    /// How long one renewal lasts; 0 where it cannot be renewed.
+    /// How long one renewal lasts; 0 if it is not renewable.
     pub renewal_ms: u64,
-    /// How long it lasts however often it is renewed; 0 for ever.
+    /// Its maximum lifetime, including renewals; 0 for no limit.
     pub ttl_ms_max: u64,
-    /// How many requests it is good for; 0 for any number.
+    /// The maximum number of uses; 0 for no limit.
     pub uses_max: u32,
-    /// Networks from where it counts; empty: any.
+    /// The networks from which it is valid; empty for any.
     pub networks: Vec<IpNet>,
-    /// Environments in which it counts; empty: as its policies say.
+    /// The environments that it is bound to. If empty, only its policies restrict it.
     pub environments: Vec<EnvironmentName>,
-    /// Whether it outlives the token that makes it.
+    /// Whether it outlives the token that creates it.
     pub orphan: bool,
 }
 
 impl Login {
-    /// The word people use.
+    /// The method's user-facing name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -110,7 +110,7 @@ impl Login {
         }
     }
 
-    /// Whether its holder came without another token.
+    /// Whether the token came from a login, which excludes `Token` and `Founding`.
     #[must_use]
     pub fn is_auth_method(self) -> bool {
         !matches!(self, Login::Token | Login::Founding)
@@ -118,25 +118,25 @@ impl Login {
 }
 
 impl Token {
-    /// Whether it counts when it is shown from `address`. One that is bound to networks counts from nowhere that is not known.
+    /// Whether it may be used from `address`. A token that is bound to networks is rejected if the address is unknown.
     #[must_use]
     pub fn allows_address(&self, address: Option<IpAddr>) -> bool {
         is_within(&self.terms.networks, address)
     }
 
-    /// Whether it counts when it is shown from `address` at `now`.
+    /// Whether it is unexpired at `now` and may be used from `address`.
     #[must_use]
     pub fn is_usable(&self, address: Option<IpAddr>, now: Stamp) -> bool {
         self.is_valid_at(now) && self.allows_address(address)
     }
 
-    /// About how many bytes of varying size it takes.
+    /// The approximate size of its variable-length fields, in bytes.
     pub(crate) fn varying_bytes(&self) -> usize {
         let names = self.policies.len() + self.roles.len() + self.terms.environments.len();
         names * (limits::NAME_BYTES_MAX + 2) + self.terms.networks.len() * 20
     }
 
-    /// Whether it still counts at `now`.
+    /// Whether it is unexpired at `now`.
     #[must_use]
     pub fn is_valid_at(&self, now: Stamp) -> bool {
         self.expires.is_none_or(|end| now < end)
@@ -144,7 +144,7 @@ impl Token {
 }
 
 impl TokenSpec {
-    /// A token without special terms.
+    /// A token with only policies and a TTL.
     #[must_use]
     pub fn plain(hash: TokenHash, principal: PrincipalName, policies: Vec<PolicyName>, ttl_ms: u64) -> TokenSpec {
         TokenSpec {
@@ -163,13 +163,13 @@ impl TokenSpec {
     }
 }
 
-/// Whether `address` lies in one of `networks`; where none are named, every address does.
+/// Whether `address` is in one of `networks`. An empty list allows every address.
 #[must_use]
 pub fn is_within(networks: &[IpNet], address: Option<IpAddr>) -> bool {
     networks.is_empty() || address.is_some_and(|address| networks.iter().any(|network| network.contains(&address)))
 }
 
-/// A token that nobody holds. Its accessor is that of no text.
+/// Builds a placeholder token for policy evaluation. It matches no real token.
 pub(crate) fn synthetic_token(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp) -> Result<Token, Rejection> {
     Ok(Token {
         hash: [0; 32],

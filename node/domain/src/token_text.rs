@@ -2,18 +2,18 @@
 
 /// What the texts of tokens, wrapping tokens and secret ids start with.
 const PREFIXES: [&str; 3] = ["hf_", "hfs_", "hfw_"];
-/// So many hexadecimal digits behind it are no word any more.
+/// The minimum number of hex digits after a prefix that distinguishes a token from an ordinary word.
 const DIGITS_MIN: usize = 16;
-/// What stands in the place of one.
+/// The replacement for a masked token.
 const MASK: &str = "[a token]";
 
-/// Whether any piece of `text` looks like a token, a wrapping token or a secret id.
+/// Whether any part of `text` looks like a token, a wrapping token or a secret id.
 #[must_use]
 pub fn contains_token(text: &str) -> bool {
     find_token(text).is_some()
 }
 
-/// `text`, with everything blanked that looks like a token.
+/// Masks everything in `text` that looks like a token.
 #[must_use]
 pub fn mask_tokens(text: String) -> String {
     let Some(first) = find_token(&text) else { return text };

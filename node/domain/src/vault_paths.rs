@@ -1,12 +1,13 @@
-//! Paths of Vault hold any character; those of Holdfast do not. What does not fit is written as `~` and its code: `a b` is `a~20b`.
+//! Escapes Vault paths, which allow any character, as Holdfast paths. An unsupported byte becomes `~` and its hex code: `a b` is
+//! `a~20b`.
 
-/// The path in Holdfast.
+/// Escapes a Vault path.
 #[must_use]
 pub fn to_holdfast(path: &str) -> String {
     path.split('/').map(escape_segment).collect::<Vec<_>>().join("/")
 }
 
-/// The folder in Holdfast for a path that names one, with a slash at its end or without. Empty, or ends in `/`.
+/// Escapes a folder path, with or without a trailing slash. The result is empty or ends in `/`.
 #[must_use]
 pub fn folder_to_holdfast(path: &str) -> String {
     match path.trim_end_matches('/') {
@@ -37,7 +38,7 @@ fn escape_byte(byte: u8) -> String {
     format!("~{byte:02X}")
 }
 
-/// The byte whose code these begin with.
+/// Parses the two upper-case hex digits at the start of `bytes`.
 fn parse_hex_byte(bytes: &[u8]) -> Option<u8> {
     let digit = |byte: u8| match byte {
         b'0'..=b'9' => Some(byte - b'0'),
@@ -47,7 +48,7 @@ fn parse_hex_byte(bytes: &[u8]) -> Option<u8> {
     Some(digit(*bytes.first()?)? << 4 | digit(*bytes.get(1)?)?)
 }
 
-/// The path as clients of Vault know it.
+/// Unescapes a path for Vault clients.
 #[must_use]
 pub fn to_vault(path: &str) -> String {
     let segments = path.split('/').map(|segment| {

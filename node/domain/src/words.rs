@@ -1,6 +1,6 @@
-//! Enumerations whose members people name by a word.
+//! A macro for enums whose variants have user-facing names.
 
-/// An enumeration with a word for each member. `Rejection` has to be in scope.
+/// Defines an enum with a name (`word`) for each variant, and a parser. `Rejection` has to be in scope.
 macro_rules! words {
     ($(#[$about:meta])* $name:ident, $what:literal { $($(#[$doc:meta])* $variant:ident $word:literal,)* }) => {
         $(#[$about])*
@@ -8,19 +8,19 @@ macro_rules! words {
         pub enum $name { $($(#[$doc])* $variant,)* }
 
         impl $name {
-            /// All of them.
+            /// All variants.
             pub const ALL: &[$name] = &[$($name::$variant,)*];
 
-            /// The word people use.
+            /// The variant's user-facing name.
             #[must_use]
             pub fn word(self) -> &'static str {
                 match self { $($name::$variant => $word,)* }
             }
 
-            /// The one with this word.
+            /// Parses a variant's name.
             ///
             /// # Errors
-            /// When there is none; the error lists them.
+            /// If the name is unknown. The error lists the valid ones.
             pub fn parse(word: &str) -> Result<$name, Rejection> {
                 $name::ALL.iter().copied().find(|known| known.word() == word).ok_or_else(|| {
                     let words: Vec<_> = $name::ALL.iter().map(|known| known.word()).collect();

@@ -1,4 +1,4 @@
-//! The contract as it describes itself: its services, their messages, and what is said of them.
+//! Protobuf descriptors of the gRPC API: its services, messages and doc comments.
 
 use prost::Message;
 use prost_reflect::prost_types::FileDescriptorSet;
@@ -9,14 +9,15 @@ use std::sync::LazyLock;
 /// The package that clients see.
 pub(crate) const PACKAGE: &str = "holdfast.v1";
 
-/// Without source locations: a pool keeps two copies of them, which would double its size.
+/// The descriptors of the API. Source locations are removed, because a pool keeps two copies of them, which would double its
+/// size.
 static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
     let mut descriptors = descriptor_set();
     descriptors.file.iter_mut().for_each(|file| file.source_code_info = None);
     DescriptorPool::from_file_descriptor_set(descriptors).expect("the contract was compiled")
 });
 
-/// What stands before each part, by its file and its place there.
+/// The leading comment of each element, by file name and descriptor path.
 static COMMENTS: LazyLock<HashMap<(String, Vec<i32>), String>> = LazyLock::new(|| {
     let files = descriptor_set().file;
     let comments = files.iter().flat_map(|file| {
@@ -39,13 +40,13 @@ pub(crate) fn message(name: &str) -> Option<MessageDescriptor> {
     POOL.get_message_by_name(&format!("{PACKAGE}.{name}"))
 }
 
-/// The method of this name: `Secrets.Get`.
+/// Looks up a method by a name such as `Secrets.Get`.
 pub(crate) fn method(call: &str) -> Option<MethodDescriptor> {
     let (service, name) = call.split_once('.')?;
     POOL.get_service_by_name(&format!("{PACKAGE}.{service}"))?.methods().find(|method| method.name() == name)
 }
 
-/// What the contract says of the part at this place of a file.
+/// Returns the doc comment of the element at this descriptor path.
 pub(crate) fn comment(file: &str, path: &[i32]) -> Option<&'static str> {
     COMMENTS.get(&(file.to_owned(), path.to_vec())).map(String::as_str)
 }

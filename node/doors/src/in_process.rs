@@ -1,17 +1,13 @@
-//! The node's own gRPC services, called from inside the process for a request that came in by another protocol.
+//! Calls the node's own gRPC services in-process, for a request that arrived through another protocol.
 //!
-//! A handler takes an [`Asker`], and calls the generated clients with it:
+//! A handler takes a [`Requester`], and passes it to the `client!` macro to get a generated client, as in `client!(requester,
+//! secrets_client::SecretsClient)`.
 //!
-//! ```ignore
-//! async fn read(asker: Asker, Path(path): Path<String>) -> Result<Response, Status> {
-//!     let answer = client!(asker, secrets_client::SecretsClient).get(v1::GetRequest { path, .. }).await?;
-//! }
-//! ```
+//! The services see the caller's address, certificates and token as if they had been called directly. `node_core::status`
+//! converts their errors to HTTP responses.
 //!
-//! The services see the caller's address, certificates and token as if the call had come to them. `node_core::status` turns their refusals into
-//! answers for HTTP.
-//!
-//! Most requests read one secret. [`Asker::read`] hands these to their handler, which saves encoding and decoding both messages.
+//! Most requests read one secret. [`Requester::read`] calls that handler directly, which saves encoding and decoding both
+//! messages.
 
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
@@ -41,16 +37,16 @@ use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
-/// A generated client that calls this node's own service for an [`Asker`].
+/// Creates a generated client that calls this node's own service on behalf of a [`Requester`].
 macro_rules! client {
     ($requester:expr, $module:ident::$client:ident) => {
-        // The service bounds what it answers.
+        // The service already limits the size of its responses.
         proto::v1::$module::$client::new($requester.clone()).max_decoding_message_size(usize::MAX)
     };
 }
 pub(crate) use client;
 
-/// The services, for callers in this process.
+/// The node's gRPC services, for in-process calls.
 #[derive(Clone)]
 pub struct InProcess {
     routes: Routes,
@@ -63,7 +59,7 @@ impl InProcess {
         InProcess { routes: routes.prepare(), services }
     }
 
-    /// Calls on behalf of whoever sent this request.
+    /// Returns a requester that acts on behalf of the request's sender.
     pub(crate) fn requester(&self, request: &Parts) -> Requester {
         let header = |name: &HeaderName| request.headers.get(name).cloned();
         Requester {
@@ -87,15 +83,15 @@ impl InProcess {
     }
 }
 
-/// Whose calls they are. Clones are the same caller, with the same request id: that in `x-request-id`, as gRPC has it. Proxies may send one
-/// id with several requests, so a door for programs that stand behind them gives ids of its own.
+/// The caller on whose behalf in-process calls are made. Clones share the request id, which comes from `x-request-id` as in gRPC.
+/// Proxies may send the same id with several requests, so the HTTP APIs assign their own.
 #[derive(Clone)]
 pub(crate) struct Requester {
     in_process: InProcess,
     connection: Option<TlsConnectInfo<TcpConnectInfo>>,
     /// Replaces `connection` if another member has forwarded the request.
     forwarded: Option<TcpConnectInfo>,
-    /// Its token, looked up already.
+    /// The result of looking up the caller's token.
     token_lookup: Option<TokenStatus>,
     connection_auth: Option<Arc<ClientState>>,
     token: Option<HeaderValue>,
@@ -107,17 +103,17 @@ pub(crate) struct Requester {
     attempt: Attempt,
     timeout: Option<HeaderValue>,
     has_one_address: bool,
-    /// The request to the Vault API that its calls are part of, if the token has Vault policies.
+    /// The Vault API request on whose behalf the calls are made. Set only if the token has Vault policies.
     pub(crate) vault: Option<Arc<AclRequest>>,
-    /// The newest call of this caller or of a clone that a service has refused.
+    /// The most recent call by this requester, or a clone of it, that a service refused.
     last_refused: Arc<Mutex<Option<Uri>>>,
 }
 
 impl Requester {
-    /// The same caller with another token.
+    /// Returns the same caller with another token.
     ///
     /// # Errors
-    /// When it cannot be a token.
+    /// If the token is not a valid header value.
     pub(crate) fn with_token(&self, token: &str) -> Result<Requester, Status> {
         let header = HeaderValue::try_from(format!("Bearer {token}"));
         let mut header = header.map_err(|_| Status::unauthenticated("the token contains invalid characters"))?;
@@ -125,8 +121,8 @@ impl Requester {
         Ok(Requester { token: Some(header), token_lookup: None, vault: None, ..self.clone() })
     }
 
-    /// The id of a request that this caller gave a name. A UUID is the id; any other text leads to one of the caller's own, so that nobody
-    /// takes the names of others.
+    /// Converts an idempotency key to a request id. A UUID is used as is. Other text is hashed with the caller's token, so that
+    /// one caller cannot occupy another's keys.
     pub(crate) fn idempotent_id(&self, key: &[u8]) -> uuid::Uuid {
         let text = std::str::from_utf8(key).ok().map(|text| text.trim_matches('"'));
         text.and_then(|text| uuid::Uuid::try_parse(text).ok()).unwrap_or_else(|| {
@@ -136,7 +132,7 @@ impl Requester {
         })
     }
 
-    /// The token that the caller shows, and where it comes from.
+    /// Returns the hash of the caller's token, and the client's IP address.
     pub(crate) fn token_and_ip(&self) -> (Option<TokenHash>, Option<IpAddr>) {
         let connection = self.connection.as_ref().map(TlsConnectInfo::get_ref).or(self.forwarded.as_ref());
         let address = connection.and_then(TcpConnectInfo::remote_addr);
@@ -167,9 +163,11 @@ impl Requester {
         Requester { request_id: Some(id_as_header(id)), ..self }
     }
 
-    /// The same caller, whose messages depend on this node's state. `request` is what the client sent, which all its attempts share.
+    /// Identifies the request by a hash of `request`, which is what the client sent. This is the same for all attempts, unlike
+    /// the messages that are built from this node's state.
     pub(crate) fn with_request_hash(mut self, request: &[&[u8]]) -> Requester {
-        // It may contain a password. The token's text is stored nowhere, so a hash that includes it reveals nothing.
+        // The request may contain a password. Mixing in the plaintext token, which is stored nowhere, prevents guessing the
+        // password from the hash.
         if let (Some(services), Some(id), Some(token)) = (&self.in_process.services, &self.request_id, &self.token) {
             let input = zeroize::Zeroizing::new([&[id.as_bytes(), token.as_bytes()][..], request].concat().join(&0));
             self.attempt.request_hash = Some(services.barrier.fingerprint(&input));
@@ -177,28 +175,29 @@ impl Requester {
         self
     }
 
-    /// The same caller. If `will_retry`, another call follows a conflict, so that must not be final.
+    /// Sets whether the request will be retried after a version conflict. If so, the conflict must not become the final outcome
+    /// for its request id.
     pub(crate) fn with_conflict_retry(self, will_retry: bool) -> Requester {
         Requester { attempt: Attempt { retries_conflict: will_retry, ..self.attempt }, ..self }
     }
 
-    /// The same caller, whose call the service refuses and records because its body was too large to parse.
+    /// Makes the service refuse and record the call with this rejection, for example because its body was too large to parse.
     pub(crate) fn with_rejection(self, rejection: Rejection) -> Requester {
         Requester { oversized: Some(Oversized(Box::new(rejection))), ..self }
     }
 
-    /// The same caller, who wants the effect of the call's command.
+    /// Requests a report of the effect of the call's command.
     pub(crate) fn with_edit(self, edit: Arc<Edit>) -> Requester {
         Requester { edit: Some(edit), ..self }
     }
 
-    /// The same caller, with the time limits of the gRPC request that it passes on.
+    /// Adopts the time limits of the gRPC request that is being relayed.
     pub(crate) fn with_timeouts_of(self, request: &Parts) -> Requester {
         let has_one_address = request.extensions.get::<OneAddress>().is_some();
         Requester { timeout: request.headers.get(TIMEOUT).cloned(), has_one_address, ..self }
     }
 
-    /// The name of the method that was refused last, such as `ListRoles`. Its service has recorded that.
+    /// Returns the name of the most recently refused method, such as `ListRoles`. Its service has already recorded the refusal.
     pub(crate) fn last_refused(&self) -> Option<String> {
         self.last_refused.lock().as_ref().and_then(|uri| uri.path().rsplit('/').next().map(str::to_owned))
     }
@@ -210,7 +209,7 @@ impl Requester {
         }
     }
 
-    /// A call of this caller for the request context itself, without a service.
+    /// Builds a call from this caller that goes straight to the service context, bypassing gRPC.
     pub(crate) fn direct_call<T>(&self, message: T) -> Call<T> {
         let mut headers = HeaderMap::new();
         self.add_headers(&mut headers);
@@ -265,7 +264,7 @@ impl Service<Request<Body>> for Requester {
     type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        // Routes always are.
+        // The router is always ready.
         Poll::Ready(Ok(()))
     }
 

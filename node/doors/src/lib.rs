@@ -1,8 +1,8 @@
-//! How requests come in that are no calls of gRPC. Doors translate: every right, limit and record is that of the node's own services,
-//! which they call from inside ([`inside`]).
+//! The HTTP front ends: the REST API and the Vault-compatible API. They only translate requests. Permissions, rate limits and
+//! audit records come from the node's gRPC services, which they call in-process ([`in_process`]).
 //!
 //! # This crate never
-//! reveals or changes anything but through a service, or writes a secret into a log or an error.
+//! reveals or changes anything except through a service, or writes a secret into a log or an error.
 
 #![allow(clippy::manual_async_fn, reason = "`impl Future + Send` is proved once, and an `async fn` again for each caller")]
 #![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
@@ -25,7 +25,7 @@ use tonic::codegen::Service;
 use tonic::codegen::http::{Request, Response};
 use tonic::service::Routes;
 
-/// The services of one port, by what a request speaks.
+/// Routes each request on a port to gRPC or plain HTTP.
 #[derive(Clone)]
 pub struct ProtocolRouter {
     grpc: Routes,
@@ -44,7 +44,7 @@ impl Service<Request<Body>> for ProtocolRouter {
     type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        // Routes always are.
+        // Both routers are always ready.
         Poll::Ready(Ok(()))
     }
 

@@ -1,7 +1,7 @@
 //! The limits that apply before a request is parsed. They bound the memory and time of parsing; the services then check the exact,
 //! usually smaller limits of each field.
 //!
-//! Every string, list and map of the contract has a limit here without being named, so a new field is bounded from the start.
+//! Every string, list and map of the API has a default limit here, so a new field is bounded from the start.
 
 pub(crate) mod grpc;
 mod protobuf;
@@ -25,9 +25,9 @@ pub(crate) const BODY_BYTES_MAX: usize = 12 << 20;
 pub const ITEMS_MAX: usize = 1024;
 /// Vault API requests that a node completes at the same time after their clients have disconnected.
 pub(crate) const ABANDONED_REQUESTS_MAX: usize = 128;
-/// How long it goes on with one of them.
+/// How long a node keeps working on an abandoned request.
 pub(crate) const ABANDONED_REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
-/// Room for what a request has besides its value: metadata, options, and the objects around them.
+/// Allowance for what a request has besides its value: metadata, options, and the objects around them.
 const ENVELOPE: usize = 512;
 
 /// A JSON body that has neither secret values nor data to encrypt.
@@ -81,7 +81,7 @@ pub fn items_max(field: &FieldDescriptor) -> usize {
 #[must_use]
 pub fn bytes_max(field: &FieldDescriptor) -> usize {
     match (field.parent_message().name(), field.name()) {
-        // The services limit secret values themselves, with a code of its own. Data to encrypt may fill the message.
+        // The services limit secret values themselves, with a dedicated error code. Data to encrypt may fill the message.
         ("Value" | "Fields" | "PlainText" | "SealedText" | "SignedText", _) | (_, "associated_data" | "backup" | "context") => {
             RECEIVE_BYTES_MAX
         }
@@ -93,7 +93,8 @@ pub fn bytes_max(field: &FieldDescriptor) -> usize {
     }
 }
 
-/// The refusal of a JSON body. A value that is too large is refused as the services do it.
+/// Builds the rejection for a JSON body that exceeds `limits`. An oversized secret value gets `Rejection::Limit`, as it does from
+/// the services.
 pub(crate) fn refusal(limits: &JsonLimits, excess: Excess) -> Rejection {
     let why = format!("the request is too large: it has {excess}");
     let has_values = [VALUE.bytes, TRANSACTION.bytes].contains(&limits.bytes);

@@ -1,6 +1,6 @@
 //! AWS KMS, with the credential chain and the signer of the stores.
 //!
-//! The permissions needed are `kms:Encrypt`, where a seal is made, and `kms:Decrypt`, where it is opened, on one symmetric key.
+//! A node needs `kms:Encrypt` to create a seal and `kms:Decrypt` to unseal, on one symmetric key.
 
 use data_encoding::BASE64;
 use node_adapters::stores::{ErrorKind, KmsClient, StoreContext, StoreError};
@@ -12,12 +12,12 @@ use zeroize::Zeroizing;
 
 use crate::{AwsSettings, Context, Kms, KmsError, KmsFuture, Timeouts};
 
-/// Tries for one request, the first among them.
+/// Attempts per request, including the first.
 const ATTEMPTS_MAX: u32 = 3;
 const RETRY: Backoff = Backoff::from_millis(200, 1000);
-/// How much of what the service says is repeated in an error, in characters.
+/// Maximum length of the service's message in an error.
 const DETAIL_CHARS_MAX: usize = 300;
-/// Advice for stores, and what applies to a seal.
+/// Replacements that adapt a store's error advice to a seal.
 const ADVICE: [(&str, &str); 3] =
     [("--ca-cert", "SSL_CERT_FILE"), ("the store's credential or ", ""), (". Run `holdfast store check`", "")];
 
@@ -29,7 +29,7 @@ pub struct AwsKms {
 }
 
 impl AwsKms {
-    /// Reads settings and environment; the service is first asked when something is encrypted or decrypted.
+    /// Reads the settings and the environment. KMS is not contacted until the first operation.
     ///
     /// # Errors
     /// When neither the settings nor the environment name a region.
@@ -76,7 +76,8 @@ impl AwsKms {
         }
     }
 
-    /// By the service's own codes: <https://docs.aws.amazon.com/kms/latest/APIReference/CommonErrors.html> and those of the operations.
+    /// Maps the [common](https://docs.aws.amazon.com/kms/latest/APIReference/CommonErrors.html) and per-operation error codes of
+    /// KMS.
     fn map_code(&self, action: &'static str, code: &str, detail: String) -> KmsError {
         let key = self.key_id.clone();
         match code {
@@ -131,16 +132,18 @@ impl Kms for AwsKms {
         Box::pin(async move {
             let request_for = |key_id: Option<&str>| request(key_id, "CiphertextBlob", encrypted_seal_key, context);
             let mut result = self.call("kms:Decrypt", &request_for(Some(&self.key_id)), "Plaintext").await;
-            // An alias may lead to another key by now. The ciphertext says by which it was made, and the context binds it to the cluster.
+            // The alias may point to another key by now. The ciphertext identifies its key, and the context binds it to the
+            // cluster.
             if is_alias(&self.key_id) && matches!(result, Err(KmsError::Mismatch { .. })) {
                 result = self.call("kms:Decrypt", &request_for(None), "Plaintext").await;
             }
-            // Authentic, and not 32 bytes: somebody used the same key and context for something else.
+            // A plaintext that is not 32 bytes means that the same key and context were used for something else.
             Key::from_slice(&Zeroizing::new(result?)).ok_or_else(|| KmsError::Mismatch { key: self.key_id.clone() })
         })
     }
 
-    /// AWS keeps all material of a key for as long as the key. Only an alias that was moved leaves something to retire.
+    /// AWS keeps every version of a key's material until the key is deleted, so only a key that is named by an alias can be
+    /// rotated out. Returns true if decrypting through the alias reports another or an unusable key.
     fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, bool> {
         Box::pin(async move {
             if !is_alias(&self.key_id) {

@@ -1,14 +1,14 @@
-//! Why a service did not give what it was asked for, in words that say what to look at.
+//! KMS errors, with messages that say what to check.
 
 use std::time::Duration;
 
 /// Why a key management service did not encrypt or decrypt a seal key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KmsError {
-    /// The settings do not say enough.
+    /// The settings are incomplete or invalid.
     #[error("the key management service is not configured: {0}")]
     Settings(String),
-    /// There is nothing to sign a request with, or the service does not accept it.
+    /// The AWS credentials are missing or were rejected.
     #[error(
         "no usable credentials for the key management service ({0}): check the role of this machine, AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
     )]
@@ -16,33 +16,33 @@ pub enum KmsError {
     /// The service does not accept the node's token, login or PIN.
     #[error("this node cannot log in to the key management service: {0}")]
     Login(String),
-    /// The service knows who asks, and does not allow it.
+    /// The node is authenticated, but permission is denied.
     #[error("{key} may not be used for {action} by this node's identity ({message}): allow it in the key's policy or the role's")]
     NotAllowed {
         /// The service's key.
         key: String,
-        /// What was asked for, by the service's name of it.
+        /// The service's name for the denied action.
         action: &'static str,
-        /// What the service said.
+        /// The service's error message.
         message: String,
     },
-    /// There is no such key where it was looked for.
+    /// The key does not exist.
     #[error("the key management service has no key {key} ({message}): check the key's id, the account and the region")]
     UnknownKey {
         /// The service's key.
         key: String,
-        /// What the service said.
+        /// The service's error message.
         message: String,
     },
-    /// The key is there, and cannot be used now.
+    /// The key exists but is unusable, for example because it is disabled.
     #[error("{key} cannot be used ({message}): enable it, or cancel its deletion; without it the cluster cannot be unsealed")]
     UnusableKey {
         /// The service's key.
         key: String,
-        /// What the service said.
+        /// The service's error message.
         message: String,
     },
-    /// The ciphertext is not this key's, not this cluster's, or not whole.
+    /// The ciphertext belongs to another key or cluster, or is corrupt.
     #[error(
         "{key} cannot decrypt the seal key in this file: it belongs to another key or another cluster, or the file was changed"
     )]
@@ -50,32 +50,32 @@ pub enum KmsError {
         /// The service's key.
         key: String,
     },
-    /// No answer came from the address.
+    /// The service could not be reached.
     #[error("{endpoint} was not reached ({message}): check the network, the region and a proxy or firewall on the way")]
     Unreachable {
-        /// Where the service should be.
+        /// The service's address.
         endpoint: String,
         /// What went wrong.
         message: String,
     },
-    /// The answer took too long.
+    /// The request timed out.
     #[error("{endpoint} did not answer within {after:?}: check the network on the way")]
     TimedOut {
-        /// Where the service should be.
+        /// The service's address.
         endpoint: String,
-        /// How long it was waited for, all tries together.
+        /// The timeout for all attempts together.
         after: Duration,
     },
-    /// The service is there and asks for patience.
+    /// The service is throttling requests or is temporarily unavailable.
     #[error("the key management service is busy ({0}): the request will be retried")]
     Busy(String),
-    /// Something else.
+    /// Any other failure.
     #[error("the key management service refused: {0}")]
     Other(String),
 }
 
 impl KmsError {
-    /// The same for somebody who is not known: no key, region, address, nor word of the service.
+    /// A message for unauthenticated clients, without the key, region, address or the service's own message.
     #[must_use]
     pub fn public_message(&self) -> &'static str {
         match self {
@@ -92,7 +92,7 @@ impl KmsError {
         }
     }
 
-    /// Whether asking again later may help without anybody doing anything.
+    /// Whether a later retry may succeed without intervention.
     #[must_use]
     pub fn is_transient(&self) -> bool {
         matches!(self, KmsError::Unreachable { .. } | KmsError::TimedOut { .. } | KmsError::Busy(_))

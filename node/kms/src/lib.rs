@@ -1,13 +1,13 @@
-//! Key management services: who keeps the seal key of a cluster that unseals by itself.
+//! Key management service (KMS) clients for auto-unseal.
 //!
-//! The seal key is made here, encrypted by the service under a key that never leaves it, and kept in `seal.json` as the service gave it. To
-//! unseal, a node asks the service to decrypt it. The service therefore sees the seal key, twice: choose it accordingly.
+//! Holdfast generates the seal key. The service encrypts it under a key that never leaves the service, and the ciphertext is
+//! stored in `seal.json`. To unseal, a node has the service decrypt it. The service sees the seal key both times, so it must be
+//! trusted.
 //!
-//! Everything a service is asked carries the cluster as context, which the service authenticates: what was encrypted for one
-//! cluster does not decrypt for another, and stands in the service's own audit trail.
+//! Each ciphertext is bound to the cluster id, so it cannot be used for another cluster.
 //!
 //! # This crate never
-//! writes a key anywhere, waits without a bound, or tries again for longer than its settings say.
+//! writes a key anywhere, waits without a timeout, or retries for longer than configured.
 
 #![forbid(unsafe_code)]
 
@@ -29,24 +29,24 @@ use storage_crypto::{Key, SecretBytes, hex};
 pub use error::KmsError;
 pub use settings::{AwsSettings, CloudAccess, Timeouts};
 
-/// The answer of a service, on its way.
+/// The future returned by a KMS call.
 pub type KmsFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, KmsError>> + Send + 'a>>;
 
 /// A service that encrypts and decrypts seal keys with one key of its own.
 ///
-/// One suite of tests (`tests/it/conformance.rs`) says what that means. `cluster-tests/recovery/test_seals.py` checks the same
-/// promises for Azure, Google and PKCS #11, whose test servers are set up in Python.
+/// `tests/it/conformance.rs` specifies the contract. `cluster-tests/recovery/test_seals.py` checks it for Azure, Google and PKCS
+/// #11, whose test servers are set up in Python.
 pub trait Kms: Send + Sync {
-    /// The seal key as the service encrypts it, bound to `context`.
+    /// Encrypts the seal key, bound to `context`.
     ///
     /// # Errors
     /// See [`KmsError`].
     fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>>;
 
-    /// The seal key that the service encrypted for the same `context`.
+    /// Decrypts a seal key that was encrypted with the same `context`.
     ///
     /// # Errors
-    /// See [`KmsError`]; [`KmsError::Mismatch`] where it was another context, another key, or the ciphertext has changed.
+    /// See [`KmsError`]; [`KmsError::Mismatch`] if the context or the key differs, or the ciphertext was modified.
     fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key>;
 
     /// Whether the key has been rotated since it encrypted this, so that the ciphertext depends on an older version that can be retired.
@@ -56,20 +56,20 @@ pub trait Kms: Send + Sync {
     fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, bool>;
 }
 
-/// What a seal key is encrypted for. Not secret: the service writes it into its own audit trail.
+/// The encryption context of a seal key. It is not secret: the service may record it in its audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Context {
     cluster: [u8; 16],
 }
 
 impl Context {
-    /// The seal key of `cluster`.
+    /// The context for the seal key of `cluster`.
     #[must_use]
     pub fn for_cluster(cluster: [u8; 16]) -> Context {
         Context { cluster }
     }
 
-    /// Names and values, as the service is told them.
+    /// The key-value pairs sent to the service.
     #[must_use]
     pub fn pairs(&self) -> [(&'static str, String); 2] {
         [("holdfast:cluster", hex::encode(&self.cluster)), ("holdfast:purpose", "seal-key".to_owned())]

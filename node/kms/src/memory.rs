@@ -1,4 +1,4 @@
-//! A service in memory, for tests: the same promises, kept with a key that is gone with the process.
+//! An in-memory KMS for tests. Its key is lost when the process exits.
 
 use std::sync::Arc;
 
@@ -10,17 +10,17 @@ use crate::{Context, Kms, KmsError, KmsFuture};
 const KEY_VERSION: u32 = 1;
 const ENDPOINT: &str = "memory";
 
-/// How the service behaves from now on.
+/// The simulated state of the service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum KmsMode {
-    /// It answers.
+    /// It works normally.
     #[default]
     Available,
     /// Its key is disabled.
     Disabled,
-    /// Its key is gone for good.
+    /// Its key is deleted.
     Deleted,
-    /// Nobody reaches it.
+    /// It cannot be reached.
     Unreachable,
 }
 
@@ -39,7 +39,7 @@ impl MemoryKms {
         MemoryKms { name: name.to_owned(), key: Key::generate(&*entropy), entropy, mode: Mutex::default() }
     }
 
-    /// Behaves like this from now on.
+    /// Sets the simulated state for later calls.
     pub fn set_mode(&self, mode: KmsMode) {
         *self.mode.lock() = mode;
     }

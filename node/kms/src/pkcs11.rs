@@ -26,7 +26,8 @@ use crate::{Context, Kms, KmsError, KmsFuture};
 const IV_BYTES: usize = 12;
 const TAG_BITS: std::ffi::c_ulong = 128;
 
-/// A module's state is global to the process, so operations take turns. A module is never unloaded: it may have started threads.
+/// A module's state is global to the process, so operations are serialized. A module is never unloaded: it may have started
+/// threads.
 static MODULES: Mutex<BTreeMap<PathBuf, Module>> = Mutex::new(BTreeMap::new());
 
 /// How a node reaches its HSM. It comes from the node's own settings: a seal file must not choose which code is loaded.
@@ -51,7 +52,7 @@ pub struct Pkcs11Kms {
 
 struct Module {
     library: Pkcs11,
-    /// By token. Tokens lock after a few wrong PINs, so retries and health checks must not repeat one.
+    /// The last rejected PIN of each token. Tokens lock after a few wrong PINs, so retries and health checks must not repeat one.
     rejected_pins: BTreeMap<String, Zeroizing<String>>,
 }
 

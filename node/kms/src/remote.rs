@@ -1,4 +1,4 @@
-//! What the services behind the stores' HTTP clients share: the timeout, the login, and errors in the terms of a seal.
+//! Timeout, login and error mapping for the services that reuse the stores' HTTP clients.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::{CloudAccess, KmsError};
 /// The options of a store, and the seal's settings that replace them in messages.
 pub(crate) type SettingNames = &'static [(&'static str, &'static str)];
 
-/// Applied after a service's own.
+/// Replacements for all services, applied after the service-specific ones.
 const COMMON_NAMES: SettingNames =
     &[("Use https, or add --allow-http", "Use https"), ("--ca-cert", "SSL_CERT_FILE"), (". Run `holdfast store check`", "")];
 

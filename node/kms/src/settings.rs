@@ -1,38 +1,38 @@
-//! Where a key is, and how long a node waits for the service.
+//! KMS connection settings and timeouts.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use storage_crypto::KmsReference;
 
-/// Where the key is.
+/// Settings for an AWS KMS key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AwsSettings {
     /// Id, ARN or alias of the service's key.
     pub key_id: String,
-    /// The region, where the environment does not say it.
+    /// The region. `None` takes it from the environment.
     pub region: Option<String>,
-    /// Another address than the region's own.
+    /// Overrides the regional endpoint.
     pub endpoint: Option<String>,
-    /// How long anything may take.
+    /// Request timeouts.
     pub timeouts: Timeouts,
 }
 
 /// How a node reaches Azure or Google. It comes from the node's own settings, never from the seal file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CloudAccess {
-    /// Another address than the public cloud's.
+    /// Overrides the public cloud's endpoint.
     pub endpoint: Option<String>,
     /// A credential in JSON, as a store of that cloud takes it. Default: the identity of the machine or pod.
     pub credential_file: Option<PathBuf>,
 }
 
-/// How long a request may take.
+/// Timeouts for a KMS request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// One try, answer included.
+    /// For one attempt, including the response.
     pub attempt: Duration,
-    /// All tries together, credentials included.
+    /// For all attempts together, including fetching credentials.
     pub operation: Duration,
 }
 

@@ -14,7 +14,7 @@ use storage_crypto::Key;
 use crate::remote::{RemoteKey, SettingNames, read, seal_message};
 use crate::{Context, Kms, KmsError, KmsFuture};
 
-/// The options of a Vault store, and the settings that stand for them here.
+/// The options of a Vault store, and the seal settings that replace them in messages.
 const SETTING_NAMES: SettingNames = &[
     ("Update the store's credential", "Update the file in seal.vault_credential_file"),
     ("--endpoint", "seal.vault_address"),
@@ -24,7 +24,7 @@ const SETTING_NAMES: SettingNames = &[
     ("--auth-mount", "seal.vault_auth_mount"),
     ("--mount", "the mount in vault:MOUNT/KEY"),
 ];
-/// Well-formed, and encrypted by no key.
+/// A well-formed ciphertext that no key can decrypt, used to test whether a key exists.
 const PROBE: &str = "vault:v1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 /// How a node reaches Vault. It comes from the node's own settings, never from the seal file, which decides nothing about where
@@ -110,7 +110,7 @@ impl Kms for TransitKms {
     fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
         Box::pin(async move {
             let header = context.header();
-            // Encrypting with a misspelled name would create that key, if the token may.
+            // Check that the key exists first: if the token permits it, Vault's encrypt endpoint would create a misspelled key.
             match self.remote.call("decrypt", self.client.decrypt(PROBE, &header)).await {
                 Ok(_) | Err(KmsError::Mismatch { .. } | KmsError::UnusableKey { .. }) => {}
                 Err(error) => return Err(error),

@@ -5,7 +5,7 @@ use node_core::engine::subscription::Subscription;
 use raft::{Replica, Role};
 use tokio::sync::watch;
 
-/// Changes of the state and of this node's role. Create it before the task first reads either, so that none is missed.
+/// Watches the state and this node's Raft role. Create it before the task first reads either, so that no change is missed.
 pub struct ChangeWatcher {
     revision: Subscription,
     role: watch::Receiver<Role>,
@@ -16,9 +16,8 @@ impl ChangeWatcher {
         ChangeWatcher { revision: engine.forwarder.published().follow_control(), role: replica.watch_role() }
     }
 
-    /// Waits until either has changed since this last returned. Reads and writes of secrets are reported late. Other requests are not,
-    /// so the task needs a pause of its own too.
-    /// On a node that has stopped, it returns at once.
+    /// Waits until the state or the role has changed since the last call. Secret reads and writes wake it after a delay, but
+    /// other requests wake it at once, so the task must also pause between rounds. Returns immediately if the node has stopped.
     pub async fn next(&mut self) {
         tokio::select! {
             biased;

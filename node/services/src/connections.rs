@@ -1,8 +1,9 @@
-//! Connections of clients. Each is a stranger's until a call on it shows a valid token or logs in.
+//! Accepts and limits client connections. A connection is unauthenticated until a request on it presents a valid token or logs
+//! in.
 //!
-//! Strangers have few places together, a share of them for each network, and few handshakes a second: what one of them holds or repeats
-//! keeps no others out. A connection that is no stranger's any more gives back all that it took from these shares, so that thousands of
-//! callers behind one address may come at once.
+//! Unauthenticated connections share a small pool of slots and a handshake rate, both with per-network quotas, so that one client
+//! cannot lock out others. Authenticating releases the slot and refunds the handshake, so thousands of clients behind one address
+//! can connect at once.
 
 pub mod admission;
 mod chunks;
@@ -38,42 +39,41 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::server::{Connected, TcpConnectInfo, TlsConnectInfo};
 
-/// How long a TLS handshake may take.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a connection may wait to be let in: clients give up soon after.
+/// How long a connection may wait for admission. Clients give up soon after.
 const ADMISSION_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How often a connection that waits looks whether its network may shake hands again.
+/// How often a waiting connection retries its network's handshake rate limit.
 const ADMISSION_POLL: Duration = Duration::from_millis(100);
-/// How often it is looked which strangers lie idle.
+/// How often idle unauthenticated connections are evicted.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// How long connections may take to end by themselves once the port does.
+/// How long connections get to close by themselves at shutdown.
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(200);
-/// When the system has no more files to give, accepting again at once would only spin.
+/// Pause after a failed accept, which would otherwise spin while file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// Connections that are accepted before other tasks have a turn.
+/// Connections accepted before yielding to other tasks.
 const ACCEPT_BATCH: u32 = 16;
 
-/// The connections of one port, and what strangers may take of them.
+/// Tracks the connections of one port, and limits those of unauthenticated clients.
 pub struct ConnectionLimiter {
-    /// Of all connections.
+    /// One permit per admitted connection.
     capacity: Arc<Semaphore>,
-    /// Of those that have not been let in yet.
+    /// Slots for connections that await admission.
     waiting: Arc<SlotPool>,
     unauthenticated: Arc<SlotPool>,
-    /// `None`: any number of handshakes.
+    /// The handshake rate limit, if any.
     handshakes: Option<Mutex<NetworkLimiter>>,
-    /// Where callers with a valid token have come from.
+    /// Networks from which clients have authenticated.
     known: KnownNetworks,
-    /// Every connection after its handshake, and some that have ended since.
+    /// All established connections, including closed ones that have not been pruned yet.
     open: Mutex<Vec<Weak<Slot>>>,
 }
 
-/// A connection, as the calls on it see it.
+/// Per-connection state, shared by the requests on it.
 pub struct ClientState {
     network: Network,
     limiter: Arc<ConnectionLimiter>,
     slot: Arc<Slot>,
-    /// Its place among the strangers, while it is one.
+    /// Holds a slot in the unauthenticated pool until the client authenticates.
     guard: Mutex<Option<SlotGuard>>,
     /// Calls since the last one with a valid token.
     tokenless_calls: AtomicU32,
@@ -82,14 +82,14 @@ pub struct ClientState {
 /// A connection after its handshake.
 pub type Connection = EvictableStream<TlsStream<TcpStream>, ConnectionGuard>;
 
-/// What a connection holds until it ends.
+/// Resources that a connection holds until it closes.
 pub struct ConnectionGuard {
     client: Arc<ClientState>,
     from: SocketAddr,
     _permit: OwnedSemaphorePermit,
 }
 
-/// What each call learns of its connection.
+/// Connection details that are attached to each request.
 #[derive(Clone)]
 pub struct ConnectionInfo {
     pub(crate) tls: TlsConnectInfo<TcpConnectInfo>,
@@ -109,7 +109,7 @@ impl ConnectionLimiter {
         }
     }
 
-    /// As [`new`](Doorway::new), for a port that has no other callers than strangers: they may shake hands as often as they like.
+    /// Like [`new`](Self::new), without a handshake rate limit. For a port on which no client can authenticate.
     pub fn without_rate_limit(limits: ConnectionLimits) -> ConnectionLimiter {
         ConnectionLimiter { handshakes: None, ..ConnectionLimiter::new(limits) }
     }
@@ -132,8 +132,8 @@ impl ConnectionLimiter {
         })
     }
 
-    /// Ends what would hold up the end of the port after `stop`: soon where a stranger has asked nothing, and the rest after `patience`.
-    /// Each connection holds the services, and these the node's stores.
+    /// After `stop`, closes the connections that would delay shutdown: idle unauthenticated ones soon, the rest after `timeout`.
+    /// Each connection keeps the services, and thus the node's storage, alive.
     pub async fn close(self: Arc<Self>, stop: CancellationToken, timeout: Duration) {
         stop.cancelled().await;
         tokio::time::sleep(SHUTDOWN_GRACE).await;
@@ -147,21 +147,22 @@ impl ConnectionLimiter {
         slots.iter().filter(|slot| should_close(slot)).for_each(|slot| slot.close());
     }
 
-    /// Notes a connection, and forgets those that have ended before the list grows.
+    /// Registers a connection. Prunes closed ones before the list has to grow.
     fn register(&self, slot: &Arc<Slot>) {
         let mut open = self.open.lock();
         if open.len() == open.capacity() {
             open.retain(|slot| slot.strong_count() > 0);
-            // Room for as many again. Where few have ended, the list would otherwise be full at once, and be looked through for each newcomer.
+            // Reserves as much again. If few were pruned, the list would otherwise fill up at once and be scanned for every new
+            // connection.
             let live = open.len();
             open.reserve(live);
         }
         open.push(Arc::downgrade(slot));
     }
 
-    /// The thread on which a new connection from this network is let in. `None` means the threads that answer calls.
+    /// Returns the low-priority runtime for admitting a connection from this network, or `None` to use the main runtime.
     fn runtime_for(&self, network: Network) -> Option<&'static Handle> {
-        // Only strangers come to the port of a sealed node, and one of them may unseal it. There are no callers to make way for.
+        // A sealed node has only unauthenticated clients, one of which may unseal it. There is no other traffic to prioritize.
         if self.handshakes.is_none() || self.known.take(network) { None } else { threads::handle() }
     }
 
@@ -182,13 +183,13 @@ impl ConnectionLimiter {
         }
     }
 
-    /// Lets a connection in, and shakes hands; `None` where it is sent away.
+    /// Admits a connection and performs the TLS handshake. Returns `None` if it is refused or the handshake fails.
     async fn admit(self: Arc<Self>, stream: TcpStream, from: SocketAddr, tls: Arc<ClientTls>) -> Option<Connection> {
-        // Small messages do not wait for each other; a socket that cannot be told works all the same.
+        // Disables Nagle's algorithm. The socket still works if that fails.
         drop(stream.set_nodelay(true));
         let network = Some(network(from.ip()));
         let (guard, permit) = self.wait_for_slot(network, from).await?;
-        // Many connections may wait, and few shake hands: what that takes is made only now.
+        // Boxed, so that the many waiting connections do not each hold the memory for a handshake.
         Box::pin(self.handshake(stream, from, &tls, guard, permit)).await
     }
 
@@ -205,7 +206,7 @@ impl ConnectionLimiter {
         acquired
     }
 
-    /// Waits until this network may shake hands; then takes room, and a place among the strangers.
+    /// Waits for the network's handshake rate limit, then takes a connection permit and an unauthenticated slot.
     async fn acquire(&self, network: Network) -> (SlotGuard, OwnedSemaphorePermit) {
         while self.handshakes.as_ref().is_some_and(|limiter| limiter.lock().take(network, 1.0, Instant::now()).is_err()) {
             tokio::time::sleep(ADMISSION_POLL).await;
@@ -252,7 +253,7 @@ impl ConnectionLimiter {
     }
 }
 
-/// What comes in at a port.
+/// The state of a port's accept loop.
 struct Acceptor {
     limiter: Arc<ConnectionLimiter>,
     listener: TcpListener,
@@ -260,12 +261,12 @@ struct Acceptor {
     balancers: Vec<IpNet>,
     /// Connections from `balancers` whose client is not known yet.
     proxied: JoinSet<Option<(TcpStream, SocketAddr)>>,
-    /// Connections on their way in, each on a task of its own: none holds up another.
+    /// Connections being admitted, each on its own task so that none blocks another.
     pending: JoinSet<Option<Connection>>,
     idle_check: Interval,
-    /// When the next one is accepted.
+    /// Earliest time of the next accept.
     resume: Instant,
-    /// How many were accepted since this task made way for others.
+    /// Connections accepted since this task last yielded.
     accepted: u32,
 }
 
@@ -298,7 +299,7 @@ impl Acceptor {
         }
     }
 
-    /// Has a connection let in, and makes way for other tasks now and then.
+    /// Spawns the admission of a connection, and yields after each batch.
     async fn spawn_admission(&mut self, stream: TcpStream, from: SocketAddr) {
         let admission = self.limiter.clone().admit(stream, from, self.tls.clone());
         match self.limiter.runtime_for(Some(network(from.ip()))) {
@@ -330,7 +331,7 @@ impl ClientState {
         self.network
     }
 
-    /// A valid token was shown here, or a login succeeded.
+    /// Records that the client presented a valid token or logged in.
     pub fn mark_authenticated(&self) {
         if self.tokenless_calls.load(Ordering::Relaxed) > 0 {
             self.tokenless_calls.store(0, Ordering::Relaxed);
@@ -344,22 +345,22 @@ impl ClientState {
         }
     }
 
-    /// One more call came without a valid token; how many that are in a row.
+    /// Counts a call without a valid token. Returns the number of such calls in a row.
     pub(crate) fn count_tokenless_call(&self) -> u32 {
         self.tokenless_calls.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// A call is under way.
+    /// Marks a call as in flight until the guard is dropped.
     pub(crate) fn begin(&self) -> BusyGuard {
         self.slot.begin()
     }
 
-    /// Whether it is a stranger's, with more calls under way than a stranger needs.
+    /// Whether the connection is unauthenticated and has too many calls in flight.
     pub(crate) fn has_many_calls(&self) -> bool {
         !self.slot.is_authenticated() && self.slot.in_flight() > TOKENLESS_CALLS_MAX
     }
 
-    /// Whether the connection was closed: its caller gets no more answers.
+    /// Whether the connection was closed, so that no response can reach the client.
     pub fn is_closed(&self) -> bool {
         self.slot.is_closed()
     }
@@ -369,7 +370,8 @@ impl ClientState {
         self.slot.close();
     }
 
-    /// Closes the connection because of its calls. A stranger's network waits longer for its next handshakes, or it would be back at once.
+    /// Closes the connection for making too many calls. If it is unauthenticated, its network's handshake budget is charged to
+    /// delay a reconnect.
     pub(crate) fn close_with_penalty(&self) {
         if let Some(handshakes) = self.limiter.handshakes.as_ref().filter(|_| !self.slot.is_authenticated() && !self.is_closed())
         {
@@ -378,7 +380,7 @@ impl ClientState {
         self.close();
     }
 
-    /// Closes the connection of somebody who is a stranger still.
+    /// Closes the connection if it is still unauthenticated.
     pub(crate) fn close_if_unauthenticated(&self) {
         if !self.slot.is_authenticated() {
             self.slot.close();
@@ -391,7 +393,7 @@ impl Connected for Connection {
 
     fn connect_info(&self) -> ConnectionInfo {
         let mut tls = self.stream.connect_info();
-        // A socket that was reset does not say any more where it came from, and what it sent before is still answered.
+        // A reset socket no longer reports its peer address, but requests that it sent earlier are still handled.
         tls.get_mut().remote_addr = Some(self.guard.from);
         let forwarder = forwarding::ForwardingPeer::from_connection(self.stream.get_ref().1, &self.guard.client);
         ConnectionInfo { tls, client: self.guard.client.clone(), forwarder }
@@ -400,14 +402,14 @@ impl Connected for Connection {
 
 #[cfg(test)]
 impl ClientState {
-    /// A stranger on a connection of its own.
+    /// Creates an unauthenticated connection with its own limiter.
     fn for_test() -> Arc<ClientState> {
         let limiter = ConnectionLimiter::new(crate::file_limit::ConnectionLimits { connections: 1, waiting: 1 });
         Arc::new(ClientState::new(None, Arc::new(limiter), unauthenticated::slot_pool(1).acquire(None)))
     }
 
     async fn was_closed(&self) -> bool {
-        // Tasks that were woken have their turn first.
+        // Lets woken tasks run first.
         tokio::time::sleep(Duration::from_millis(1)).await;
         std::future::poll_fn(|context| std::task::Poll::Ready(self.slot.poll_closed(context).is_ready())).await
     }

@@ -1,4 +1,4 @@
-//! A stream whose holder has a seat: it ends when the seat is needed for another.
+//! A stream that closes when its connection slot is evicted, and that limits reads from unauthenticated clients.
 
 use node_core::unauthenticated::MESSAGE_BYTES_MAX;
 use node_core::unauthenticated::slots::Slot;
@@ -10,36 +10,37 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// Bytes of a stranger that are read before other tasks have a turn: a few short calls. Those tasks refuse what it sends, and may close the
-/// connection before the rest is decoded.
+/// Bytes read from an unauthenticated client before yielding: enough for a few short calls. Other tasks can then reject those
+/// calls, and close the connection before the rest is decoded.
 const YIELD_BYTES: usize = 512;
 
-/// How long a stream that has said all it had to say reads on. It forgets what comes: to close while the other side sends would take the
-/// last answer from it.
+/// How long input is read and discarded after shutdown (lingering close). Closing while the peer still sends could lose the last
+/// response.
 const LINGER_TIME: Duration = Duration::from_secs(1);
 
-/// Bytes of a stranger, and of others, that are read meanwhile.
+/// Maximum bytes discarded while lingering, for unauthenticated and for authenticated clients.
 const LINGER_BYTES: [usize; 2] = [1 << 20, 16 << 20];
 
-/// What begins a connection of HTTP/2. Whatever else a stranger says is a request of HTTP/1, which the server keeps until it is whole.
+/// The HTTP/2 connection preface. Anything else is treated as an HTTP/1 request, which the server buffers until its head is
+/// complete.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// A stream, its seat, and what goes with them.
+/// A stream with its slot, and a guard `H` that is dropped with it.
 pub struct EvictableStream<S, H> {
     pub(crate) stream: S,
     pub(crate) guard: H,
     slot: Arc<Slot>,
-    /// Read since other tasks had a turn.
+    /// Bytes read since the last yield.
     read: usize,
-    /// Read since anything was written.
+    /// Bytes read since the last write.
     unanswered: usize,
-    /// How much of the preface of HTTP/2 has come; `None` once something else did.
+    /// Bytes of the HTTP/2 preface matched so far. `None` after a mismatch.
     preface: Option<usize>,
-    /// Once nothing more is written.
+    /// Set once the write side is shut down.
     linger: Option<Linger>,
 }
 
-/// The end of a stream: how long it reads on, and how much.
+/// The remaining time and bytes of a lingering close.
 struct Linger {
     until: Pin<Box<Sleep>>,
     left: usize,
@@ -52,7 +53,7 @@ impl<S, H> EvictableStream<S, H> {
 }
 
 impl<S, H> EvictableStream<S, H> {
-    /// What is on its way out may arrive when the seat is needed; nobody waits for who does not read it.
+    /// After eviction, writes that complete immediately still succeed, but a blocked write fails instead of waiting for the peer.
     fn fail_if_evicted<T>(&self, context: &Context<'_>, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if written.is_pending() && self.slot.poll_closed(context).is_ready() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
@@ -60,7 +61,7 @@ impl<S, H> EvictableStream<S, H> {
         written
     }
 
-    /// Whether a stranger has sent more than the beginning of a request may have, and no request has come of it.
+    /// Counts received bytes. Returns whether an HTTP/1 client has exceeded the size limit without starting a request.
     fn exceeds_head_limit(&mut self, bytes: &[u8]) -> bool {
         if let Some(at) = self.preface.filter(|at| *at < PREFACE.len()) {
             let length = bytes.len().min(PREFACE.len() - at);
@@ -74,7 +75,7 @@ impl<S, H> EvictableStream<S, H> {
 impl<S: AsyncRead + Unpin, H: Unpin> AsyncRead for EvictableStream<S, H> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         if self.slot.poll_closed(context).is_ready() {
-            // As if the other side had closed it.
+            // Reports EOF, as if the peer had closed the connection.
             return Poll::Ready(Ok(()));
         }
         if self.slot.is_authenticated() {
@@ -99,7 +100,7 @@ impl<S: AsyncRead + Unpin, H: Unpin> AsyncRead for EvictableStream<S, H> {
 }
 
 impl<S: AsyncRead + Unpin, H> EvictableStream<S, H> {
-    /// Reads on until the other side ends, too, or has had its time.
+    /// Discards input until the peer closes, the slot is evicted, or a linger limit is reached.
     fn poll_linger(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let left = LINGER_BYTES[usize::from(self.slot.is_authenticated())];
         let linger = self.linger.get_or_insert_with(|| Linger { until: Box::pin(sleep(LINGER_TIME)), left });
@@ -116,8 +117,8 @@ impl<S: AsyncRead + Unpin, H> EvictableStream<S, H> {
     }
 }
 
-/// Vectored writes are left out on purpose: without them the HTTP library copies short frames into one buffer, and writes less often. See
-/// `connections/chunks.rs`.
+/// Vectored writes are omitted on purpose: without them the HTTP library copies short frames into one buffer, and writes less
+/// often. See `connections/chunks.rs`.
 impl<S: AsyncRead + AsyncWrite + Unpin, H: Unpin> AsyncWrite for EvictableStream<S, H> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.unanswered = 0;

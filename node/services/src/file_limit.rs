@@ -1,27 +1,27 @@
-//! Open files: as many as the system lets this process have, and how many of them are for connections.
+//! The process's open-file limit, and the number of client connections that it allows.
 
 use node_core::unauthenticated::WAITING_MAX;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Files for everything but clients: logs, databases, snapshots, other nodes.
+/// File descriptors reserved for logs, databases, snapshots and peer connections.
 const RESERVED_FILES: usize = 256;
 
-/// Takes all open files that the system allows. Services usually start with 1,024 and may have half a million.
+/// Raises the soft open-file limit to the hard limit. Services usually start with 1,024 and may have half a million.
 pub fn raise_limit() {
     let limit = getrlimit(Resource::Nofile);
-    // Where the system refuses, fewer connections are let in, and the log says so then.
+    // On failure fewer connections are admitted, which `connection_limits` logs.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }
 
-/// How many connections of clients there is room for.
+/// Limits on the number of client connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {
     pub connections: usize,
-    /// Beside those, while they wait to be let in.
+    /// Additional connections that may wait for admission.
     pub(crate) waiting: usize,
 }
 
-/// Room for `wanted` connections, or for as many as this process may have open files for.
+/// Returns the limits for `wanted` connections, or for fewer, with a warning, if the open-file limit is too low.
 pub fn connection_limits(wanted: u32) -> ConnectionLimits {
     let files = getrlimit(Resource::Nofile).current;
     let limits = limits_for(files, wanted);
@@ -36,7 +36,7 @@ pub fn connection_limits(wanted: u32) -> ConnectionLimits {
     limits
 }
 
-/// How many of `wanted` connections this process may have open files for.
+/// Returns how many of `wanted` connections the open-file limit allows.
 pub fn connections_for(wanted: u32) -> usize {
     limits_for(getrlimit(Resource::Nofile).current, wanted).connections
 }

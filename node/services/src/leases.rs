@@ -1,7 +1,7 @@
-//! The end of credentials for a while: the node that leads removes their users from outside systems.
+//! Revokes dynamic credentials: the leader removes the users of expired or revoked leases from their external systems.
 //!
-//! What is to be done follows from the state alone, so that a new leader goes on where the last one was. That a lease is over is recorded
-//! before its user is removed. Removing a user that is gone is no error, so that it may be done twice.
+//! All work is derived from the state, so a new leader resumes where the previous one stopped. A lease's expiry is recorded
+//! before its user is removed. Removal is idempotent, so it is safe to repeat.
 
 use crate::changes::ChangeWatcher;
 use crate::outgoing::Outgoing;
@@ -23,23 +23,22 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// How often it is looked whether a removal is due.
+/// How often the task checks for due removals.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How often all leases are looked at: one ends with its token, too.
+/// How often all leases are scanned. A scan is needed because a lease also expires with its token.
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
-/// Ends that one round records, and how many at a time.
+/// Maximum expiries recorded per scan, and how many are committed concurrently.
 const EXPIRIES_MAX: usize = 1_000;
 const EXPIRY_CONCURRENCY: usize = 16;
-/// Users that are removed at a time, and how many of them from one outside system: one that is away holds up no other.
+/// Maximum concurrent removals, in total and per external system, so that an unreachable system blocks no other.
 const REMOVALS_MAX: usize = 16;
 const PER_SYSTEM_MAX: usize = 4;
 /// How long a record may take to commit.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Where a lease is.
 type LeaseKey = (EnvironmentName, LeaseName);
 
-/// What ends leases while this node leads.
+/// The background task that revokes leases while this node is the leader.
 pub(crate) struct LeaseRevoker {
     engine: Arc<Engine>,
     replica: Replica,
@@ -47,7 +46,7 @@ pub(crate) struct LeaseRevoker {
     outgoing: Outgoing,
 }
 
-/// What nodes say of leases by themselves, as a command.
+/// Wraps a lease system command in a `Command`.
 pub(crate) fn system_command(command: LeasesSystemCommand) -> Command {
     Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Leases(command))))
 }
@@ -57,7 +56,7 @@ impl LeaseRevoker {
         LeaseRevoker { engine, replica, clock, outgoing }
     }
 
-    /// Works for as long as the node runs.
+    /// Runs until the node stops.
     pub(crate) async fn run(self) {
         let mut role = self.replica.watch_role();
         loop {
@@ -70,7 +69,7 @@ impl LeaseRevoker {
         }
     }
 
-    /// Works until another node leads. What is under way then is dropped: the next leader does it again.
+    /// Runs until leadership is lost. Removals in flight are then dropped, and the next leader repeats them.
     async fn lead(&self, role: &mut watch::Receiver<Role>) {
         let (mut busy, mut in_flight) = (HashSet::new(), FuturesUnordered::new());
         let mut next_scan = Instant::now();
@@ -100,7 +99,7 @@ impl LeaseRevoker {
         }
     }
 
-    /// Records the end of leases whose time is up or whose token has ended, those first that ended first.
+    /// Records the expiry of leases that are past their TTL or have lost their token, earliest first.
     async fn expire_leases(&self) {
         let view = self.engine.view();
         let now = self.clock.log_time(&view.state);
@@ -113,7 +112,7 @@ impl LeaseRevoker {
         futures::stream::iter(commits).buffer_unordered(EXPIRY_CONCURRENCY).for_each(|_| async {}).await;
     }
 
-    /// Removes the user of a lease that ends, and records how that went.
+    /// Removes a lease's user, and records the outcome.
     async fn revoke(&self, view: Arc<View>, lease: Arc<Lease>) -> LeaseKey {
         let (environment, name) = lease_key(&lease);
         let removed = self.remove_user(&view, &lease).await;
@@ -128,7 +127,8 @@ impl LeaseRevoker {
         let outcome = if matches!(command, LeasesSystemCommand::End { .. }) { "ended" } else { "failed" };
         metrics::counter!("holdfast_leases_total", "outcome" => outcome).increment(1);
         if !self.record(command).await {
-            // A leader whose disk stalls refuses records at once. Without a pause the outside system would be asked again and again.
+            // A leader with a stalled disk rejects commands immediately. Without a pause, the external system would be called in
+            // a tight loop.
             tokio::time::sleep(SCAN_INTERVAL).await;
         }
         lease_key(&lease)
@@ -143,8 +143,8 @@ impl LeaseRevoker {
         target.remove(&lease.beginning.user).await.map_err(|error| error.to_string())
     }
 
-    /// Has the cluster record something, if this node leads still. Returns whether this node has applied the record. What is not recorded is
-    /// looked at again.
+    /// Submits a command if this node is still the leader. Returns whether this node has applied its record. Unrecorded steps are
+    /// retried.
     async fn record(&self, command: LeasesSystemCommand) -> bool {
         match self.engine.submit_local("leases", system_command(command), COMMIT_TIMEOUT).await {
             Ok((decided, _)) => {
@@ -165,7 +165,7 @@ fn lease_key(lease: &Lease) -> LeaseKey {
     (lease.environment.clone(), lease.name.clone())
 }
 
-/// Leases that have not ended and are over.
+/// Returns the leases that have expired but are not yet recorded as such.
 fn find_expired(state: &State, now: Stamp) -> Vec<LeaseKey> {
     let leases = state.areas().leases.all();
     let mut expired: Vec<_> = leases.filter(|lease| state.revocation_reason(lease, now).is_some()).collect();
@@ -173,7 +173,7 @@ fn find_expired(state: &State, now: Stamp) -> Vec<LeaseKey> {
     expired.into_iter().take(EXPIRIES_MAX).map(|lease| lease_key(lease)).collect()
 }
 
-/// Leases whose users can be removed now, in the order in which they are due: as many as there is room for beside those that are `busy`.
+/// Returns the leases that are ready for removal, earliest first, up to the concurrency that `busy` leaves.
 fn find_removable(state: &State, now: Stamp, busy: &HashSet<LeaseKey>) -> Vec<Arc<Lease>> {
     let leases = &state.areas().leases;
     let mut active: HashMap<ExternalSystem, usize> = HashMap::new();
@@ -181,7 +181,7 @@ fn find_removable(state: &State, now: Stamp, busy: &HashSet<LeaseKey>) -> Vec<Ar
         *active.entry(lease.system()).or_default() += 1;
     }
     let mut found: Vec<Arc<Lease>> = Vec::new();
-    // A hundred thousand may wait for one system: only those are looked at that there is room for.
+    // A hundred thousand leases may wait for one system, so only as many are visited as can be started.
     for system in leases.systems_with_removals().filter(|system| is_ready(state, system)) {
         let capacity = PER_SYSTEM_MAX.saturating_sub(active.get(system).copied().unwrap_or_default());
         let free = leases.due_removals(system, now).filter(|lease| !busy.contains(&lease_key(lease)));
@@ -192,7 +192,8 @@ fn find_removable(state: &State, now: Stamp, busy: &HashSet<LeaseKey>) -> Vec<Ar
     found
 }
 
-/// Whether something outside may be changed: not by a copy of the cluster, and not while the administrator's password is sealed.
+/// Whether the external system may be changed: not while its connection is paused (as in a restored copy of the cluster), or
+/// while the environment with the administrator's password is sealed.
 fn is_ready(state: &State, (environment, connection): &ExternalSystem) -> bool {
     let connection = state.rotation().environment(environment).connections.get(connection);
     state.keys().sealed(environment).is_none() && connection.is_none_or(|connection| !connection.is_paused)

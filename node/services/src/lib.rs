@@ -1,8 +1,8 @@
-//! What a node does for its clients: handlers of requests, logins, keys and certificates, and the work that the leader does by itself.
+//! A node's client services: request handlers, authentication, keys and certificates, and the leader's background tasks.
 //!
 //! # This crate never
-//! answers before the records of a request have committed, writes a secret into a log or an error, or decides anything: deciding is
-//! `node-domain`'s.
+//! responds before a request's records have committed, writes a secret to a log or an error, or decides a command's outcome:
+//! `node-domain` does that.
 
 #![allow(clippy::manual_async_fn, reason = "`impl Future + Send` is proved once, and an `async fn` again for each caller")]
 #![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]

@@ -17,7 +17,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(2);
 pub struct MemberList {
     pub(crate) own_id: u64,
     listen_address: String,
-    /// From the node's last run, or from the kit of a cluster that has never run.
+    /// The fallback list, from the node's last run, or from the kit (bootstrap bundle) of a cluster that has never run.
     saved: BTreeMap<u64, Member>,
     replica: Option<Replica>,
 }
@@ -36,7 +36,8 @@ impl MemberList {
         })
     }
 
-    /// The current list, for the time after the node has stopped. The file may be a second behind.
+    /// Returns a fixed copy of the current list, for use after the node has stopped. The address book on disk may be a second
+    /// behind.
     pub fn snapshot(&self) -> Arc<MemberList> {
         Arc::new(MemberList {
             own_id: self.own_id,
@@ -61,7 +62,8 @@ impl MemberList {
         replica.since_last_contact().await.is_some_and(|silence| silence <= SILENCE_MAX)
     }
 
-    /// Unauthenticated clients may ask, so addresses are confirmed but never listed.
+    /// Returns the member ids, and the id of the member at each of `addresses` (0 if unknown). Unauthenticated clients may call
+    /// this, so it never lists addresses.
     pub(crate) async fn report(&self, addresses: &[String], caller: Option<IpAddr>) -> v1::MembersResponse {
         let current = self.is_current().await;
         let members = self.all();

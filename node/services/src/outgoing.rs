@@ -1,4 +1,4 @@
-//! How this node asks servers that are not of the cluster: through a proxy or not, and whose certificates it believes.
+//! Outgoing connections to servers outside the cluster: proxy settings and trusted CAs.
 
 use node_adapters::{Endpoint, HttpContext, Login, RotationTarget, http_client};
 use node_core::config::OutgoingConfig;
@@ -14,12 +14,13 @@ const LOOPBACK_HOSTS: &str = "localhost,127.0.0.0/8,::1";
 
 type PrivateCas = (Vec<u8>, Vec<Certificate>);
 
-/// Makes clients by the node's settings.
+/// Creates clients from the node's `[outgoing]` settings.
 #[derive(Clone)]
 pub struct Outgoing {
     config: OutgoingConfig,
     connector: Arc<dyn TargetConnector>,
-    /// Absent for clients that change nothing, such as those that fetch the keys of an issuer.
+    /// Used to check that this cluster is the live one, and not for example a test copy. `None` for read-only clients, such as
+    /// those that fetch an issuer's keys.
     timeline: Option<Arc<PublishedView>>,
 }
 
@@ -34,40 +35,40 @@ impl Outgoing {
         Outgoing { config: config.clone(), connector: Arc::new(RealTargetConnector), timeline: None }
     }
 
-    /// The same, with these systems that hold credentials.
+    /// Replaces the factory for rotation targets.
     pub fn with_connector(self, connector: Arc<dyn TargetConnector>) -> Outgoing {
         Outgoing { connector, ..self }
     }
 
-    /// The same, but it makes no client unless this node's timeline is live.
+    /// Makes the creation of HTTP clients fail unless this cluster is the live one, and not for example a test copy.
     pub fn require_live(self, published: Arc<PublishedView>) -> Outgoing {
         Outgoing { timeline: Some(published), ..self }
     }
 
-    /// An outside system that holds credentials. Nothing is opened yet.
+    /// Creates the adapter for a rotation target, without connecting yet.
     pub fn target(&self, endpoint: Endpoint, administrator: Login, webhooks: HttpContext) -> Box<dyn RotationTarget> {
         self.connector.connect(endpoint, administrator, webhooks)
     }
 
-    /// A client that follows no redirect: whoever answers for an address could send it anywhere.
+    /// Builds an HTTP client. It follows no redirects, because a server could send it anywhere.
     ///
     /// # Errors
-    /// When the file of authorities cannot be used, or there is no authority at all.
+    /// If [`builder`](Self::builder) fails, or no CA is available.
     pub fn client(&self, adapt: impl FnOnce(ClientBuilder) -> ClientBuilder) -> Result<Client, String> {
         adapt(self.builder()?)
             .build()
             .map_err(|error| format!("cannot create the client for outgoing requests: {}", error_chain(&error)))
     }
 
-    /// The same settings without `outgoing.ca`, for a server whose CAs are configured elsewhere.
+    /// Returns the same settings without `outgoing.ca`, for a server that has its own configured CAs.
     pub(crate) fn without_ca(&self) -> Outgoing {
         Outgoing { config: OutgoingConfig { ca: None, ..self.config.clone() }, ..self.clone() }
     }
 
-    /// What such a client is built from.
+    /// Returns a client builder with the proxy and CAs applied.
     ///
     /// # Errors
-    /// When the timeline is not live, or the file of authorities or the address of the proxy cannot be used.
+    /// If the timeline is not live, or the CA file or the proxy URL is unusable.
     pub fn builder(&self) -> Result<ClientBuilder, String> {
         if let Some(timeline) = &self.timeline {
             timeline.check_live().map_err(|why| why.to_string())?;
@@ -76,7 +77,7 @@ impl Outgoing {
         let mut builder = http_client::builder().no_proxy();
         if let Some(proxy) = proxy {
             let direct = NoProxy::from_string(&format!("{LOOPBACK_HOSTS},{}", no_proxy.as_deref().unwrap_or_default()));
-            // The error may quote the address, and that a password.
+            // The error may quote the URL, which may contain a password.
             let proxy = Proxy::all(proxy).map_err(|_| "setting outgoing.proxy: invalid proxy URL".to_owned())?;
             builder = builder.proxy(proxy.no_proxy(direct));
         }
@@ -108,9 +109,9 @@ impl Outgoing {
     }
 }
 
-/// An error with its causes: the outermost alone says little.
+/// Formats an error with its causes, because the outermost alone says little.
 pub fn error_chain(error: &dyn std::error::Error) -> String {
-    // What the library calls a tunnel is the way through the proxy.
+    // The HTTP library calls the proxy connection a tunnel.
     http_client::chain(error).replace("tunnel error", "the proxy (setting outgoing.proxy)")
 }
 

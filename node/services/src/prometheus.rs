@@ -1,14 +1,14 @@
-//! What this process counts, as Prometheus reads it. Nobody is named: a label is a word from a list in the code, never a path or a person.
+//! The Prometheus metrics of this process. Label values come from fixed lists in the code, and are never paths or user names.
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// How often what was timed is put into its buckets: until then it takes memory.
+/// How often histogram samples are drained into their buckets. They use memory until then.
 const DRAIN_INTERVAL: Duration = Duration::from_secs(5);
-/// Seconds that an operation takes: from one on a fast disk to one that waits for an election.
+/// Operation latency in seconds, from a write to a fast disk to a wait for an election.
 const LATENCY_BUCKETS: [f64; 12] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
-/// Seconds that a rotation is late: from one that is done at once to one that is late for a day.
+/// Rotation lateness in seconds, up to one day.
 const LATENESS_BUCKETS: [f64; 8] = [1.0, 5.0, 30.0, 60.0, 300.0, 3600.0, 21_600.0, 86_400.0];
 const BATCH_BUCKETS: [f64; 9] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
 
@@ -38,8 +38,8 @@ pub const fn histogram(name: &'static str, labels: &'static str, help: &'static 
     Metric { name, labels, help, kind: Kind::Histogram(buckets) }
 }
 
-/// Name, labels and meaning of each. `ops/docs/reference/metrics.md` is made from them, and `cargo xtask verify` finds numbers that are
-/// counted somewhere and missing here. What a release has had stays.
+/// The source of `ops/docs/reference/metrics.md`. `cargo xtask verify` reports metrics that are emitted but missing here.
+/// Released metrics are never removed.
 const METRICS: &[Metric] = &[
     counter("holdfast_operations_total", "operation, refused", "Requests that were decided, by operation; refused: yes or no"),
     counter("holdfast_denials_total", "", "Those refused for lack of authentication or permission"),
@@ -157,7 +157,7 @@ fn install_recorder(all: &[&Metric]) -> Option<PrometheusHandle> {
         match kind {
             Kind::Counter => {
                 metrics::describe_counter!(*name, *help);
-                // Prometheus sees the first event as a rise only where there was a 0 before it.
+                // Prometheus sees the first increment only if it has scraped a 0 before.
                 if labels.is_empty() {
                     metrics::counter!(*name).absolute(0);
                 }
@@ -169,7 +169,7 @@ fn install_recorder(all: &[&Metric]) -> Option<PrometheusHandle> {
     Some(handle)
 }
 
-/// Counts from now on, until this is dropped; nodes of one process count together.
+/// Drains histogram samples periodically, until the future is dropped. All nodes in a process share one recorder.
 pub async fn run_maintenance() {
     let Some(exporter) = exporter() else { return std::future::pending().await };
     loop {
@@ -178,7 +178,7 @@ pub async fn run_maintenance() {
     }
 }
 
-/// All numbers, in the text format of Prometheus.
+/// Renders all metrics in the Prometheus text format.
 pub(crate) fn render() -> String {
     exporter().map(PrometheusHandle::render).unwrap_or_default()
 }

@@ -1,9 +1,10 @@
-//! Traces of requests, for a collector that takes OpenTelemetry's protocol.
+//! Exports request traces to an OpenTelemetry (OTLP) collector.
 //!
-//! A request is two spans: from when it came in until it had its outcome, and in that the time until its record was committed and applied
-//! here. They say which operation it was and what came of it, never whom or what it was about.
+//! Each request has two spans: one from arrival to outcome, and a child span for the time until its record was committed and
+//! applied on this node. They name the operation and its outcome, never the caller or the target.
 //!
-//! Traces wait in a buffer of fixed size, and a task sends them. Where more come than it holds, or nobody takes them, the newest are left out.
+//! A background task sends traces from a bounded buffer. Traces are dropped if the buffer is full or the collector does not
+//! accept them.
 
 mod otlp;
 
@@ -16,31 +17,31 @@ use storage_crypto::hex;
 use tokio::time::Instant;
 use tonic::codegen::http::{HeaderMap, HeaderName};
 
-/// Traces that wait at most, and how often they are sent.
+/// Maximum number of buffered traces.
 const PENDING_MAX: usize = 2048;
 const SEND_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the collector may take, and is left alone when it took nothing.
+/// Timeout of a request to the collector.
 const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 const FAILURE_BACKOFF: Duration = Duration::from_secs(30);
 
-/// The header in which a caller says which trace a request belongs to.
+/// The W3C Trace Context header that names the caller's trace.
 pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
-/// What waits to be sent. Without a collector that is nothing, ever.
+/// The buffer of unsent traces. It stays empty if no collector is configured.
 pub struct Traces {
     collector: Option<String>,
     pending: Mutex<Vec<Trace>>,
 }
 
-/// A request that is traced.
+/// The trace of a request in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct ActiveTrace {
-    /// The caller's trace, and the span in it that led here.
+    /// The caller's trace id and span id.
     parent: Option<([u8; 16], [u8; 8])>,
     started: Instant,
 }
 
-/// What came of a request.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Done,
@@ -49,7 +50,7 @@ pub enum Outcome {
     Lost,
 }
 
-/// A request with its outcome.
+/// The trace of a completed request.
 #[derive(Clone, Copy, Debug)]
 struct Trace {
     parent: Option<([u8; 16], [u8; 8])>,
@@ -58,7 +59,7 @@ struct Trace {
     outcome: Outcome,
     ended: ClockTime,
     duration: Duration,
-    /// How much of that the record took.
+    /// The part of `duration` spent committing and applying the record.
     commit_duration: Duration,
 }
 
@@ -68,18 +69,18 @@ impl Traces {
         Traces { collector, pending: Mutex::default() }
     }
 
-    /// Begins the trace of a request that has just come in; `None` where nobody wants it.
+    /// Starts tracing a request. Returns `None` if there is no collector, or the caller's trace is not sampled.
     pub(crate) fn begin(&self, headers: &HeaderMap) -> Option<ActiveTrace> {
         self.collector.as_ref()?;
         let parent = headers.get(TRACEPARENT).and_then(|header| parse_traceparent(header.to_str().ok()?));
-        // The caller has decided that this trace is not kept.
+        // Respect the caller's sampling decision.
         if parent.is_some_and(|(.., is_sampled)| !is_sampled) {
             return None;
         }
         Some(ActiveTrace { parent: parent.map(|(trace, span, _)| (trace, span)), started: Instant::now() })
     }
 
-    /// Ends it, now that the request with this id has its outcome. Its record was asked for at `submitted`.
+    /// Completes the trace of the request with this id and buffers it. `submitted` is when its record was submitted.
     pub fn end(
         &self,
         active: ActiveTrace,
@@ -102,7 +103,7 @@ impl Traces {
         }
     }
 
-    /// Sends what waits, again and again.
+    /// Periodically sends the buffered traces. Returns only if no collector is configured.
     pub async fn send(&self, outgoing: Outgoing, node: u64) {
         let Some(collector) = &self.collector else { return };
         let mut is_failing = false;
@@ -127,7 +128,7 @@ impl Traces {
 }
 
 async fn post(outgoing: &Outgoing, collector: &str, body: Vec<u8>) -> Result<(), String> {
-    // Authorities are read from files: that does not belong on the threads that serve.
+    // Building the client reads CA certificates from files, which must not block the async runtime.
     let outgoing = outgoing.clone();
     let client = raft::offload(move || outgoing.client(|builder| builder.timeout(SEND_TIMEOUT))).await;
     let client = client.map_err(|error| error.to_string())??;
@@ -136,7 +137,7 @@ async fn post(outgoing: &Outgoing, collector: &str, body: Vec<u8>) -> Result<(),
     if response.status().is_success() { Ok(()) } else { Err(format!("the server answered {}", response.status())) }
 }
 
-/// The trace, the span and whether it is kept, as W3C's Trace Context has them: `00-TRACE-SPAN-FLAGS`.
+/// Parses a W3C `traceparent` header, `00-TRACE-SPAN-FLAGS`, into the trace id, the span id and the sampled flag.
 fn parse_traceparent(text: &str) -> Option<([u8; 16], [u8; 8], bool)> {
     let mut parts = text.trim().split('-');
     let mut next = |digits: usize| hex::decode(parts.next().filter(|part| part.len() == digits)?).ok();

@@ -1,4 +1,4 @@
-//! Founding a cluster, at the node that carries what it starts from.
+//! Initializes a new cluster from the node that has the bootstrap file.
 
 use node_core::bootstrap::Bootstrap;
 use node_core::config::Config;
@@ -12,10 +12,9 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// How long one try to found the cluster may take.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Where the kit left a bootstrap, founds the cluster: tells the members who they are, and has the first record made.
+/// If the kit left a bootstrap file, spawns a task that sets the initial membership and submits the first record.
 pub(super) fn init_if_new(
     config: &Config,
     platform: &Platform,
@@ -45,14 +44,14 @@ pub(super) fn init_if_new(
 
 async fn init_cluster(replica: &Replica, services: &ServiceContext, bootstrap: Bootstrap, level: u32) -> Result<(), String> {
     match replica.initialize(bootstrap.members).await {
-        // A node that stopped halfway goes on from here.
+        // An interrupted initialization resumes here.
         Ok(()) | Err(raft::MembershipError::AlreadyInitialized) => {}
         Err(error) => return Err(format!("cannot initialize the cluster: {error}")),
     }
     loop {
         let command = Command::FoundAtLevel { founding: Box::new(bootstrap.founding.clone()), level };
         match services.submit_system("kit", command, ATTEMPT_TIMEOUT).await {
-            // A refusal says that it was founded before: by this node, before it stopped halfway.
+            // A refusal means that this node already initialized the cluster before it was interrupted.
             Ok((decided, _)) => {
                 tracing::info!(index = decided.index, founded = decided.answer.is_ok(), "the cluster is initialized");
                 return Ok(());

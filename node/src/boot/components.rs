@@ -1,4 +1,4 @@
-//! The parts that a node consists of, made from its settings and from what was opened.
+//! Builds a node's components from its configuration and its opened stores.
 
 use node_areas::{Features, NodeParts};
 use node_core::archive::Archive;
@@ -47,7 +47,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tonic::service::interceptor::InterceptedService;
 
-/// What answers other nodes that ask for this node's seal file and the keys in it.
+/// The state that serves peers' requests for this node's seal file and keys.
 pub(super) fn node_keys(local: &LocalNode, opened: &NodeStores) -> NodeKeys {
     NodeKeys {
         seal_store: local.seal_store.clone(),
@@ -57,7 +57,7 @@ pub(super) fn node_keys(local: &LocalNode, opened: &NodeStores) -> NodeKeys {
     }
 }
 
-/// The directory in which snapshots are made before they are saved elsewhere.
+/// Opens the directory in which snapshots are staged before upload.
 pub(super) fn open_backups(
     config: &Config,
     platform: &Platform,
@@ -73,7 +73,7 @@ pub(super) fn open_backups(
     backups.map(Arc::new).map_err(boot_error("open the directory of backups"))
 }
 
-/// Saves snapshots and settings to the backup location.
+/// Builds the component that saves snapshots and settings to the backup location.
 pub(super) fn backup_manager(
     config: &Config,
     local: &LocalNode,
@@ -90,7 +90,7 @@ pub(super) fn backup_manager(
     ))
 }
 
-/// What brings commands to the leader.
+/// Builds the component that forwards commands to the leader.
 pub(super) fn forwarder(
     replica: &Replica,
     channels: &PeerChannels,
@@ -102,7 +102,7 @@ pub(super) fn forwarder(
     Forwarder::new(replica.clone(), published.clone(), queue, client, contact)
 }
 
-/// The parts that all services for clients share.
+/// Builds the context that all client services share.
 pub(super) fn service_context(
     config: &Config,
     platform: &Platform,
@@ -150,7 +150,7 @@ pub(super) fn service_context(
     })
 }
 
-/// This node's part in a promotion of the standbys.
+/// Builds the component that promotes the standbys.
 pub(super) fn promoter(
     config: &Config,
     platform: &Platform,
@@ -240,7 +240,7 @@ pub(super) fn seal_service(
     }
 }
 
-/// What features get once the rest of the node exists.
+/// The components that features receive once the rest of the node exists.
 pub(super) fn for_features(
     config: &Config,
     health: &Arc<Health>,
@@ -258,7 +258,7 @@ pub(super) fn for_features(
     }
 }
 
-/// The services for other nodes: replication, commands for the leader, seal files, repair, greetings and fencing.
+/// The peer services, including replication, command forwarding, seal files, repair and fencing.
 pub(super) fn peer_routes(
     (greetings, standbys): (&Greetings, &Arc<Standbys>),
     queue: &mpsc::Sender<Submission>,

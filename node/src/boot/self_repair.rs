@@ -1,4 +1,4 @@
-//! What a running node does to keep itself whole.
+//! Starts the background tasks for integrity checks and self-repair.
 
 use node_core::caches::CacheTask;
 use node_core::config::Config;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// Starts it; it ends at `stop`.
+/// Spawns the tasks, which run until `stop`.
 pub(super) fn start(
     config: &Config,
     platform: &Platform,

@@ -1,4 +1,4 @@
-//! What a node does beside answering calls, in tasks that end with it.
+//! Spawns a node's background tasks, which stop with it.
 
 use node_areas::{FeatureContext, Features};
 use node_core::archive;
@@ -30,7 +30,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// Ends the node when its materialized state cannot be written, or not be read.
+/// Stops the node when its materialized state cannot be written or read.
 pub(super) fn watch_storage(tasks: &mut JoinSet<Result<(), String>>, materializer: &Materializer, stores: &Weak<Stores>) {
     let failures = [Some(materializer.watch_failure()), stores.upgrade().map(|stores| stores.watch_unusable())];
     for mut failure in failures.into_iter().flatten() {
@@ -41,7 +41,7 @@ pub(super) fn watch_storage(tasks: &mut JoinSet<Result<(), String>>, materialize
     }
 }
 
-/// Ends the node when its own log is an older one, and has others know when another's is.
+/// Stops the node if its Raft log has lost entries, and raises an alert if another member's has.
 pub(super) fn watch_logs(
     config: &Config,
     platform: &Platform,
@@ -56,7 +56,7 @@ pub(super) fn watch_logs(
     });
 }
 
-/// The leader's desk, which works while this node leads.
+/// Runs the proposer, which processes commands while this node is the leader.
 pub(super) fn start_proposer(
     proposer: Proposer,
     submissions: mpsc::Receiver<Submission>,
@@ -68,7 +68,7 @@ pub(super) fn start_proposer(
     });
 }
 
-/// Notes whether this node hears its cluster.
+/// Tracks whether this node is in contact with its cluster.
 pub(super) fn track_contact(replica: &Replica, tasks: &mut JoinSet<Result<(), String>>) -> Arc<Contact> {
     let contact = Arc::<Contact>::default();
     let monitor = contact.clone().monitor(replica.clone());
@@ -79,7 +79,7 @@ pub(super) fn track_contact(replica: &Replica, tasks: &mut JoinSet<Result<(), St
     contact
 }
 
-/// Saves snapshots while this node leads, where the settings say where.
+/// Starts the backup tasks. The leader saves snapshots if a backup location is configured.
 pub(super) fn start_backups(
     config: &Config,
     platform: &Platform,
@@ -88,7 +88,7 @@ pub(super) fn start_backups(
     tasks: &mut JoinSet<Result<(), String>>,
     (stop, stop_last): (&CancellationToken, &CancellationToken),
 ) {
-    // It goes on while the last requests are answered.
+    // Continuous backup keeps running while the last requests drain.
     spawn_until(stop_last, tasks, backup.clone().back_up_continuously());
     spawn_until(stop, tasks, backup.clone().keep_ownership());
     spawn_until(stop, tasks, backup.clone().keep_settings_saved());
@@ -100,7 +100,7 @@ pub(super) fn start_backups(
     spawn_until(stop, tasks, snapshots::run(manager));
 }
 
-/// Tells the others where this node is, goes by their time, and removes read nodes that have vanished.
+/// Announces this node's addresses to its peers, keeps its clock in agreement with theirs, and removes silent read nodes.
 pub(super) fn start_peer_sync(
     config: &Config,
     platform: &Platform,
@@ -130,7 +130,7 @@ pub(super) fn watch_standbys(
     spawn_until(stop, tasks, members::auto_promotion::run(engine.clone(), standbys.clone()));
 }
 
-/// Has people know before it hurts.
+/// Raises early alerts about health and backup problems.
 pub(super) fn watch_health(
     (health, backup): (&Arc<Health>, &Arc<BackupManager>),
     replica: &Replica,
@@ -141,7 +141,7 @@ pub(super) fn watch_health(
     spawn_until(stop, tasks, health_alerts::run(watch));
 }
 
-/// What the node does by itself, most of it while it leads.
+/// Starts the remaining background tasks. Most act only on the leader.
 pub(super) fn start_maintenance(
     platform: &Platform,
     replica: &Replica,
@@ -150,7 +150,7 @@ pub(super) fn start_maintenance(
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    // A node whose gate is closed does not lead for long.
+    // A node that accepts no requests gives up leadership.
     spawn_until(stop, tasks, leadership::step_down_while_closed(replica.clone(), services.gate.clone()));
     spawn_until(stop, tasks, leadership::prefer_healthy_zone(replica.clone()));
     spawn_until(stop, tasks, members::liveness::watch(outages.clone(), services.engine.clone(), replica.clone()));
@@ -203,7 +203,7 @@ pub(super) fn start_features(
     Ok(Arc::new(features))
 }
 
-/// Takes new certificates as they come, and has people know before one expires.
+/// Reloads changed certificates, and alerts before one expires.
 pub(super) fn watch_certificates(
     certificates: &Arc<Certificates>,
     platform: &Platform,

@@ -1,4 +1,4 @@
-//! The other members, as this machine reaches them, and what time it is there.
+//! Checks that the other members are reachable, and that their clocks agree with this machine's.
 
 use super::Finding;
 use hyper_util::rt::TokioIo;
@@ -17,13 +17,13 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::{Endpoint, Uri};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
-/// How long one member may take.
+/// Timeout for each probe of a member.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// Answers carry whole seconds.
+/// The resolution of the `Date` header.
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(super) async fn check_all(config: &Config, platform: &Platform) -> Vec<Finding> {
-    // A node that has never run knows nobody yet.
+    // A node that has never run has no address book yet.
     let known = address_book::read(&*platform.disk, &config.node.data).unwrap_or_default();
     let others = known.into_iter().filter(|(id, _)| *id != config.node.id);
     let checks = others.map(|(id, member)| async move {
@@ -66,7 +66,7 @@ fn compare_clocks(id: u64, remote_s: u64, local_s: u64) -> Finding {
     Finding::warning("clock", format!("this machine's clock is {skew_s} s {direction} that of node {id}"), fix)
 }
 
-/// The time that a member's answer carries, in seconds since 1970.
+/// Reads a member's time from its `Date` header, in Unix seconds.
 async fn remote_time(config: &Config, address: &str) -> Result<u64, Box<dyn Error + Send + Sync>> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']).to_owned();
     let name = ServerName::try_from(host).map_err(|error| error.to_string())?;

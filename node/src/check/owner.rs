@@ -1,4 +1,4 @@
-//! Whose the node's files are. What root copied or restored may be closed to the user who runs the node.
+//! Checks file ownership. Files that root copied or restored may be unreadable for the node's user.
 
 use super::Finding;
 use node_core::config::Config;
@@ -8,21 +8,21 @@ use rustix::io::Errno;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// Folders below the data directory that people put back by hand: `data/wal`, `data/state/production`.
+/// Deep enough for the directories that operators restore by hand: `data/wal`, `data/state/production`.
 const DEPTH: u32 = 2;
-/// So many files are named.
+/// Maximum number of files named in the message.
 const LISTED_MAX: usize = 4;
 
-/// Who is to use the files.
+/// The user for whom access is checked.
 #[derive(Clone, Copy)]
 enum User {
     /// The user who runs this program.
     Current,
-    /// This one, who owns the data: root runs this program, and may read everything.
+    /// The uid that owns the data. Used when root, who can read everything, runs the check.
     Owner(u32),
 }
 
-/// The node's user; none where nobody can tell. A volume that belongs to root is opened to others by its group.
+/// The node's user, or `None` if unknown: a root-owned volume may grant access through its group.
 fn node_user(data: &Path) -> Option<User> {
     if !rustix::process::geteuid().is_root() {
         return Some(User::Current);
@@ -72,7 +72,7 @@ fn is_unreadable(path: &Path, user: User) -> bool {
 fn find_unreadable(directory: &Path, user: User, depth: u32, unreadable: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(directory).into_iter().flatten().filter_map(Result::ok) {
         let path = entry.path();
-        // A volume's own folder is always root's.
+        // This directory always belongs to root.
         if entry.file_name() == "lost+found" {
             continue;
         }

@@ -1,4 +1,4 @@
-//! A way out of the process that holds nobody up: lines wait in a queue, and a thread of its own writes them.
+//! Non-blocking output: lines are queued, and a dedicated thread writes them.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
 use std::time::Duration;
 
-/// Lines that may wait; what comes on top is counted and left out.
+/// Further lines are counted and dropped.
 const QUEUE_MAX: usize = 4096;
-/// How often it is looked whether there is room for the last lines.
+/// How often a flush retries while the queue is full.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Takes lines, and never waits for whoever reads them.
+/// A bounded queue of output lines. Adding a line never blocks.
 #[derive(Clone)]
 pub struct LineQueue {
     queue: SyncSender<Job>,
@@ -22,25 +22,25 @@ pub struct LineQueue {
 
 enum Job {
     Line(Vec<u8>),
-    /// Answered when everything before it was written, or could not be.
+    /// Acknowledged once all earlier lines were written or have failed.
     Flush(SyncSender<()>),
 }
 
 impl LineQueue {
-    /// Leads to standard output.
+    /// Creates a queue that writes to standard output.
     #[must_use]
     pub fn stdout() -> LineQueue {
         LineQueue::from_fd(io::stdout().as_fd(), |_| ())
     }
 
-    /// Leads to standard error. How many lines were left out is logged once there is room again.
+    /// Creates a queue that writes to standard error. The number of dropped lines is logged once the queue is empty.
     #[must_use]
     pub(super) fn stderr() -> LineQueue {
         let report = |lost| tracing::warn!(lost, "log lines were dropped here because the log's reader did not keep up");
         LineQueue::from_fd(io::stderr().as_fd(), report)
     }
 
-    /// By a descriptor of its own: the standard library's has a lock, which a write that hangs would keep from everybody else.
+    /// Uses a duplicate descriptor: a blocked write would otherwise hold the standard library's lock.
     fn from_fd(file: impl AsFd, report_lost: impl Fn(u64) + Send + 'static) -> LineQueue {
         match file.as_fd().try_clone_to_owned() {
             Ok(fd) => LineQueue::spawn(File::from(fd), report_lost),
@@ -57,7 +57,7 @@ impl LineQueue {
         LineQueue { queue, lost }
     }
 
-    /// Writes a line for people, soon.
+    /// Queues `text` and a line break.
     pub fn print_line(&self, text: &str) {
         self.push(format!("{text}\n").into_bytes());
     }
@@ -68,14 +68,15 @@ impl LineQueue {
         }
     }
 
-    /// Waits until everything is written, about `patience` at most for room and for the writing each.
+    /// Waits until all queued lines are written: at most about `timeout` for space in the queue, and as long again for the
+    /// writes.
     pub fn flush(&self, timeout: Duration) {
         let (ack, done) = sync_channel(1);
         let mut job = Job::Flush(ack);
         for _ in 0..timeout.as_millis() / POLL_INTERVAL.as_millis() {
             match self.queue.try_send(job) {
                 Err(TrySendError::Full(unsent)) => job = unsent,
-                // It is told, or there is nobody to tell any more.
+                // The job was queued, or the writer thread is gone.
                 _ => {
                     let _ = done.recv_timeout(timeout);
                     return;
@@ -86,12 +87,12 @@ impl LineQueue {
     }
 }
 
-/// Writes what comes until nobody can send any more. What cannot be written is gone: a log ends no node.
+/// Writes lines until all senders are dropped. Write errors are ignored, because logging must not stop the node.
 fn write_loop(mut writer: impl Write, jobs: &Receiver<Job>, lost: &AtomicU64, report_lost: impl Fn(u64)) {
     loop {
         let job = match jobs.try_recv() {
             Err(TryRecvError::Empty) => {
-                // There is room now, for this line as well.
+                // The queue is empty, so the warning fits too.
                 match lost.swap(0, Ordering::Relaxed) {
                     0 => {}
                     lost => report_lost(lost),

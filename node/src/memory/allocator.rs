@@ -15,7 +15,8 @@ use zeroizing_alloc::ZeroAlloc;
 const PAGE_BYTES: usize = 4096;
 /// From this size on, only the pages of a block that hold something are overwritten.
 const SPARSE_BYTES: usize = 256 << 10;
-/// From this size on, a block is a mapping of its own. mimalloc would clear a reused block by writing to it.
+/// Blocks of at least this size get a dedicated `mmap`. mimalloc would clear a reused block by writing to it, which makes its
+/// pages resident.
 const MAPPED_BYTES: usize = 2 << 20;
 /// Every block of mimalloc has this alignment.
 const WORD_BYTES: usize = size_of::<usize>();
@@ -101,7 +102,7 @@ fn map(bytes: usize) -> *mut u8 {
     if block == libc::MAP_FAILED { null_mut() } else { block.cast() }
 }
 
-/// Reading a page that was never written takes no memory.
+/// Zeroes only the pages that contain data. Checking a page that was never written does not make it resident.
 ///
 /// # Safety
 /// `block` must be valid for reading and writing `bytes` bytes.

@@ -14,7 +14,7 @@ const LENGTHS: usize = BYTES_MAX / STEP_BYTES;
 /// Mappings of one length that are kept.
 const SLOTS: usize = 8;
 
-/// Zeroed mappings that nobody uses, by length. An empty slot is null.
+/// Unused, zeroed mappings, by length. An empty slot is null.
 pub(super) struct SpareMappings([[AtomicPtr<u8>; SLOTS]; LENGTHS]);
 
 /// The length of the mapping for a block, if blocks of its size are reused.

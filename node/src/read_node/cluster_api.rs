@@ -50,7 +50,8 @@ impl ClusterApi {
             return Ok(());
         }
         let peer_address = advertised_address(&member.peer_address, &leader.address).await?;
-        // Until the leader removed it, it would block key rotation, and a crash loop would use up the limit on read nodes.
+        // Remove crashed predecessors now. They would block key rotation until the leader removes them, and a crash loop would
+        // exhaust the limit on read nodes.
         for crashed in read_nodes_at(&status, &peer_address) {
             leader.send(Method::DELETE, &format!("/cluster/members/{crashed}"), None).await?;
         }

@@ -1,4 +1,4 @@
-//! Accessors: what names a token or a secret id without being it.
+//! Resolves accessors: the non-secret identifiers of tokens and secret ids.
 
 use proto_client::{Client, v1};
 
@@ -7,10 +7,10 @@ use crate::exit::{ErrorContext, Exit, Failure};
 /// What tokens, secret ids and wrapping tokens start with.
 const PREFIXES: [&str; 3] = ["hf_", "hfs_", "hfw_"];
 
-/// The accessor, unless it is what it should name: that stays on this machine.
+/// Rejects a credential given instead of its accessor, so that it is not sent.
 ///
 /// # Errors
-/// When it starts as a token, a secret id or a wrapping token does. It is not quoted.
+/// If `text` has the prefix of a token, a secret id or a wrapping token. The error does not quote it.
 fn reject_credential(text: &str) -> Result<&str, Failure> {
     if !PREFIXES.iter().any(|prefix| text.starts_with(prefix)) {
         return Ok(text);
@@ -26,13 +26,13 @@ const LIST_HINT: &str = "`holdfast token list` shows each token's accessor";
 
 /// Hexadecimal digits of a whole accessor.
 const DIGITS: usize = 24;
-/// Fewer say too little.
+/// The shortest accepted prefix.
 const DIGITS_MIN: usize = 4;
 
-/// The whole accessor of a token that is named by the first digits of it.
+/// Expands a prefix to a token's full accessor.
 ///
 /// # Errors
-/// When it is a token itself, or several accessors begin so.
+/// If `text` is a token or is malformed, or if a prefix matches no accessor or several.
 pub(crate) async fn resolve_token(client: &Client, text: &str) -> Result<String, Failure> {
     reject_credential(text)?;
     if !text.is_empty() && text.len() != DIGITS && !is_prefix(text) {
@@ -46,10 +46,10 @@ pub(crate) async fn resolve_token(client: &Client, text: &str) -> Result<String,
         .map_err(|failure| failure.or_hint(Some(LIST_HINT.to_owned())))
 }
 
-/// As `of_token`, for a secret id of a machine.
+/// Like `resolve_token`, for a machine's secret id.
 ///
 /// # Errors
-/// When it is a secret id itself, or several accessors begin so.
+/// If `text` is a secret id, or if a prefix matches no accessor or several.
 pub(crate) async fn resolve_secret_id(client: &Client, machine: &str, text: &str) -> Result<String, Failure> {
     reject_credential(text)?;
     if !is_prefix(text) {
@@ -60,7 +60,7 @@ pub(crate) async fn resolve_secret_id(client: &Client, machine: &str, text: &str
     unique_match(text, found.secret_ids.into_iter().map(|secret_id| secret_id.accessor))
 }
 
-/// People try the token's name. Any other text may be a secret, and is not quoted.
+/// Suggests the accessor if `text` is a token's name. Any other text may be a secret, and is not quoted.
 async fn not_an_accessor(client: &Client, text: &str) -> Failure {
     let tokens = client.tokens().list(v1::ListTokensRequest {}).await.map(|list| list.tokens).unwrap_or_default();
     let named: Vec<&str> = tokens.iter().filter(|token| token.principal == text).map(|token| token.accessor.as_str()).collect();

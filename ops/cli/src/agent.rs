@@ -21,7 +21,7 @@ use crate::{
     templates::{Template, Writer, groups},
 };
 
-/// Timers stand still while a machine is suspended, so a long wait looks at the clock this often.
+/// Timers stop while a machine is suspended, so a long wait checks the clock this often.
 const SLEEP_MS_MAX: u64 = 30_000;
 
 /// Why the wait between two rounds has ended.
@@ -56,11 +56,11 @@ impl Agent {
         last.map_or(Ok(()), Err)
     }
 
-    /// Runs until it is told to stop. `reload` gives the templates again after SIGHUP.
+    /// Runs until a stop signal. `reload` reloads the templates after SIGHUP.
     pub(crate) async fn run(mut self, reload: impl Fn() -> Result<Vec<Template>, Failure>) -> Result<(), Failure> {
         let (mut signals, mut watcher, mut backoff) = (Signals::listen_for_control()?, Watcher::default(), RETRY);
         if !self.tokens.can_log_in() {
-            // A token that is refused from the start is a mistake in the settings, so no replacement is waited for.
+            // A token that is rejected at startup is a configuration error, so fail instead of waiting for a replacement.
             self.tokens.client(&self.settings).await.err().filter(|failure| !is_temporary(failure)).map_or(Ok(()), Err)?;
         }
         loop {
@@ -89,7 +89,8 @@ impl Agent {
         self.forget_login();
         if self.tokens.can_log_in() || is_temporary(&failure) {
             self.warn(&failure);
-            // At most 30 s in an outage: after it, an agent that follows this one's token file waits only 45 s for a new token.
+            // Halve the pause during an outage, to at most 30 s. Another agent may read this agent's token file, and waits only
+            // 45 s for a new token after the outage.
             tokio::time::sleep(if failure.exit == Exit::Unavailable { pause / 2 } else { pause }).await;
             return Ok(());
         }
@@ -158,7 +159,8 @@ impl Agent {
             }
         }
         if failures.is_empty() {
-            // Before the commands: one that reloads a service which starts after this one would wait for ever.
+            // Notify before running the commands. A command that reloads a service ordered after this agent would otherwise
+            // deadlock.
             notify_ready();
         }
         for group in written {
@@ -167,13 +169,13 @@ impl Agent {
         (reader.read_set, failures)
     }
 
-    /// Leases end with their token, so the next login needs new ones.
+    /// Leases are revoked with their token, so the next login needs new ones.
     fn forget_login(&mut self) {
         self.tokens.forget();
         self.leases = Leases::default();
     }
 
-    /// Revokes the agent's token, unless an application still uses credentials that would end with it.
+    /// Revokes the agent's token, unless an application still uses credentials that would be revoked with it.
     async fn finish(&mut self) {
         if self.leases.is_empty()
             && let Err(failure) = self.tokens.log_out().await
@@ -211,7 +213,7 @@ async fn sleep_until(due_ms: Option<u64>) {
 /// Tells systemd that every file exists (sd_notify(3)).
 fn notify_ready() {
     if let (Some(path), Ok(socket)) = (std::env::var_os("NOTIFY_SOCKET"), UnixDatagram::unbound()) {
-        // A message that is lost shows as a start timeout.
+        // Ignore errors: systemd reports a lost notification as a start timeout.
         let _ = socket.set_nonblocking(true).and_then(|()| socket.send_to(b"READY=1", path));
     }
 }

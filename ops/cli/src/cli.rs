@@ -1,4 +1,4 @@
-//! The command line: what all commands share, and how one is found and run. The commands are in `commands`.
+//! Parses the command line and runs the command. The commands themselves are in `commands`.
 
 use std::{
     any::TypeId,
@@ -56,7 +56,7 @@ pub(crate) struct Cli {
     edit_mode: Option<output::edits::Mode>,
 }
 
-/// The tree as it is declared, which parses every command line in the end.
+/// The declared command tree, which does the final parse of every command line.
 pub(crate) fn command() -> clap::Command {
     extend(Cli::command())
 }
@@ -82,8 +82,8 @@ pub(crate) fn manual_command() -> clap::Command {
     help::for_manual(spelling::manual_tree(command()))
 }
 
-/// Files and folders may begin with `~`: a shell does not put the home directory there behind `=`, and a folder called `~` is hard to remove.
-/// In a list a blank may stand behind each comma: `--tag 'billing, critical'`.
+/// Makes value parsers lenient. A leading `~` in a path is expanded: a shell does not do that after `=`, and a directory named
+/// `~` is hard to remove. List items are trimmed: `--tag 'billing, critical'`.
 fn with_lenient_values(command: clap::Command) -> clap::Command {
     let adapt = |argument: Arg| {
         let is_empty = |text: String| trim_value(&text).is_empty();
@@ -93,7 +93,7 @@ fn with_lenient_values(command: clap::Command) -> clap::Command {
             let path = PathBufValueParser::new().map(|path| expand_home(&path));
             if has_variable { argument.value_parser(Unquoted(path)) } else { argument.value_parser(path) }
         } else if kind == TypeId::of::<String>() && argument.get_value_delimiter().is_some() {
-            // A list is divided before it is read: quotes around all of it stand at its first and last part.
+            // A list is split before it is parsed, so quotes around the whole list end up on its first and last item.
             let quotes: &[char] = if has_variable { &['"', '\''] } else { &[] };
             argument.value_parser(StringValueParser::new().map(move |text| text.trim().trim_matches(quotes).to_owned()))
         } else {
@@ -103,12 +103,12 @@ fn with_lenient_values(command: clap::Command) -> clap::Command {
     command.mut_args(adapt).mut_subcommands(with_lenient_values)
 }
 
-/// A variable that is set to nothing counts as not set, as Compose (`${X:-}`) and CI mean it.
+/// Treats an empty environment variable as unset, as Compose (`${X:-}`) and CI systems intend.
 fn ignore_empty_env(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg {
     if argument.get_env().is_some_and(is_empty) { argument.env(None::<&'static str>) } else { argument }
 }
 
-/// The command line, and which noun or verb it begins with.
+/// Parses the arguments, and also returns the name of the top-level subcommand.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
     let arguments = commands::import::disambiguate_vault_file(arguments.into_iter().collect());
     suggestions::single_dash_error(&arguments, command).map_or(Ok(()), Err)?;
@@ -140,7 +140,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     Ok((Cli { globals, command, has_environment_flag: invocation.has_global("env"), entry: line.entry, edit_mode }, noun))
 }
 
-/// Reads a command line in the standard spellings, after the declared tree has answered it with `declared_error`.
+/// Parses a command line in the standard spellings, after the declared tree has rejected it with `declared_error`.
 fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Translation, clap::Error> {
     let tree = standard_command();
     let named = CommandPath::find(&tree, arguments);
@@ -167,18 +167,18 @@ fn subcommand_help(arguments: &[OsString], tree: clap::Command) -> Option<clap::
     result.filter(|error| error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand)
 }
 
-/// Says what is wrong with the arguments, or shows the help that was asked for.
+/// Prints a usage error or the requested help, and returns the exit code.
 pub(crate) fn print_error(error: &clap::Error) -> ExitCode {
     if error.use_stderr() {
         output::to_stderr(reword_errors(error.render().ansi().to_string()).trim_end());
     } else {
-        // Its reader may have gone.
+        // The pipe may be closed.
         let _ = error.print();
     }
     ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8))
 }
 
-/// What the parser of numbers says is for programmers.
+/// Replaces Rust's integer parse errors with messages for users.
 fn reword_errors(text: String) -> String {
     [
         ("invalid digit found in string", "write a whole number"),
@@ -190,10 +190,10 @@ fn reword_errors(text: String) -> String {
     .fold(text, |text, (from, to)| text.replace(from, to))
 }
 
-/// Does what the command line asks for; `noun` is what it is about.
+/// Runs the parsed command. `noun` is the name of the top-level subcommand.
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
     let mut session = session(&cli)?;
-    // Some CI runners give their jobs a terminal, at which nobody answers.
+    // Check for CI explicitly, because some CI runners give unattended jobs a terminal.
     let is_unattended = session.yes || crate::settings::is_ci();
     session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, is_unattended, commands::is_confirmed).into());
     let result = commands::dispatch(cli.command, &session, manual_command).await;
@@ -209,8 +209,8 @@ pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
 
 fn session(cli: &Cli) -> Result<Session, Failure> {
     let mut session = match &cli.command {
-        // These need no settings, and work where a profile is broken: a ticket says itself where its cluster is, and the user who owns a
-        // node's data may not read the profile of whoever became him.
+        // These need no settings, and must work with a broken profile: a ticket contains its cluster's address, and after `sudo`
+        // the owner of a node's data may be unable to read the invoking user's profile.
         Command::Program(_)
         | Command::Init(_)
         | Command::Install(_)

@@ -1,4 +1,4 @@
-//! The commands: a file for each noun, with its arguments and what it does with them, and the list of all.
+//! The list of commands and their dispatch. Each command has a module with its arguments and implementation.
 
 pub(crate) mod agent;
 pub(crate) mod alert;
@@ -89,7 +89,7 @@ macro_rules! commands {
             Update(Box<edits::Update>),
         }
 
-        /// Adds only the top-level commands whose names are among `words`.
+        /// Adds only the top-level commands that `words` names.
         pub(crate) fn with_named(mut root: clap::Command, words: &[&str]) -> clap::Command {
             $({
                 #[derive(Subcommand)]
@@ -276,7 +276,7 @@ commands! {
     Program(program::Command),
 }
 
-/// Does what the command says. `tree` gives the whole command line, for the manual.
+/// Runs a command. `tree` builds the whole command tree, for the manual.
 pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> clap::Command) -> Result<(), Failure> {
     match command {
         Command::Get(command) => command.run(session).await,
@@ -346,7 +346,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
     }
 }
 
-/// Asks before what cannot be undone.
+/// Asks for confirmation of an irreversible action.
 fn confirm(session: &Session, question: &str) -> Result<(), Failure> {
     if session.yes || session.out.is_dry_run() {
         return Ok(());
@@ -364,20 +364,20 @@ pub(crate) fn is_confirmed(question: &str) -> Result<bool, Failure> {
     Ok(matches!(answer.to_lowercase().as_str(), "y" | "yes"))
 }
 
-/// So many secrets, in words.
+/// Formats a count: `1 secret`, `2 secrets`.
 fn count_secrets(count: usize) -> String {
     format!("{count} {}", if count == 1 { "secret" } else { "secrets" })
 }
 
-/// The most entries that one page may hold.
+/// Maximum entries per page.
 const PAGE_ENTRIES_MAX: u32 = 10_000;
 
-/// Every secret below a folder that is not deleted, page by page.
+/// Lists all secrets below a folder, except deleted ones.
 async fn secrets_below(client: &Client, environment: &str, prefix: &str) -> Result<Vec<v1::SecretSummary>, Failure> {
     all_below(client, environment, prefix, false).await
 }
 
-/// As `secrets_below`, with those that are deleted where they are wanted.
+/// Like `secrets_below`, optionally with deleted secrets.
 async fn all_below(
     client: &Client,
     environment: &str,
@@ -387,7 +387,7 @@ async fn all_below(
     list_below(client, environment, prefix, v1::ListRequest { include_deleted, ..Default::default() }, |entry| entry.secret).await
 }
 
-/// What `select` keeps of each entry, from all pages of a recursive listing.
+/// Lists a folder recursively through all pages, and filters and maps the entries with `select`.
 async fn list_below<T>(
     client: &Client,
     environment: &str,

@@ -1,5 +1,5 @@
-//! Completion of what only the cluster knows: environments, folders, secrets, keys and leases. Files and programs are completed here, too: a
-//! shell leaves them to whoever completes the rest. The shell asks this program for it.
+//! Dynamic shell completion of environments, folders, secrets, keys and leases, which are fetched from the cluster. Files and
+//! programs are completed here too, because the shell delegates all completion to this program.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -22,12 +22,12 @@ use crate::{
     spelling,
 };
 
-/// The longest that a shell waits for an answer.
+/// The timeout of a request for candidates, during which the shell waits.
 const TIMEOUT: Duration = Duration::from_millis(1500);
-/// Most candidates that are offered.
+/// The maximum number of candidates.
 const CANDIDATES_MAX: u32 = 200;
 
-/// Answers a shell that asks, and ends; does nothing where none does.
+/// If a shell has requested completions, prints them and exits. Otherwise does nothing.
 pub(crate) fn complete_if_requested() {
     CompleteEnv::with_factory(|| spelling::standard_tree(with_completers(cli::command())))
         .var(COMPLETE_VARIABLE)
@@ -35,7 +35,7 @@ pub(crate) fn complete_if_requested() {
         .complete();
 }
 
-/// The tree, each argument with what completes it.
+/// Attaches completers to the arguments in the command tree.
 fn with_completers(root: clap::Command) -> clap::Command {
     let root = root.mut_args(|argument| with_completer("", argument));
     root.mut_subcommands(|noun| {
@@ -73,7 +73,7 @@ fn is_file_argument(argument: &Arg) -> bool {
     argument.get_value_names().is_some_and(|names| names.iter().any(|name| *name == "FILE"))
 }
 
-/// `@FILE` and `NAME=@FILE`. bash takes the sign for a word of its own, and asks for what follows it.
+/// Completes `@FILE` and `NAME=@FILE`. bash treats `@` as a separate word, and requests completions for the text after it.
 fn sources(current: &OsStr) -> Vec<CompletionCandidate> {
     let text = current.to_string_lossy();
     match text.rfind('@') {
@@ -87,7 +87,7 @@ fn sources(current: &OsStr) -> Vec<CompletionCandidate> {
     }
 }
 
-/// Programs for the first word, files for all that follow it.
+/// Completes files, and for the first word also programs on `PATH`.
 fn programs(current: &OsStr) -> Vec<CompletionCandidate> {
     let matches = cli::command().ignore_errors(true).try_get_matches_from(words()).ok();
     let run = matches.as_ref().and_then(|matches| matches.subcommand_matches("run"));
@@ -153,7 +153,7 @@ fn leases(current: &OsStr) -> Vec<CompletionCandidate> {
     matching_candidates(names, current)
 }
 
-/// What is in the folder that is being typed.
+/// Lists the folder of the path being typed.
 fn entries(current: &OsStr) -> Vec<String> {
     let typed = current.to_string_lossy();
     let folder = typed.rfind('/').map_or("", |end| &typed[..=end]).to_owned();
@@ -171,7 +171,7 @@ fn matching_candidates(names: Vec<String>, current: &OsStr) -> Vec<CompletionCan
     names.into_iter().filter(|name| name.starts_with(&*typed)).map(CompletionCandidate::new).collect()
 }
 
-/// What stands on the command line that is completed.
+/// Returns the words of the command line being completed.
 fn words() -> impl Iterator<Item = OsString> {
     std::env::args_os().skip_while(|word| word != "--").skip(1)
 }
@@ -184,8 +184,8 @@ fn session() -> Option<Session> {
     Session::new(Globals { timeout: Some(TIMEOUT), quiet: true, ..globals }, &variable).ok()
 }
 
-/// Asks the cluster that the words on the command line so far, the variables and the profile name. Nothing where it does not answer: a
-/// shell has no place for errors.
+/// Runs `query` against the cluster selected by the partial command line, environment variables and profile. Returns an empty
+/// list on failure, because completion cannot display errors.
 fn query_cluster(query: impl AsyncFnOnce(Client, Option<String>) -> Option<Vec<String>>) -> Vec<String> {
     let Some(session) = session() else { return Vec::new() };
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return Vec::new() };

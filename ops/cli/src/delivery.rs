@@ -1,7 +1,7 @@
-//! What `run`, `template`, `agent` and `session` share: reading secrets for a program, and noticing when they change.
+//! Shared by `run`, `template`, `agent` and `session`: reads secrets for a program, and detects when they change.
 //!
-//! A [`Reader`] reads from the cluster or from an offline cache. It notes what was asked for (its [`Interest`], which a [`Watcher`]
-//! follows) and what it got (its [`Snapshot`], which a development session caches).
+//! A [`Reader`] reads from the cluster or from an offline cache. It records the requested secrets (its [`ReadSet`], which a
+//! [`Watcher`] watches) and the results (its [`Snapshot`], which a development session caches).
 
 mod leases;
 mod reader;

@@ -1,11 +1,11 @@
-//! Documents that people and other programs write: text, dotenv, JSON, YAML, TOML.
+//! Parsers and writers for user-supplied documents: text, dotenv, JSON, YAML, TOML.
 //!
-//! A value stays what was typed: nothing is rounded, resolved or filled in. What cannot be read is refused with its place.
+//! Values are preserved as written: nothing is rounded, resolved or interpolated. Parse errors include their position.
 //!
 //! # These modules never
 //! quote a value in an error, because it may be a secret. Names are quoted.
 
-// With their places, because the fuzz targets (`chaos/fuzz`) take this file from where it is.
+// The paths are explicit because the fuzz targets (`chaos/fuzz`) include this file with `#[path]`.
 #[path = "documents/deserialize.rs"]
 pub(crate) mod deserialize;
 #[path = "documents/dotenv.rs"]
@@ -32,12 +32,12 @@ use std::{collections::HashMap, fmt};
 
 pub(crate) use proto_text::{LineCursor, line_column, nearest};
 
-/// Why a document cannot be used, and where. Holds no value.
+/// An error in a document, with its position. Never contains a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ParseError {
-    /// From 1; 0 where the place is not known.
+    /// 1-based; 0 if the position is unknown.
     pub(crate) line: usize,
-    /// From 1; 0 where the whole line is meant.
+    /// 1-based; 0 if the error applies to the whole line.
     pub(crate) column: usize,
     pub(crate) reason: String,
 }
@@ -47,7 +47,7 @@ impl ParseError {
         ParseError { line, column, reason: reason.into() }
     }
 
-    /// The flaw at a place, unless it has one already.
+    /// Sets the position, unless the error already has one.
     pub(crate) fn or_at(self, line: usize, column: usize) -> ParseError {
         if self.line == 0 { ParseError { line, column, ..self } } else { self }
     }
@@ -66,53 +66,53 @@ impl fmt::Display for ParseError {
 
 impl std::error::Error for ParseError {}
 
-/// What a reader of documents does that its writer may not expect.
+/// A parsing result that the document's author may not expect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Warning {
-    /// Text behind a value without quotes was taken for a comment.
+    /// Text after an unquoted value was treated as a comment.
     Comment,
-    /// A value without quotes begins with `#`, which other readers take for a comment.
+    /// An unquoted value begins with `#`, which other parsers treat as a comment.
     NumberSign,
     /// A backslash joins a line of a value with the next.
     LineContinuation,
-    /// `${NAME}`, or the mark of a template, is kept as it is.
+    /// `${NAME}` or a template placeholder is kept unexpanded.
     Reference,
-    /// A list is kept as the text of its JSON.
+    /// A list is stored as JSON text.
     List,
-    /// Of a Kubernetes Secret only the data are taken.
+    /// Only the data of a Kubernetes Secret is imported.
     Manifest,
-    /// A value ends or begins as only a shell or a list has it.
+    /// A value begins or ends with shell or list syntax.
     ShellSyntax,
-    /// A value in quotes goes on over what look like further names with values.
+    /// A quoted value spans lines that look like further assignments.
     SpansEntries,
-    /// A value holds a sign that nobody sees.
+    /// A value contains an invisible character.
     Invisible,
-    /// A value looks like what a spreadsheet makes of a long number.
+    /// A value looks like a long number that a spreadsheet has rounded.
     Rounded,
-    /// A value stood in a formula that only keeps it a text.
+    /// A value was unwrapped from a text formula, such as `="007"`.
     Formula,
     /// A table has more columns than a name and a value.
     ExtraColumns,
-    /// A value looks like what is shown in the place of one.
+    /// A value looks like a redaction placeholder.
     Masked,
-    /// One line ends with a line break, as YAML's `|` gives it.
+    /// A single-line value ends with a line break, as YAML's `|` produces.
     TrailingNewline,
-    /// A key has `\n` as two signs where its line breaks belong.
+    /// A PEM key contains a literal `\n` instead of line breaks.
     EscapedNewline,
-    /// A line break or a tab stands where a Windows path has a backslash.
+    /// A value has a line break or tab where a backslash was probably meant, as in a Windows path.
     LostBackslash,
 }
 
-/// A remark and its line.
+/// Warnings with their line numbers.
 pub(crate) type Warnings = Vec<(Warning, usize)>;
 
-/// The names of a document of lines, each with its line.
+/// The names defined so far in a line-based document, with their line numbers.
 #[derive(Default)]
 pub(crate) struct Names(HashMap<String, usize>);
 
 impl Names {
     /// # Errors
-    /// When the name stands somewhere already.
+    /// If the name is already defined.
     pub(crate) fn add(&mut self, name: &str, line: usize) -> Result<(), ParseError> {
         match self.0.insert(name.to_owned(), line) {
             Some(first) => Err(ParseError::new(line, 0, format!("{name} is already defined on line {first}"))),
@@ -125,23 +125,24 @@ impl Names {
     }
 }
 
-/// Why a value is refused that a word processor or a web page has put quotes around.
+/// The error for a value in the curly quotes of a word processor or web page.
 const TYPOGRAPHIC_QUOTE: &str = "the value begins with a typographic quote: write ' or \" around it";
 
-/// Whether some program would fill in a part of the text: a shell, Compose, Spring, Jinja, Helm or ERB. Or all of it: 1Password, vals, Vault's
-/// operators, Azure.
+/// Whether the text contains a placeholder (shell, Compose, Spring, Jinja, Helm, ERB), or is a secret reference (1Password, vals,
+/// Vault's operators, Azure).
 pub(crate) fn has_reference(text: &str) -> bool {
     let delimiters = [("${", "}"), ("$(", ")"), ("{{", "}}"), ("<%", "%>")];
     delimiters.iter().any(|(open, close)| text.split_once(open).is_some_and(|(_, rest)| rest.contains(close)))
         || ["op://", "ref+", "vault:secret/", "@Microsoft.KeyVault("].iter().any(|start| text.starts_with(start))
 }
 
-/// Whether a text of one line ends with line breaks, which few people mean. Longer texts, such as keys, usually end so and do not count.
+/// Whether single-line text ends with a line break, which is rarely intended. Multi-line text, such as a key, usually does and is
+/// exempt.
 pub(crate) fn has_stray_newline(text: &str) -> bool {
     text.ends_with('\n') && !text.trim_matches(['\r', '\n']).contains('\n')
 }
 
-/// What a text on a page leaves around a document that was copied from it: the fence of a block of code.
+/// Returns an error if the text starts with a Markdown code fence, left over from copying it.
 fn code_fence_error(text: &str) -> Option<ParseError> {
     text.trim_start()
         .starts_with("```")

@@ -1,4 +1,4 @@
-//! How the program ends: exit codes, and errors that say what failed, why and, if that is known, what to do next.
+//! Exit codes, and errors that say what failed, why and, if known, what to do next.
 
 pub(crate) mod cause;
 
@@ -9,7 +9,7 @@ use tonic::Code;
 
 pub(crate) use self::cause::Cause;
 
-/// What a script may rely on.
+/// Exit codes, which are a stable interface for scripts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
     Ok = 0,
@@ -23,13 +23,13 @@ pub(crate) enum Exit {
     Integrity = 8,
     Partial = 9,
     OverLimit = 10,
-    /// `scan` alone.
+    /// Only for `scan`.
     SecretsFound = 11,
-    /// `posture` alone.
+    /// Only for `posture`.
     PostureFindings = 12,
-    /// `run` alone: as shells say it.
+    /// Only for `run`; follows the shell convention.
     CannotStart = 126,
-    /// `run` alone: as shells say it.
+    /// Only for `run`; follows the shell convention.
     NoProgram = 127,
 }
 
@@ -63,7 +63,7 @@ impl Exit {
             Code::PermissionDenied => Exit::Denied,
             Code::Unauthenticated => Exit::NotAuthenticated,
             Code::Aborted | Code::AlreadyExists | Code::FailedPrecondition => Exit::Conflict,
-            // The node is of an earlier release.
+            // The node runs an earlier release.
             Code::Unimplemented => Exit::Conflict,
             Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => Exit::Unavailable,
             Code::ResourceExhausted => Exit::OverLimit,
@@ -73,7 +73,7 @@ impl Exit {
         }
     }
 
-    /// A path that cannot be used is the user's to correct. A disk that fails or is full is not.
+    /// An unusable path is a usage error. A failing or full disk is not.
     pub(crate) fn from_io(error: &io::Error) -> Exit {
         use io::ErrorKind as Kind;
         match error.kind() {
@@ -85,16 +85,16 @@ impl Exit {
     }
 }
 
-/// Why a command did not do all that was asked.
+/// The error of a command that failed wholly or in part.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) exit: Exit,
     what: String,
     why: String,
     cause: Cause,
-    /// Advice that is more specific than that of the cause.
+    /// Overrides the default advice of `cause`.
     hint: Option<String>,
-    /// Nothing is left to tell, or whoever read the output went away.
+    /// Print nothing: the failure was already reported, or the output pipe is closed.
     silent: bool,
 }
 
@@ -108,12 +108,12 @@ impl Failure {
         Failure::new(Exit::Usage, what, why).hint(hint)
     }
 
-    /// The answer itself said all; only the exit code is left to say.
+    /// A failure that only sets the exit code, because the command's output has already reported it.
     pub(crate) fn silent(exit: Exit) -> Failure {
         Failure { silent: true, ..Failure::new(exit, "", "") }
     }
 
-    /// A file or a stream of this machine.
+    /// A local I/O error.
     pub(crate) fn io(what: impl Into<String>, error: &io::Error) -> Failure {
         let (why, hint) = describe_io_error(error);
         Failure::new(Exit::from_io(error), what, why).hint(hint)
@@ -132,7 +132,7 @@ impl Failure {
         Failure { cause, ..self }
     }
 
-    /// The command's own advice, unless the cause [overrides it](Cause::overrides_command).
+    /// Sets the hint on what to do next, unless the cause [overrides it](Cause::overrides_command).
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Failure {
         if !self.cause.overrides_command() {
             self.hint = Some(hint.into());
@@ -140,18 +140,18 @@ impl Failure {
         self
     }
 
-    /// The command's own advice for one cause.
+    /// Sets the hint only if the failure has this cause.
     pub(crate) fn hint_for(self, cause: &Cause, hint: impl Into<String>) -> Failure {
         if self.cause == *cause { self.hint(hint) } else { self }
     }
 
-    /// Advice that applies unless the command gave its own.
+    /// Sets the hint unless the command has already set one.
     pub(crate) fn or_hint(self, hint: Option<String>) -> Failure {
         Failure { hint: self.hint.or(hint), ..self }
     }
 }
 
-/// What is wrong with a file, and what helps: the system's own words are for programmers.
+/// Returns a user-friendly reason and a hint for an I/O error.
 fn describe_io_error(error: &io::Error) -> (String, &'static str) {
     use io::ErrorKind as Kind;
     let (why, hint) = match error.kind() {
@@ -171,7 +171,7 @@ fn describe_io_error(error: &io::Error) -> (String, &'static str) {
     (why.to_owned(), hint)
 }
 
-/// Two lines and any advice; in the alternate form one, without advice.
+/// Prints what failed, why, and any hint on separate lines. The alternate form is one line, without the hint.
 impl fmt::Display for Failure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.silent {
@@ -185,7 +185,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// The output went nowhere; when its reader left (`| head`), that is not an error.
+/// A failure to write output. A broken pipe (`| head`) is not an error.
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Failure {
         let silent = error.kind() == io::ErrorKind::BrokenPipe;
@@ -207,7 +207,7 @@ impl From<ConfigError> for Failure {
     }
 }
 
-/// Says what was being tried when a call failed.
+/// Adds the attempted action to the error of a failed call.
 pub(crate) trait ErrorContext<T> {
     /// `what` completes "error: cannot …".
     fn context(self, what: impl FnOnce() -> String) -> Result<T, Failure>;
@@ -245,7 +245,7 @@ impl Failure {
     }
 }
 
-/// A refusal of one item among many, as a failure of its own.
+/// Converts the error of one batch item into a failure.
 pub(crate) fn item_failure(what: &str, code: i32, message: &str) -> Failure {
     Failure::new(Exit::from_code(Code::from(code)), format!("cannot {what}"), message)
 }

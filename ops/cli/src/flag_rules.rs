@@ -1,7 +1,7 @@
-//! Refuses command lines in which a flag would be dropped without a word.
+//! Rejects command lines in which a flag would be silently ignored.
 //!
-//! clap refuses a flag that is given twice, but not a global one before and after the command, nor one key twice in a repeatable
-//! `NAME=VALUE`. It also skips `requires` when the required flag conflicts with one that is present, and it knows no dependency on a
+//! clap rejects a repeated flag, but not a global one given before and after the command, nor a repeated key in a `NAME=VALUE`
+//! flag. It also skips `requires` when the required flag conflicts with one that is present, and cannot express a dependency on a
 //! flag's value. Those cases are checked here.
 
 use std::ffi::{OsStr, OsString};
@@ -160,7 +160,7 @@ impl<'a> Invocation<'a> {
         self.argument(name).is_some_and(Arg::is_global_set) && self.source(name) == Some(ValueSource::CommandLine)
     }
 
-    /// `tree` builds the tree of commands anew.
+    /// Rejects flags that would be ignored. `tree` builds a fresh command tree.
     pub(crate) fn check(&self, arguments: &[OsString], tree: impl Fn() -> Command) -> Result<(), clap::Error> {
         let found = self.unmet_dependency().or_else(|| self.repeated_key()).or_else(|| self.repeated_global(arguments, tree));
         found.map_or(Ok(()), |message| Err(self.command.clone().error(ErrorKind::ArgumentConflict, message)))

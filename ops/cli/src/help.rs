@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 pub(crate) use self::examples::AfterHelp;
 
-/// The heading of the global options that a command's help only names.
+/// The heading of the global options that a subcommand's help lists without descriptions.
 const CONNECTION: &str = "Connection";
 
 /// Each task with its commands. The command reference has one page for each.
@@ -48,7 +48,7 @@ Commands:
 
 `holdfast --help` lists all commands, and `holdfast COMMAND -h` explains one.";
 
-/// As [`shortened`], but the program's own help has only the everyday commands.
+/// Like [`for_help`], but the top-level help lists only the everyday commands.
 pub(crate) fn for_summary(root: Command) -> Command {
     for_help(root).help_template(SUMMARY)
 }
@@ -107,7 +107,7 @@ fn with_template(command: Command, template: &str) -> Command {
     with_examples(command, template).mut_subcommands(|subcommand| with_template(subcommand, template))
 }
 
-/// clap wraps the text after the options at the terminal's width, but never its template. So the examples go there.
+/// Moves the examples into the help template, because clap wraps `after_help` text at the terminal's width, but not the template.
 fn with_examples(command: Command, template: &str) -> Command {
     let after = AfterHelp::from_command(&command);
     with_after_help(command, &after.notes).help_template(format!("{template}{}{{after-help}}", after.examples_block()))

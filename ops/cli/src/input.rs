@@ -1,6 +1,6 @@
-//! What people give: in files, on standard input, at a prompt. Never on the command line, where it may be a secret.
+//! Reads user input from files, standard input or a prompt. Values never come from arguments, because they may be secret.
 //!
-//! This is the one place that reads text from people, however it was saved ([`proto_text`]). Bytes stay as they are.
+//! All user-supplied text is decoded here, whatever its encoding ([`proto_text`]). Raw bytes are left unchanged.
 
 mod generate;
 pub(crate) mod terminal;
@@ -28,9 +28,9 @@ use crate::{
     value::Plain,
 };
 
-/// The most that a value may be; more is refused before it is sent.
+/// The maximum size of a value. Larger ones are rejected before they are sent.
 const VALUE_BYTES_MAX: u64 = 1 << 20;
-/// The most that a document with many values may be.
+/// The maximum size of a document with many values.
 pub(crate) const DOCUMENT_BYTES_MAX: u64 = 256 << 20;
 /// Why a command without a source got no value.
 pub(crate) const EMPTY_PIPE: &str = "there is no terminal, and standard input is empty";
@@ -38,7 +38,7 @@ pub(crate) const EMPTY_PIPE: &str = "there is no terminal, and standard input is
 /// One `-`, `@file`, `name=-`, `name=@file` or `name=?` of a command line.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ValueArg {
-    /// The field; none where the whole value is meant.
+    /// The field name, or `None` for the whole value.
     field: Option<String>,
     source: Source,
 }
@@ -51,7 +51,7 @@ enum Source {
 }
 
 impl ValueArg {
-    /// Reads one argument. The error never holds the argument: it may be a secret.
+    /// Parses one argument. The error never quotes it, because it may be a secret.
     pub(crate) fn parse(argument: &str) -> Result<ValueArg, Failure> {
         if let Some(source) = Source::parse(argument) {
             return Ok(ValueArg { field: None, source });
@@ -69,7 +69,7 @@ impl ValueArg {
 impl Source {
     fn parse(text: &str) -> Option<Source> {
         match text {
-            // `curl` and `gh` have it as `@-`.
+            // `curl` and `gh` use `@-`.
             "-" | "@-" => Some(Source::Stdin),
             "?" => Some(Source::Prompt),
             _ => text.strip_prefix('@').filter(|path| !path.is_empty()).map(|path| Source::File(path.into())),
@@ -93,7 +93,7 @@ fn inline_value_error() -> Failure {
     )
 }
 
-/// A file that is too large is refused without reading it.
+/// Reads a file of at most `bytes_max` bytes. A larger regular file is rejected without being read.
 pub(crate) fn read_file(path: &Path, bytes_max: u64) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let name = path.display().to_string();
     let file = std::fs::File::open(expand_home(path)).map_err(|error| read_error(&name, &error))?;
@@ -139,7 +139,7 @@ fn decode(bytes: &[u8], name: &str) -> Result<Zeroizing<String>, Failure> {
     text::decode(bytes).map_err(|error| Failure::usage(format!("cannot read {name}"), error.to_string(), "give a text file"))
 }
 
-/// The text of a document: a file, with or without `@`, or `-` for standard input.
+/// Reads a text document from a file (with or without `@`), or from standard input (`-`).
 pub(crate) fn read_text(from: &str) -> Result<Zeroizing<String>, Failure> {
     match from {
         "-" | "@-" => decode(&read_limited(io::stdin().lock(), "standard input", DOCUMENT_BYTES_MAX)?, "standard input"),
@@ -147,18 +147,18 @@ pub(crate) fn read_text(from: &str) -> Result<Zeroizing<String>, Failure> {
     }
 }
 
-/// The text of a file.
+/// Reads a text file.
 pub(crate) fn read_text_file(path: &Path) -> Result<Zeroizing<String>, Failure> {
     decode(&read_file(path, DOCUMENT_BYTES_MAX)?, &path.display().to_string())
 }
 
-/// The text of a PEM file. MySQL ends the ones that it generates with a zero byte.
+/// Reads a PEM file. Tolerates the trailing zero byte in files that MySQL generates.
 pub(crate) fn read_pem(path: &Path) -> Result<Zeroizing<String>, Failure> {
     let (bytes, name) = (read_file(path, DOCUMENT_BYTES_MAX)?, path.display().to_string());
     decode(&bytes, &name).or_else(|failure| bytes.strip_suffix(b"\0").and_then(|text| decode(text, &name).ok()).ok_or(failure))
 }
 
-/// One line of a file, or of standard input (`-`): a new password, a token. The line's end does not count.
+/// Reads a single line, such as a new password or a token, from a file or standard input (`-`). Strips the line ending.
 pub(crate) fn read_secret_line(path: &str) -> Result<Zeroizing<String>, Failure> {
     let line = read_secret_text(path)?;
     if line.contains(['\r', '\n']) {
@@ -168,7 +168,7 @@ pub(crate) fn read_secret_line(path: &str) -> Result<Zeroizing<String>, Failure>
     Ok(line)
 }
 
-/// As `secret_line`, for a password that exists already and may have several lines.
+/// Like `read_secret_line`, but allows several lines, which an existing password may have.
 pub(crate) fn read_secret_text(path: &str) -> Result<Zeroizing<String>, Failure> {
     let source = if path == "-" { Source::Stdin } else { Source::File(path.into()) };
     let name = if path == "-" { "standard input" } else { path };
@@ -180,7 +180,7 @@ pub(crate) fn read_secret_text(path: &str) -> Result<Zeroizing<String>, Failure>
     Ok(Zeroizing::new(line.to_owned()))
 }
 
-/// One line from where an argument says: `@FILE`, `-`, or `?` to be asked without echo. None where it says no such place.
+/// Reads one line from `@FILE`, `-` (standard input) or `?` (a hidden prompt). Returns `None` for any other argument.
 pub(crate) fn read_line(argument: &str, prompt: &str) -> Result<Option<Zeroizing<String>>, Failure> {
     match argument.strip_prefix('@') {
         Some(file) => read_secret_line(file).map(Some),
@@ -190,12 +190,12 @@ pub(crate) fn read_line(argument: &str, prompt: &str) -> Result<Option<Zeroizing
     }
 }
 
-/// Bytes as they are from where an argument says: `@FILE`, `-`, or `?` to be asked.
+/// Reads raw bytes from `@FILE`, `-` (standard input) or `?` (a hidden prompt).
 pub(crate) fn read_bytes(argument: &str, prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
     Source::parse(argument).ok_or_else(inline_value_error)?.read(prompt)
 }
 
-/// Asks for a value without echo: twice, unless several lines are pasted. An empty one is refused.
+/// Prompts for a value without echo: twice, unless several lines are pasted. Rejects an empty value.
 fn prompt_value(prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let first = prompt_hidden(prompt, Accept::Paste)?;
     let answer = if first.contains('\n') { first } else { confirm_input(first, prompt, Accept::Paste)? };
@@ -206,7 +206,7 @@ fn prompt_value(prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
     Ok(Zeroizing::new(answer.as_bytes().to_vec()))
 }
 
-/// Asks twice, without echo: for what is new.
+/// Prompts twice without echo, for a new secret.
 pub(crate) fn prompt_twice(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     confirm_input(prompt_once(prompt)?, prompt, Accept::OneLine)
 }
@@ -219,7 +219,7 @@ fn confirm_input(first: Zeroizing<String>, prompt: &str, accept: Accept) -> Resu
     Ok(first)
 }
 
-/// Asks without echo: for what is there already.
+/// Prompts once without echo, for an existing secret.
 pub(crate) fn prompt_once(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     prompt_hidden(prompt, Accept::OneLine)
 }
@@ -239,7 +239,7 @@ fn prompt_hidden(prompt: &str, accept: Accept) -> Result<Zeroizing<String>, Fail
     })
 }
 
-/// Puts the value of `secret put` together from its arguments.
+/// Reads the value of `secret put` from the sources in its arguments.
 pub(crate) fn read_value(arguments: &[String], as_json: bool, out: &Output) -> Result<Plain, Failure> {
     let args: Vec<ValueArg> = arguments.iter().map(|argument| ValueArg::parse(argument)).collect::<Result<_, _>>()?;
     let bytes = match args.as_slice() {
@@ -255,7 +255,7 @@ pub(crate) fn read_value(arguments: &[String], as_json: bool, out: &Output) -> R
     Ok(Plain::Bytes(bytes))
 }
 
-/// Standard input that no argument has named. If it is empty, the value was probably forgotten.
+/// Reads standard input when no source was given. If it is empty, the value was probably forgotten.
 fn read_piped() -> Result<Zeroizing<Vec<u8>>, Failure> {
     Some(Source::Stdin.read("value")?).filter(|bytes| !bytes.is_empty()).ok_or_else(|| {
         let hint = "pipe the value in, or give @FILE; to store an empty value, give -";
@@ -272,7 +272,7 @@ fn parse_json_fields(bytes: &[u8]) -> Result<Plain, Failure> {
     }
 }
 
-/// Says what somebody may not know of a value that is kept as it is.
+/// Warns about likely mistakes in a value that is stored verbatim.
 fn warn_if_suspicious(bytes: &[u8], name: &str, out: &Output) {
     if bytes.is_empty() {
         out.warn(&format!("{name} is empty: check for an unset variable or an empty file"));
@@ -289,7 +289,7 @@ fn warn_if_suspicious(bytes: &[u8], name: &str, out: &Output) {
     }
 }
 
-/// The fields of a structured value, each from its own source.
+/// Reads the fields of a structured value, each from its own source.
 fn read_fields(args: &[ValueArg], out: &Output) -> Result<Plain, Failure> {
     let refuse = |why: String| Failure::usage("cannot build the value", why, "name each field once, and use - for at most one");
     if args.iter().filter(|arg| arg.source == Source::Stdin).count() > 1 {

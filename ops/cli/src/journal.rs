@@ -1,9 +1,9 @@
-//! Checking the journal without trusting whoever keeps it.
+//! Verifies the journal (audit log) without trusting its source.
 //!
-//! A record is a leaf and the link after it; the [`verify::Verifier`] recomputes every link from the one before, and names the
-//! record where that fails. Records come from a cluster or from a [`bundle`].
+//! A record consists of a leaf and its chain hash (link). The [`verify::Verifier`] recomputes each link from the previous one,
+//! and reports the records that do not match. Records come from a cluster or from a [`bundle`].
 
-// With their places, because the fuzz targets (`chaos/fuzz`) take this file from where it is.
+// The paths are explicit because the fuzz targets (`chaos/fuzz`) include this file with `#[path]`.
 #[path = "journal/bundle.rs"]
 pub(crate) mod bundle;
 #[path = "journal/finding.rs"]
@@ -13,22 +13,22 @@ pub(crate) mod verify;
 
 use proto_record::chain::Link;
 
-/// A record as it was handed over.
+/// An unverified record, as received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RawRecord {
-    /// The number that the bundle or the node gives it.
+    /// The sequence number that the bundle or node claims for it.
     pub(crate) seq: u64,
     pub(crate) leaf: Vec<u8>,
     pub(crate) chain: Link,
-    /// Where it stands: a byte of a bundle, or a position in a stream.
+    /// A byte offset in a bundle, or a position in a stream.
     pub(crate) position: u64,
 }
 
-/// What is known of the records before the first is seen. What is not known is taken from the records, and not checked.
+/// The known properties of the records to verify. Unknown ones are taken from the records without being checked.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ChainContext {
     pub(crate) cluster: Option<[u8; 16]>,
-    /// The epoch of the last record: those before it are of the same or of earlier ones.
+    /// The epoch of the last record. Earlier records have the same or a lower one.
     pub(crate) epoch: Option<u32>,
     pub(crate) first_seq: Option<u64>,
     pub(crate) last_seq: Option<u64>,
@@ -37,7 +37,7 @@ pub(crate) struct ChainContext {
 }
 
 impl ChainContext {
-    /// The first link of a journal follows from the cluster alone.
+    /// If the records start at 1, derives the genesis link from the cluster id.
     pub(crate) fn with_genesis(mut self) -> ChainContext {
         if let (Some(1), Some(cluster)) = (self.first_seq, self.cluster) {
             self.prev_link = Some(proto_record::chain::genesis(&cluster));
@@ -46,12 +46,12 @@ impl ChainContext {
     }
 }
 
-/// A link as people compare it.
+/// Encodes a link as hexadecimal.
 pub(crate) fn hex(link: &[u8]) -> String {
     storage_crypto::hex::encode(link)
 }
 
-/// The opposite of [`hex`], for exactly `N` bytes.
+/// Decodes hexadecimal text of exactly `N` bytes.
 pub(crate) fn unhex<const N: usize>(text: &str) -> Option<[u8; N]> {
     storage_crypto::hex::decode(text).ok()?.try_into().ok()
 }

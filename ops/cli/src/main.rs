@@ -45,13 +45,13 @@ use std::process::ExitCode;
 
 use tokio::runtime::Builder;
 
-/// Zeroes what is freed: libraries hold values and tokens, too.
+/// Zeroes freed memory, because libraries also hold copies of values and tokens.
 #[global_allocator]
 static ALLOCATOR: zeroizing_alloc::ZeroAlloc<std::alloc::System> = zeroizing_alloc::ZeroAlloc(std::alloc::System);
 
 fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
-    // Before anything can go wrong: a refusal of the arguments has no colors either. What follows -- is another program's.
+    // This comes first so that it also applies to argument errors. Arguments after `--` belong to another program.
     if arguments.iter().take_while(|argument| *argument != "--").any(|argument| argument == "--no-color") {
         anstream::ColorChoice::Never.write_global();
     }

@@ -25,16 +25,17 @@ use crate::output::Output;
 /// Which output is masked.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// The user asked for masking.
+    /// Standard output and standard error, because the user explicitly requested masking.
     All,
-    /// Masking is only the default. Standard output that is redirected to a file of its own is data, and stays unchanged.
+    /// Log output only, when masking is on by default. Standard output that is redirected to a separate file is treated as data,
+    /// and not masked.
     Logs,
 }
 
 /// The values to hide in a program's output. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Mask {
-    /// Where the user is told what was masked.
+    /// Receives notes and warnings about masking.
     pub(crate) out: Output,
     pub(crate) scope: Scope,
     patterns: Arc<RwLock<Patterns>>,

@@ -1,8 +1,9 @@
-//! The files of a new node on their way from the kit to its machine, as one piece of bytes.
+//! Packs a new node's files into one blob, for transfer from the kit to the node's machine.
 //!
-//! `"HFN1"`, how many files (one byte), then of each: length of its name (one byte), name, length of its contents (four bytes, big endian),
-//! contents. Names are those of a fixed list, which gives the modes too: what arrives can name no other place. A package with a file that
-//! earlier releases do not know has a ticket of a newer version (`ticket.rs`), because it is seen only when its ticket is used up.
+//! Format: `"HFN1"`, the file count (one byte), then for each file: name length (one byte), name, content length (four bytes, big
+//! endian), contents. Names and modes come from a fixed list, so a package cannot write to any other path. A package with a file
+//! that earlier releases do not know needs a newer ticket version (`ticket.rs`), because the package is seen only after its
+//! ticket is consumed.
 
 use std::{
     collections::BTreeMap,
@@ -15,20 +16,20 @@ use std::{
 use zeroize::Zeroizing;
 
 const MAGIC: &[u8] = b"HFN1";
-/// What a wrapping takes (`WRAPPED_GIVEN_BYTES_MAX` of the server).
+/// The server's size limit for data in a wrapping token.
 const PACKAGE_BYTES_MAX: usize = 60 << 10;
 /// The node's settings.
 pub(crate) const SETTINGS: &str = "holdfast.toml";
-/// The root key, sealed: without it the node has to adopt one.
+/// The seal file, with the encrypted root key. A node without it must receive it through `holdfast operator adopt`.
 pub(crate) const SEAL: &str = "seal.json";
-/// What a node without keys asks for before it takes them. Releases that write tickets of version 1 do not know it.
+/// The setup code, which an uninitialized node requires before it accepts keys. Unknown to releases that write version 1 tickets.
 pub(crate) const SETUP_CODE: &str = "data/setup-code";
-/// Releases that write tickets of versions 1 and 2 do not know it.
+/// Unknown to releases that write only version 1 and 2 tickets.
 pub(crate) const PUBLIC_CERTIFICATE: &str = "tls/public-certificate.pem";
-/// Directories below the node's own.
+/// The subdirectories of a node's directory.
 pub(crate) const DIRECTORIES: [&str; 2] = ["tls", "data"];
 
-/// A file that `holdfastd kit --add` makes: its name, its mode, and whether there is no node without it.
+/// A file that `holdfastd kit --add` creates: its name, its mode, and whether it is required.
 type FileSpec = (&'static str, u32, bool);
 
 const FILES: [FileSpec; 12] = [
@@ -46,17 +47,17 @@ const FILES: [FileSpec; 12] = [
     (SETUP_CODE, 0o600, false),
 ];
 
-/// Files that a kit gives to those who found a cluster.
+/// Files that a kit creates only for the nodes that bootstrap a cluster.
 const BOOTSTRAP_FILES: [&str; 2] = ["data/bootstrap.sealed", "data/plan.json"];
 
-/// The files of one node. Not printable.
+/// The files of one node. Not `Debug`, because they include keys.
 pub(crate) struct NodeFiles(BTreeMap<&'static str, Zeroizing<Vec<u8>>>);
 
 impl NodeFiles {
-    /// The files in a node's directory.
+    /// Reads the files in a node's directory.
     ///
     /// # Errors
-    /// When it is none as `holdfastd kit --add` makes it: in words that go on from "cannot invite the node in DIR: ".
+    /// If it is not a directory as `holdfastd kit --add` creates it. The message completes "cannot invite the node in DIR: ".
     pub(crate) fn read(node_dir: &Path) -> Result<NodeFiles, String> {
         let kind = std::fs::symlink_metadata(node_dir).map_err(|error| error.to_string())?.file_type();
         if !kind.is_dir() {
@@ -78,10 +79,10 @@ impl NodeFiles {
         }
     }
 
-    /// The opposite of [`pack`](NodeFiles::pack).
+    /// The inverse of [`pack`](NodeFiles::pack).
     ///
     /// # Errors
-    /// When it is none, is not whole, or names a file that no new node has. Nothing of it is quoted.
+    /// If the package is invalid or truncated, or contains an unexpected file. The error never quotes its contents.
     pub(crate) fn parse(package: &[u8]) -> Result<NodeFiles, String> {
         let mut rest = package;
         if take(&mut rest, MAGIC.len())? != MAGIC {
@@ -108,7 +109,7 @@ impl NodeFiles {
     }
 
     pub(crate) fn pack(&self) -> Zeroizing<Vec<u8>> {
-        // As long as it becomes: nothing is left behind where it would have grown.
+        // Allocate the final size, so that no reallocation leaves a copy of the keys behind.
         let mut package = Zeroizing::new(Vec::with_capacity(self.packed_len()));
         package.extend_from_slice(MAGIC);
         package.push(u8::try_from(self.0.len()).expect("there are few places"));
@@ -126,12 +127,12 @@ impl NodeFiles {
         MAGIC.len() + 1 + self.0.iter().map(file).sum::<usize>()
     }
 
-    /// One of the files.
+    /// Returns the contents of a file.
     pub(crate) fn file(&self, name: &str) -> Option<&[u8]> {
         self.0.get(name).map(|contents| contents.as_slice())
     }
 
-    /// Writes them where [`make_room`] made room for them, and makes them durable.
+    /// Writes and syncs the files in a directory set up by [`prepare_dirs`].
     pub(crate) fn write(&self, node_dir: &Path) -> io::Result<()> {
         for (name, mode, _) in FILES {
             let Some(contents) = self.0.get(name) else { continue };
@@ -146,10 +147,11 @@ impl NodeFiles {
     }
 }
 
-/// Makes a new node's directories, and tries that its files have room there. `home` itself may be there, and empty; whether it is new.
+/// Creates a new node's directories, and tests that there is space for its files. `node_dir` may exist if it is empty. Returns
+/// whether it was created.
 ///
 /// # Errors
-/// When something is in the way, or nothing can be written there. Nothing new is left then.
+/// If it is not empty or not writable. Any directories that were created are removed again.
 pub(crate) fn prepare_dirs(node_dir: &Path) -> io::Result<bool> {
     let is_new = match create_private_dir(node_dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => false,
@@ -170,9 +172,9 @@ pub(crate) fn prepare_dirs(node_dir: &Path) -> io::Result<bool> {
     result.inspect_err(|_| remove_dirs(node_dir, is_new)).map(|()| is_new)
 }
 
-/// Takes away what [`make_room`] made.
+/// Removes the directories that [`prepare_dirs`] created.
 pub(crate) fn remove_dirs(node_dir: &Path, is_new: bool) {
-    // Only what is empty goes; what cannot go is seen by whoever tries again.
+    // Only empty directories are removed. The next attempt reports any leftovers.
     for directory in DIRECTORIES {
         let _ = std::fs::remove_dir(node_dir.join(directory));
     }
@@ -185,12 +187,12 @@ fn create_private_dir(path: &Path) -> io::Result<()> {
     std::os::unix::fs::DirBuilderExt::mode(&mut std::fs::DirBuilder::new(), 0o700).create(path)
 }
 
-/// The name, where a new node has such a file.
+/// Looks up `name` in [`FILES`].
 fn known_name(name: &str) -> Option<&'static str> {
     FILES.iter().map(|(known, ..)| *known).find(|known| *known == name)
 }
 
-/// Names of the files of one directory, below the node's own; the known directories are no files.
+/// Lists the regular files in `directory`, relative to `node_dir`. Skips the known subdirectories, and rejects anything else.
 fn list_files(node_dir: &Path, directory: &str) -> Result<Vec<String>, String> {
     let read_error = |error: io::Error| if directory.is_empty() { error.to_string() } else { format!("{directory}: {error}") };
     let mut names = Vec::new();
@@ -209,7 +211,7 @@ fn list_files(node_dir: &Path, directory: &str) -> Result<Vec<String>, String> {
     Ok(names)
 }
 
-/// What a file means that `holdfastd kit --add` does not make.
+/// Returns the error message for a file that `holdfastd kit --add` does not create.
 fn unexpected_file(name: &str) -> String {
     if BOOTSTRAP_FILES.contains(&name) {
         return format!("{name} exists: this node initializes a cluster and cannot join one");

@@ -1,4 +1,5 @@
-//! The nodes that a command acts on. An address may be a load balancer's, so nodes are counted by id, and reached through any other node.
+//! Selects the nodes that a command acts on. A configured address may be a load balancer's, so nodes are identified by id, and
+//! requests are forwarded to them through any reachable node.
 
 mod discovery;
 
@@ -44,7 +45,8 @@ impl Node {
         self.client.as_ref().map_err(|error| Failure::from_rpc(&format!("reach {self}"), error))
     }
 
-    /// Nodes of older releases do not forward, so behind a load balancer any of them may have answered.
+    /// Fails if the response came from another node. Older releases do not forward requests, so behind a load balancer any node
+    /// may respond.
     pub(crate) fn check_answered_by(&self, id: u64) -> Result<(), Failure> {
         if self.id == Some(id) {
             return Ok(());
@@ -76,7 +78,8 @@ pub(crate) fn names<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> String {
 
 const UNLISTED: &str = "no node has listed the members (older releases need a quorum and the cluster capability for that)";
 
-/// Every member. The second value is an error if there may be more: a command returns it after acting on those that were found.
+/// Returns every member. The second value is an error if the list may be incomplete; the caller returns it after acting on the
+/// nodes that were found.
 pub(crate) async fn all(session: &Session) -> Result<(Vec<Node>, Result<(), Failure>), Failure> {
     let mut discovery = Discovery::start(session, None).await?;
     discovery.wait_for_any().await;
@@ -87,8 +90,8 @@ pub(crate) async fn all(session: &Session) -> Result<(Vec<Node>, Result<(), Fail
     Ok((discovery.nodes, if discovery.members.is_empty() { Err(unlisted) } else { Ok(()) }))
 }
 
-/// The node that `--node` names, or else every member. If `--addr` has only nodes' own addresses, it selects these nodes: probes
-/// and scripts on a node's machine rely on that.
+/// Returns the node that `--node` names, or else every member. If `--addr` lists only direct node addresses and no load balancer,
+/// returns just those nodes: probes and scripts on a node's machine rely on that.
 pub(crate) async fn select(session: &Session, only: Option<&NodeName>) -> Result<Vec<Node>, Failure> {
     if let Some(name) = only {
         return Ok(vec![find(session, name).await?]);
@@ -146,7 +149,7 @@ pub(crate) async fn pin_client(client: Client, id: u64) -> Client {
     if discovery::fetch_members(pinned.clone()).await.is_ok() { pinned } else { client }
 }
 
-/// The id of the member whose own address this is, if any node says so.
+/// Returns the id of the member with this address, if a node reports one.
 pub(crate) async fn member_at(client: &Client, address: &str) -> Option<u64> {
     let request = v1::MembersRequest { addresses: vec![discovery::host_and_port(address)] };
     let response = client.with_timeout(discovery::TIMEOUT).seal().members(request).await.ok()?;

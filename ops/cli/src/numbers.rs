@@ -1,6 +1,6 @@
-//! Numbers as people write them, which is also how they are shown: versions, plans, alerts, nodes.
+//! Parses version numbers and the ids of promotions, alerts and nodes, including the forms in which they are displayed.
 
-/// A version: `3`, or `v3` as tables and refusals show it.
+/// Parses a version: `3`, or `v3` as in tables and errors.
 pub(crate) fn parse_version(text: &str) -> Result<u64, String> {
     let text = text.trim();
     let digits = text.strip_prefix(['v', 'V']).unwrap_or(text);
@@ -10,13 +10,13 @@ pub(crate) fn parse_version(text: &str) -> Result<u64, String> {
     }
 }
 
-/// `db/password@v2`, as the journal names a version, as path and version.
+/// Splits the journal's notation `db/password@v2` into path and version.
 pub(crate) fn split_version(text: &str) -> Option<(&str, u64)> {
     let (path, version) = text.rsplit_once("@v")?;
     version.parse().ok().map(|version| (path, version))
 }
 
-/// The number of a thing: `12`, or `promotion-12`, `alert-12` and `node-12` as records name it.
+/// Parses an id: `12`, or `promotion-12`, `alert-12` or `node-12` as in audit records.
 pub(crate) fn parse_id(text: &str) -> Result<u64, String> {
     let digits = text.trim_start_matches(|ch: char| ch.is_ascii_lowercase()).trim_start_matches(['-', ' ', '#']);
     digits.parse().ok().filter(|number| *number > 0).ok_or_else(|| "write its number, such as 12".to_owned())

@@ -1,4 +1,4 @@
-//! All that is printed goes through here: tables for people, documents for programs, exact bytes for pipes.
+//! All output goes through this module: tables for humans, JSON and YAML for programs, raw bytes for pipes.
 
 pub(crate) mod coverage;
 pub(crate) mod display_names;
@@ -21,7 +21,7 @@ use crate::{
     exit::Failure,
 };
 
-/// The forms of an answer.
+/// The output formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Format {
     /// For people; values are masked unless `--reveal`.
@@ -36,13 +36,13 @@ pub(crate) enum Format {
     Env,
 }
 
-/// Where the answer goes, and in what form.
+/// Prints a command's result in the selected format.
 #[derive(Clone)]
 pub(crate) struct Output {
     format: Option<Format>,
     quiet: bool,
     pub(crate) is_terminal: bool,
-    /// Narrows the answer, which is a list, to one entry.
+    /// Narrows a list result to one entry.
     pub(crate) entry: Option<entry::EntrySelector>,
     /// Set for a command that edits objects.
     pub(crate) edits: Option<std::sync::Arc<edits::EditLog>>,
@@ -58,22 +58,22 @@ impl Output {
         self.edits.as_ref().is_some_and(|log| log.mode == edits::Mode::DryRun)
     }
 
-    /// The form asked for, or a table.
+    /// The requested format; a table by default.
     pub(crate) fn format(&self) -> Format {
         self.format.unwrap_or(Format::Table)
     }
 
-    /// The form asked for; for a single value a pipe gets its bytes.
+    /// The format for a single value: as requested, or else a table on a terminal and raw bytes otherwise.
     pub(crate) fn value_format(&self) -> Format {
         self.format.unwrap_or(if self.is_terminal { Format::Table } else { Format::Raw })
     }
 
-    /// Whether no form was asked for.
+    /// Whether no format was requested.
     pub(crate) fn is_default_format(&self) -> bool {
         self.format.is_none()
     }
 
-    /// Prints `answer` as a document, or calls `people` to write it for people.
+    /// Prints `result` as JSON or YAML, or calls `write_text` for the table format.
     pub(crate) fn show(
         &self,
         result: &impl Serialize,
@@ -91,7 +91,7 @@ impl Output {
         self.write(write_text, |is_yaml| if is_yaml { document::yaml(result) } else { document::json(result) + "\n" })
     }
 
-    /// As `show`, for an answer that holds values.
+    /// Like `show`, for a result that contains secret values.
     pub(crate) fn show_values(
         &self,
         result: Node,
@@ -103,7 +103,8 @@ impl Output {
         })
     }
 
-    /// Writes for people, or the text of a document in YAML or JSON.
+    /// Calls `write_text` for the table format. Otherwise prints the result of `serialize`, which takes `true` for YAML and
+    /// `false` for JSON.
     fn write(
         &self,
         write_text: impl FnOnce(&mut dyn Write) -> io::Result<()>,
@@ -122,7 +123,7 @@ impl Output {
         Ok(out.flush()?)
     }
 
-    /// Prints one item of a stream: a line for people, one line of JSON or one YAML document for programs.
+    /// Prints one item of a stream: as `line`, one line of JSON, or one YAML document.
     pub(crate) fn show_item(&self, item: &impl Serialize, line: &str) -> Result<(), Failure> {
         let mut out = anstream::stdout().lock();
         match self.format() {
@@ -134,7 +135,7 @@ impl Output {
         Ok(out.flush()?)
     }
 
-    /// Says that something was done: a sentence for people, a document for programs.
+    /// Reports success: `message` in the table format, `result` in JSON and YAML.
     pub(crate) fn done(&self, result: &impl Serialize, message: &str) -> Result<(), Failure> {
         self.show(result, |out| {
             if self.quiet || self.is_dry_run() { Ok(()) } else { writeln!(out, "{}", mask::sanitize_lines(message)) }
@@ -148,24 +149,24 @@ impl Output {
         Ok(out.flush()?)
     }
 
-    /// Text for programs that is not a document.
+    /// Writes text verbatim.
     pub(crate) fn text(&self, text: &str) -> Result<(), Failure> {
         self.raw(text.as_bytes())
     }
 
-    /// A remark beside the answer, for people.
+    /// Prints a note to standard error, unless `--quiet` is set.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
             to_stderr(&format!("note: {}", mask::sanitize_lines(text)));
         }
     }
 
-    /// A remark that `--quiet` does not silence.
+    /// Prints a warning to standard error, even with `--quiet`.
     pub(crate) fn warn(&self, text: &str) {
         to_stderr(&format!("warning: {}", mask::sanitize_lines(text)));
     }
 
-    /// A bar for work that takes long, seen on a terminal only.
+    /// Returns a progress bar, which is visible only on a terminal.
     pub(crate) fn progress(&self, length: u64, what: &'static str) -> indicatif::ProgressBar {
         let hidden = self.quiet || !io::stderr().is_terminal();
         if hidden {
@@ -173,7 +174,7 @@ impl Output {
         }
         let style = indicatif::ProgressStyle::with_template("{msg} {bar:30} {pos}/{len} ({eta} left)");
         let bar = indicatif::ProgressBar::new(length).with_message(what);
-        // The template is a constant: were it wrong, the plain bar would do.
+        // Fall back to the default style if the template is invalid.
         style.map(|style| bar.clone().with_style(style)).unwrap_or(bar)
     }
 }
@@ -182,7 +183,7 @@ fn unsupported_format() -> Failure {
     Failure::usage("cannot print this as raw or env", "these formats are only for secret values", "use -o table, json or yaml")
 }
 
-/// Writes a line for people. Nothing can be done when even standard error is closed.
+/// Writes a line to standard error. Failures are ignored, because they cannot be reported.
 pub(crate) fn to_stderr(text: &str) {
     let _ = writeln!(anstream::stderr().lock(), "{text}");
 }

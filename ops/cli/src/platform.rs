@@ -1,4 +1,4 @@
-//! What differs between Linux and macOS. Linux answers from `/proc`; a system without it is asked through `ps` and `sh`.
+//! Differences between Linux and macOS. Uses `/proc` where it exists, and falls back to `ps` and `sh`.
 //!
 //! This file uses only the standard library, so that `rustc --target` can check it alone. Both ways run on Linux, where they are tested.
 
@@ -20,7 +20,7 @@ pub(crate) struct ProcessInfo {
     /// Its process group is the foreground group of its terminal.
     pub(crate) is_foreground: bool,
     pub(crate) is_zombie: bool,
-    /// Tells it from a later process with the same id.
+    /// The start time, which distinguishes it from a later process with the same id.
     pub(crate) started: String,
 }
 
@@ -116,7 +116,8 @@ fn from_ps(only: Option<u32>) -> io::Result<Vec<ProcessInfo>> {
     Ok(rows)
 }
 
-/// A child inherits ignored signals, so a shell that runs `setup` and then signals itself survives exactly those.
+/// Finds ignored signals without `/proc`: runs a shell that executes `setup` and then signals itself. A child inherits ignored
+/// signals, so the shell survives exactly those.
 fn survived_signals(setup: &str) -> io::Result<Vec<i32>> {
     let mut survived = Vec::new();
     for signal in PROBED_SIGNALS {

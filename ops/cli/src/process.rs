@@ -1,4 +1,4 @@
-//! Programs that `holdfast` starts and stays beside: their output, their signals and their end.
+//! Supervises child processes: their output, signals and exit.
 
 mod data_pipe;
 mod output;
@@ -38,12 +38,12 @@ pub(crate) fn withhold_credentials(command: &mut Command, token: Option<&Token>)
     }
 }
 
-/// A running program. There is one at a time, because as process 1 it reaps every other child.
+/// A running child process. Only one may exist at a time, because as PID 1, waiting for it also reaps every other child.
 pub(crate) struct Child {
     pid: Pid,
     status: Option<ExitStatus>,
     child_exits: unix::Signal,
-    /// Noted when it is asked to exit: after its exit, nothing shows whose children they were.
+    /// Recorded when the program is asked to exit, because they are reparented once it has exited.
     descendants: Vec<tree::Process>,
     output: Option<MaskedOutput>,
 }
@@ -56,7 +56,7 @@ impl Child {
         Ok(Child { pid: Pid::from_child(&command.spawn()?), status: None, child_exits, descendants: Vec::new(), output })
     }
 
-    /// As process 1 of a container, this also reaps the orphans that the kernel hands over. Safe to cancel.
+    /// Waits for the program to exit. As PID 1 of a container, also reaps orphaned processes. Safe to cancel.
     pub(crate) async fn wait(&mut self) -> io::Result<ExitStatus> {
         loop {
             if let Some(status) = self.status {
@@ -113,7 +113,8 @@ impl Child {
         self.wait().await
     }
 
-    /// A shell or `npm` does not pass a signal on, and the server below it would keep its port.
+    /// Signals the program and all its descendants. A wrapper such as a shell or `npm` does not forward signals, so its child
+    /// would keep running and hold its port.
     fn signal_all(&mut self, signal: Signal) {
         self.record_descendants();
         self.signal(signal);
@@ -142,7 +143,8 @@ impl Child {
 /// Ends this process the way the program ended: with its exit code, or by its signal.
 pub(crate) fn exit_like(status: ExitStatus) -> ! {
     let signal = status.signal().unwrap_or_default();
-    // Not by a signal that dumps core, because the dump would hold secrets. Process 1 cannot be ended by a signal of its own.
+    // Re-raise only signals that do not dump core, because a core dump would contain secrets. PID 1 cannot kill itself with a
+    // signal.
     let plain = [Signal::HUP, Signal::INT, Signal::TERM, Signal::PIPE, Signal::ALARM, Signal::USR1, Signal::USR2, Signal::KILL];
     if plain.iter().any(|plain| plain.as_raw() == signal) && std::process::id() != 1 {
         let _ = signal_hook::low_level::emulate_default_handler(signal);

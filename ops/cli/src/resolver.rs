@@ -1,8 +1,10 @@
-//! Resolves the paths on a command line, for every command.
+//! Resolves secret paths on the command line, for every command.
 //!
-//! `production:db/password` names its environment. In a project with a folder, a name without a slash is in that folder, and so is a path
-//! that starts with `./`. Any other path is a full path. The result never depends on which secrets exist: that decides only whether a
-//! likely mistake is refused. An ordinary path costs no call.
+//! `production:db/password` includes its environment. If the project file sets a default folder, a name without a slash is
+//! relative to that folder, and so is a path that starts with `./`. Any other path is a full path.
+//!
+//! Which secrets exist never changes the result. It only decides whether a likely mistake is rejected. Resolving an ordinary path
+//! makes no request.
 
 mod existence;
 mod mistakes;
@@ -49,7 +51,7 @@ pub(crate) async fn resolve(
     if !typed.starts_with('/') {
         mistakes::check_token(client, &environment, typed, &path, purpose).await?;
     }
-    // A leading slash insists on the path, except that users of Parameter Store also type `put /app/KEY=value`.
+    // A leading slash forces the text to be a path, except that users of Parameter Store also type `put /app/KEY=value`.
     if purpose == Purpose::Prompt || !typed.starts_with('/') {
         mistakes::check_assignment(client, &environment, &path, purpose).await?;
     }
@@ -118,7 +120,7 @@ pub(crate) fn default_folder(session: &Session, flag: &str) -> Result<(String, S
     Ok((environment, project_dir.unwrap_or_default()))
 }
 
-/// Points out that a new secret is where `run` does not look.
+/// Prints a note if a new secret is outside the project's folders, so that `holdfast run` would not read it.
 pub(crate) fn note_if_outside_project(session: &Session, path: &str) {
     let prefixes = session.project_prefixes();
     let contains = |prefix: &String| {
@@ -155,7 +157,7 @@ pub(crate) async fn split_environment(client: &Client, text: &str) -> Result<Opt
     Ok(split(client, text).await?.map(|(name, rest)| (name.to_owned(), relative(rest).to_owned())))
 }
 
-/// The cluster's environments, as they were when this process first asked.
+/// Lists the cluster's environments. The result is cached for the life of the process.
 pub(crate) async fn environments(client: &Client) -> Result<Vec<v1::Environment>, Failure> {
     static LISTED: OnceCell<Vec<v1::Environment>> = OnceCell::const_new();
     let list = || async move {

@@ -1,4 +1,4 @@
-//! Files that hold secrets: replaced atomically, and never readable by others on the way.
+//! Writes files that contain secrets: atomically, and without exposing them to other users while they are written.
 
 mod record;
 
@@ -98,9 +98,10 @@ impl Destination {
             && self.group.is_none_or(|group| group == found.gid())
     }
 
-    /// An owner or group that is not configured is that of `old`, if this user may set it.
+    /// Sets the mode and ownership. An owner or group that is not configured is copied from `old`, if this user may set it.
     fn set_access(&self, file: &File, mode: u32, old: Option<&Metadata>) -> io::Result<()> {
-        // The group first, so that the mode never applies to another one; the owner last, who alone may change the mode after that.
+        // Set the group first, so that the mode never applies to another group, and the owner last, because only the owner may
+        // change the mode.
         let chgrp_result = fchown(file, None, self.group.or(old.map(Metadata::gid)));
         self.group.map_or(Ok(()), |_| chgrp_result)?;
         file.set_permissions(Permissions::from_mode(mode))?;

@@ -1,4 +1,4 @@
-//! Paths of secrets as people type them.
+//! Normalizes and validates secret paths from user input.
 
 /// A path without the leading slash that AWS Parameter Store and others use. `/` alone is kept: it usually is `"$APP/"` with an unset
 /// variable, and must not mean the whole environment.
@@ -6,7 +6,7 @@ pub(crate) fn relative(path: &str) -> &str {
     path.strip_prefix('/').filter(|rest| !rest.is_empty()).unwrap_or(path)
 }
 
-/// Whether an environment can be called so; a path may hold colons, too.
+/// Whether `name` has the syntax of an environment name. Text before a colon may also be part of a path.
 pub(crate) fn may_be_environment(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_lowercase())
         && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
@@ -17,7 +17,7 @@ pub(crate) fn is_path_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || "/-_.@:=,+~".contains(character)
 }
 
-/// A prefix names a folder: `app` means `app/`. Nodes know that, too; this is for those of earlier releases.
+/// Adds the trailing slash to a prefix: `app` means `app/`. Current nodes do this themselves, but earlier releases do not.
 pub(crate) fn folder(prefix: &str) -> String {
     if prefix.is_empty() || prefix.ends_with('/') { prefix.to_owned() } else { format!("{prefix}/") }
 }

@@ -1,4 +1,4 @@
-//! The server's program, for what is done on its machine while no node runs.
+//! Runs the `holdfastd` binary, for local operations while no node is running.
 
 use std::{
     path::{Path, PathBuf},
@@ -7,7 +7,7 @@ use std::{
 
 use crate::exit::{Exit, Failure};
 
-/// The program that was named, or the one beside this program, or the one that the shell finds.
+/// Returns the path of `holdfastd`: `explicit` if given, else the one next to this executable, else the one on `PATH`.
 pub(crate) fn program(explicit: Option<PathBuf>) -> Result<PathBuf, Failure> {
     if let Some(explicit) = explicit {
         return Ok(explicit);
@@ -17,17 +17,17 @@ pub(crate) fn program(explicit: Option<PathBuf>) -> Result<PathBuf, Failure> {
     Ok(if sibling.exists() { sibling } else { PathBuf::from("holdfastd") })
 }
 
-/// What a program says on standard output when it succeeds.
+/// Runs a command and returns its standard output.
 ///
 /// # Errors
-/// When it cannot be run, or with its own words where it failed.
+/// If it cannot be started, or fails. A failure includes the command's own error message.
 pub(crate) fn run(command: &mut Command, exit: Exit) -> Result<Vec<u8>, Failure> {
     let program = Path::new(command.get_program()).to_owned();
     let output = command.output().map_err(|error| Failure::io(format!("cannot run {}", program.display()), &error))?;
     check_output(command, output, exit)
 }
 
-/// As [`run`], for a program that has ended.
+/// Like [`run`], for a command that has already exited.
 pub(crate) fn check_output(command: &Command, output: Output, exit: Exit) -> Result<Vec<u8>, Failure> {
     let (program, subcommand) =
         (Path::new(command.get_program()), command.get_args().next().unwrap_or_default().to_string_lossy());

@@ -39,22 +39,22 @@ use crate::{exit::Failure, output::Output};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:7100";
 
-/// Everything a command needs besides its own arguments.
+/// The resolved settings and the output of one CLI invocation. Not to be confused with a development session.
 #[derive(Clone)]
 pub(crate) struct Session {
-    /// What flags and variables said, before the profile filled in the rest.
+    /// The values of flags and environment variables, before the profile is applied.
     flags: Globals,
     pub(crate) out: Output,
     pub(crate) yes: bool,
     pub(crate) addresses: Vec<String>,
     /// Whether a setting names the addresses. Otherwise they are the default.
     has_address: bool,
-    /// The environment that overrides those of the files.
+    /// The environment that overrides the project file's and the profile's.
     environment: Option<String>,
     project_root: Option<PathBuf>,
     project_environment: Arc<OnceLock<String>>,
     project_folder: Arc<OnceLock<Option<String>>>,
-    /// The answer of `is_deployed_checkout`, which must not change while a command runs.
+    /// The cached result of `is_deployed_checkout`, which must not change while a command runs.
     is_deployed: Arc<OnceLock<bool>>,
     profile_environment: Option<String>,
     has_used_environment: Arc<AtomicBool>,
@@ -65,17 +65,17 @@ pub(crate) struct Session {
     token: Option<Token>,
     /// Where that token came from.
     token_origin: TokenOrigin,
-    /// The setup code of the kit that the profile is from, where it has one.
+    /// The setup code file of the profile's kit, if it has one.
     pub(crate) setup_code_file: Option<PathBuf>,
-    /// Where the token of a login to this cluster is kept.
+    /// The file that stores the login token for this cluster.
     login_file: Option<PathBuf>,
-    /// The variable that counts before what a login keeps, where one is set.
+    /// The environment variable that overrides the stored login token, if one is set.
     pub(crate) token_variable: Option<&'static str>,
     /// How long one call may take.
     pub(crate) timeout: Duration,
 }
 
-/// Reads a variable of the environment; a test gives its own.
+/// Looks up an environment variable. Tests inject their own.
 pub(crate) type EnvLookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A variable of this process's environment, without quotes around it.
@@ -89,7 +89,7 @@ pub(crate) fn is_ci() -> bool {
 }
 
 impl Session {
-    /// What helps when the cluster does not take the token in use.
+    /// Returns the hint to show when the cluster rejects the token in use.
     pub(crate) fn token_advice(&self) -> String {
         self.token_origin.advice()
     }
@@ -99,7 +99,7 @@ impl Session {
         login_name(&self.addresses)
     }
 
-    /// Keeps the token of a login to this cluster, instead of the one before; where it is kept.
+    /// Stores the login token for this cluster, replacing the previous one. Returns the file's path.
     pub(crate) fn save_login(&self, text: &str) -> Result<PathBuf, Failure> {
         let path = self.login_file.clone().ok_or_else(|| {
             let why = "neither XDG_STATE_HOME nor HOME is set";
@@ -111,13 +111,13 @@ impl Session {
                 .create(folder)
                 .map_err(failed)?;
         }
-        // Written aside and moved: who reads meanwhile has the old one or the new one, and nobody else reads either.
+        // Write a private file and rename it, so that a concurrent reader sees either the old or the new token.
         let temporary = path.with_extension(format!("new-{}", std::process::id()));
         write_private(&temporary, text).and_then(|()| std::fs::rename(&temporary, &path)).map_err(failed)?;
         Ok(path)
     }
 
-    /// The token of the last login to this cluster, and where it is kept.
+    /// Loads the stored login token for this cluster, with its path.
     pub(crate) fn load_login(&self) -> Result<(PathBuf, Token), Failure> {
         let stored = self.login_file.clone().filter(|path| path.is_file());
         let path = stored.ok_or_else(|| {
@@ -128,7 +128,7 @@ impl Session {
     }
 }
 
-/// `$XDG_…_HOME/holdfast`, or below the home directory where it is not set.
+/// Returns `$XDG_…_HOME/holdfast`. If that variable is unset, uses `fallback` under the home directory.
 fn xdg_dir(variables: EnvLookup<'_>, name: &str, fallback: &str) -> Option<PathBuf> {
     let configured = variables(name).filter(|path| !path.is_empty()).map(PathBuf::from);
     let base =

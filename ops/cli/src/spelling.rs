@@ -1,4 +1,4 @@
-//! One word for one idea: the standard spellings of commands and flags.
+//! The standard spellings of commands and flags, which give each concept one name.
 //!
 //! Commands are *declared* in [`crate::commands`] under the names with which they were released, and a command line that is valid in
 //! those names always keeps its meaning. Help, completion and the manual show the *standard* tree, which [`tree`] derives from the
@@ -35,7 +35,7 @@ pub(crate) struct Translation {
     pub(crate) arguments: Vec<OsString>,
     /// The tree that parses them.
     pub(crate) tree: Command,
-    /// What `get` shows of the list.
+    /// The list entry that `get` shows.
     pub(crate) entry: Option<EntrySelector>,
 }
 

@@ -1,4 +1,4 @@
-//! Streams that a command follows without end. When the node that answers is restarted, another one goes on where it stopped.
+//! Follows a server stream indefinitely. When the serving node restarts, the stream is resumed on any available node.
 
 use std::time::Duration;
 
@@ -8,16 +8,16 @@ use tonic::Code;
 
 use crate::{exit::Failure, output::Output};
 
-/// Pause before the next try to open a stream again.
+/// The delay between attempts to reopen a stream.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Whether another node, or the same one later, can go on after this error.
+/// Whether the stream can be resumed after this error, on another node or later.
 fn is_transient(error: &ClientError) -> bool {
     matches!(error.code, Code::Unavailable | Code::DeadlineExceeded)
 }
 
-/// Gives each answer to `take` until the node breaks the stream, and returns why it broke. An error after which no node can go on is a
-/// failure of `doing`.
+/// Passes each message to `on_message` until the stream is interrupted, and returns the reason. A non-transient error is returned
+/// as a failure of `action`.
 pub(crate) async fn read_until_closed<T>(
     stream: &mut Answers<T>,
     action: &str,
@@ -33,8 +33,8 @@ pub(crate) async fn read_until_closed<T>(
     }
 }
 
-/// Continues a stream of the timeline `before` after the record `after`. A new timeline uses the record numbers after its fork again, so
-/// `after` moves back to the fork.
+/// Reopens a stream after record `after`. `previous` is the timeline (branch of the cluster's history) of the interrupted stream.
+/// A new timeline, as after a restore, reuses the record numbers after its fork, so `after` is rewound to the fork.
 pub(crate) async fn resume<T>(
     previous: Option<Timeline>,
     after: &mut u64,
@@ -52,7 +52,7 @@ pub(crate) async fn resume<T>(
     }
 }
 
-/// Tries to open a stream again until a node answers.
+/// Retries opening a stream while it fails with a transient error.
 async fn reopen<T>(open: &impl AsyncFn(u64) -> Result<Answers<T>, ClientError>, after: u64) -> Result<Answers<T>, ClientError> {
     loop {
         match open(after).await {

@@ -1,4 +1,4 @@
-//! Words and flags of other tools (`vault`, `op`, `gh`, `chamber`, `docker`, shells), and what does the same here.
+//! Suggestions for unknown commands and flags, including those of other tools (`vault`, `op`, `gh`, `chamber`, `docker`, shells).
 
 use std::ffi::OsString;
 
@@ -8,7 +8,7 @@ use clap::{
 };
 use proto_text::correct_typo;
 
-/// Words that are no commands here, because they are ambiguous or a wrong guess would do harm, and what may be meant.
+/// Words that are not accepted as commands, because they are ambiguous or a wrong guess would do harm, each with a suggestion.
 const COMMAND_TIPS: &[(&[&str], &str)] = &[
     (&["kv", "item"], "`holdfast get PATH`, `put`, `ls` and `rm`: paths have no mount or item prefix"),
     (&["reveal"], "`holdfast get PATH --reveal`"),
@@ -23,7 +23,7 @@ const COMMAND_TIPS: &[(&[&str], &str)] = &[
     (&["server", "start"], "`holdfastd`, the server"),
 ];
 
-/// Verbs behind a noun such as `policy`, and those that may do the same there: the first that the noun has.
+/// Verbs typed after a noun such as `policy`, and their possible equivalents. The first that the noun supports is suggested.
 const VERBS: [(&[&str], &[&str]); 5] = [
     (&["set", "write", "add", "create", "new", "make", "put", "save"], &["create", "put", "save", "add"]),
     (&["edit", "update", "change", "modify"], &["update", "put"]),
@@ -32,7 +32,7 @@ const VERBS: [(&[&str], &[&str]); 5] = [
     (&["find", "grep", "search", "log", "history"], &["query", "search", "list"]),
 ];
 
-/// Flags that these commands (or, without any, all commands) do not have, and what is meant.
+/// Commands (empty means all), flags that they lack, and the suggested alternative.
 const FLAG_TIPS: &[(&[&str], &[&str], &str)] = &[
     (&["import", "export"], &["json", "yaml", "dotenv"], "--format"),
     (&[], &["json", "yaml", "format"], "`-o json` or `-o yaml`"),
@@ -56,7 +56,7 @@ const FLAG_TIPS: &[(&[&str], &[&str], &str)] = &[
     ),
 ];
 
-/// Other words for a flag. They lead to it where the command has it.
+/// Flags with their synonyms. A flag is suggested only if the command has it.
 const FLAG_SYNONYMS: &[(&str, &[&str])] = &[
     ("addr", &["address", "url", "server"]),
     ("ca-file", &["cacert", "ca-cert", "insecure"]),
@@ -90,7 +90,7 @@ pub(crate) fn with_suggestion(mut error: clap::Error, root: &clap::Command) -> c
         _ => return error,
     };
     if error.remove(ContextKind::SuggestedArg).is_some() {
-        // The usage shows that flag too.
+        // Also drop the usage line, because it includes the flag that clap suggested.
         error.remove(ContextKind::Usage);
     }
     error.remove(ContextKind::SuggestedSubcommand);
@@ -131,7 +131,7 @@ fn command_tip(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
     Some(format!("did you mean `{closest}`?"))
 }
 
-/// What does here what the word does elsewhere.
+/// Returns the Holdfast equivalent of another tool's command.
 fn equivalent(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
     match (path, word.contains(['/', ':'])) {
         ("", _) => {
@@ -156,10 +156,10 @@ fn find_variant<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
     forms.next().filter(|_| stem.len() > 2 && forms.next().is_none())
 }
 
-/// Refuses a long flag with one dash: `-field`, as `vault` and `terraform` have them, or `—field`, as word processors and chats write two
-/// dashes. It would be read as several short flags, or as a path.
+/// Rejects a long flag with one dash: `-field`, as in `vault` and `terraform`, or `—field`, which word processors and chat apps
+/// substitute for two dashes. It would be parsed as several short flags, or as a path.
 pub(crate) fn single_dash_error(arguments: &[OsString], root: impl Fn() -> clap::Command) -> Option<clap::Error> {
-    // Behind `run`, flags may belong to the program that is started.
+    // After `run`, flags may belong to the child program.
     let words = arguments.iter().skip(1).take_while(|word| *word != "--" && *word != "run" && *word != "exec");
     let mut flags = words.filter_map(|word| strip_single_dash(word.to_str()?)).peekable();
     flags.peek()?;

@@ -1,4 +1,4 @@
-//! Templates: what goes into a file, and the command that follows a change of it.
+//! Templates: the contents of a rendered file, and the command to run when it changes.
 
 mod engine;
 mod filters;
@@ -42,7 +42,7 @@ pub(crate) enum Body {
 impl Body {
     /// Checks the syntax.
     pub(crate) fn jinja(name: String, text: &str) -> Result<Body, Failure> {
-        // What a failed download or pipe leaves behind must not erase a working file.
+        // An empty template, as left by a failed download or pipe, must not erase a working file.
         if text.trim().is_empty() {
             return Err(Failure::usage(format!("cannot render {name}"), "the template is empty", "check where it came from"));
         }
@@ -120,7 +120,7 @@ impl Template {
     }
 }
 
-/// Where a path is that a configuration file names.
+/// Resolves `path` relative to the directory of the configuration file.
 pub(crate) fn resolve_path(config: &Path, path: &Path) -> PathBuf {
     config.parent().unwrap_or(Path::new("")).join(expand_home(path))
 }

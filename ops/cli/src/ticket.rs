@@ -1,7 +1,9 @@
-//! The ticket of a new node: where its cluster is, whom to trust, and what opens its files, as one line of text.
+//! The ticket (join token) of a new node: the cluster's addresses, its CA, and the wrapping token for the node's files, as one
+//! line of text.
 //!
-//! `hfj1.` and the base64url of a small JSON document, without padding. `hfj2.` is the same for a node that brings a setup code: programs
-//! that know no such file refuse the ticket before it is used up. `hfj3.` is for a node with a public certificate.
+//! The format is `hfj1.` followed by a small JSON document in unpadded base64url. The prefix is `hfj2.` if the files include a
+//! setup code, so that releases that do not know that file reject the ticket before consuming it, and `hfj3.` if they include a
+//! public certificate.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
@@ -11,7 +13,7 @@ const PREFIX: &str = "hfj1.";
 const PREFIX_WITH_SETUP_CODE: &str = "hfj2.";
 const PREFIX_WITH_PUBLIC_CERTIFICATE: &str = "hfj3.";
 
-/// What a new node is given. Not printable: whoever has it gets the node's files.
+/// A join token. Not `Debug`, because its holder can fetch the node's files.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Ticket {
@@ -20,14 +22,14 @@ pub(crate) struct Ticket {
     /// The name in the nodes' certificates, where it is not the host of the address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) server_name: Option<String>,
-    /// The only authority that the nodes' certificates may lead to, as PEM.
+    /// The only CA that is trusted for the nodes' certificates, as PEM.
     pub(crate) authority: String,
     /// The wrapping token.
     pub(crate) token: Zeroizing<String>,
     /// Whether the leader makes the node a voter once it has caught up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) auto_promote: bool,
-    /// Whether the node's files hold a setup code. For the version of the text; not read back.
+    /// Whether the node's files include a setup code. Selects the version prefix; parsing does not restore it.
     #[serde(skip)]
     pub(crate) has_setup_code: bool,
     /// The same for a public certificate.
@@ -36,7 +38,7 @@ pub(crate) struct Ticket {
 }
 
 impl Ticket {
-    /// The line of text.
+    /// Encodes the ticket as one line of text.
     pub(crate) fn encode(&self) -> Zeroizing<String> {
         let json = Zeroizing::new(serde_json::to_vec(self).expect("texts always serialize"));
         let prefix = match (self.has_public_certificate, self.has_setup_code) {
@@ -48,7 +50,7 @@ impl Ticket {
     }
 
     /// # Errors
-    /// When the text is no ticket. It is not quoted.
+    /// If the text is not a valid ticket. The error never quotes it.
     pub(crate) fn parse(text: &str) -> Result<Ticket, String> {
         let text = text.trim();
         let prefixes = [PREFIX, PREFIX_WITH_SETUP_CODE, PREFIX_WITH_PUBLIC_CERTIFICATE];

@@ -1,4 +1,4 @@
-//! Documents that many secrets come from or go to, each form for the programs that read it.
+//! File formats for importing and exporting secrets.
 //!
 //! In JSON and YAML an object of objects is a document of structured values: each top-level name is a secret, and the names
 //! below it are its fields.
@@ -26,7 +26,7 @@ use crate::{
     value::Plain,
 };
 
-/// The kinds of documents.
+/// The file formats of `import` and `export`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum FileFormat {
     /// NAME=value lines for shells (`. FILE`) and dotenv libraries.
@@ -45,24 +45,24 @@ pub(crate) enum FileFormat {
     Csv,
 }
 
-/// What a document holds.
+/// The contents of a parsed document.
 #[derive(Default)]
 pub(crate) struct Contents {
     /// Names and values in the document's order.
     pub(crate) entries: Vec<(String, Plain)>,
-    /// What the writer of the document may not expect, in sentences.
+    /// Warnings about results that the document's author may not expect.
     pub(crate) warnings: Vec<String>,
 }
 
-/// A written document.
+/// A serialized document.
 pub(crate) struct ExportedDocument {
     pub(crate) text: Zeroizing<String>,
-    /// Who reads it otherwise, in sentences.
+    /// Warnings about programs that would misread it.
     pub(crate) warnings: Vec<String>,
 }
 
 impl FileFormat {
-    /// The form that a file name tells by its last ending: `.env`, `prod.env`, `.env.local`, `x.json`, `.env.yml`.
+    /// Infers the format from a file name: `.env`, `prod.env`, `.env.local`, `x.json`, `.env.yml`.
     pub(crate) fn from_path(path: &str) -> Option<FileFormat> {
         let name = Path::new(path).file_name()?.to_str()?.to_lowercase();
         match name.rsplit_once('.')?.1 {
@@ -188,7 +188,7 @@ impl FileFormat {
     }
 }
 
-/// Whether a number in it is another one, or written otherwise, once a program has read it as a binary fraction.
+/// Whether the node contains a number that does not round-trip through `f64` with the same text.
 fn has_lossy_number(node: &Node) -> bool {
     match &node.kind {
         Kind::Plain(word) => word.parse::<f64>().is_ok_and(|number| number.to_string() != *word),
@@ -198,7 +198,7 @@ fn has_lossy_number(node: &Node) -> bool {
     }
 }
 
-/// The first few of many words.
+/// Joins up to five items for a message, and counts the rest.
 pub(crate) fn join_truncated<T: ToString>(items: &[T]) -> String {
     const SHOWN: usize = 5;
     let shown: Vec<String> = items.iter().take(SHOWN).map(T::to_string).collect();
@@ -211,7 +211,7 @@ pub(crate) fn join_truncated<T: ToString>(items: &[T]) -> String {
 
 type Entries = Vec<(String, Plain)>;
 
-/// Remarks on the lines whose values some program would fill in. For forms that have no quotes to prevent that.
+/// Warns about values that contain a placeholder, for formats in which quotes cannot mark it as literal.
 fn reference_warnings(lines: &[dotenv::Entry]) -> Warnings {
     lines.iter().filter(|entry| has_reference(&entry.value)).map(|entry| (Warning::Reference, entry.line)).collect()
 }
@@ -292,7 +292,7 @@ pub(crate) fn make_relative(entries: &mut [(String, Plain)]) -> Result<(), Parse
     Ok(())
 }
 
-/// `PASSWORD: [abc]` and `PASSWORD: {abc}` are a list and a mapping to YAML; whoever wrote them meant a text, more likely.
+/// Rejects `PASSWORD: [abc]` and `PASSWORD: {abc}`: YAML reads a list and a mapping, but the author probably meant a string.
 fn check_brackets(Member { name, line, value, .. }: &Member) -> Result<(), ParseError> {
     let looks_like_text = match &value.kind {
         Kind::List(items) => matches!(items.as_slice(), [Node { kind: Kind::Plain(word), .. }] if word.parse::<f64>().is_err()),
@@ -318,7 +318,7 @@ fn format_warnings(mut warnings: Warnings) -> Vec<String> {
     warnings.chunk_by(|first, next| first.0 == next.0).map(format_group).collect()
 }
 
-/// `place` names lines or a secret.
+/// `location` names lines or a secret.
 fn format_warning(warning: Warning, preposition: &str, location: &str) -> String {
     let at = format!("{preposition} {location}");
     match warning {

@@ -1,4 +1,4 @@
-//! A plaintext value in the hands of the command line.
+//! Plaintext secret values in the CLI.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -11,10 +11,10 @@ use crate::documents::{
     node::{Kind, Member, Node},
 };
 
-/// In JSON and YAML, bytes that are not text stand below this name.
+/// The key under which JSON and YAML store binary values.
 const BASE64_KEY: &str = "$base64";
 
-/// A value as it came, or as it will be sent. Not printable.
+/// A plaintext secret value. Its `Debug` output is redacted.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Plain {
     /// Text or bytes.
@@ -39,10 +39,11 @@ impl Plain {
         Plain::Fields(members.iter().map(|member| (member.name.clone(), Zeroizing::new(member.value.json()))).collect())
     }
 
-    /// What stands in a document: members are fields, a member `$base64` alone is bytes, all else is text as it was typed.
+    /// Converts a document node: an object becomes fields, an object with only `$base64` becomes bytes, a list becomes JSON text,
+    /// and a scalar is kept as written.
     ///
     /// # Errors
-    /// When it says that there is no value, or holds damaged base64.
+    /// If the node is null, or contains invalid base64.
     pub(crate) fn from_node(node: &Node) -> Result<Plain, String> {
         Ok(match &node.kind {
             Kind::Object(members) => match members.as_slice() {
@@ -60,7 +61,7 @@ impl Plain {
         })
     }
 
-    /// The opposite of [`Plain::from_node`].
+    /// The inverse of [`Plain::from_node`].
     pub(crate) fn to_node(&self) -> Node {
         match self {
             Plain::Bytes(bytes) => match std::str::from_utf8(bytes) {
@@ -71,12 +72,12 @@ impl Plain {
         }
     }
 
-    /// Whether a document shows these fields as something else, so that they do not read back the same.
+    /// Whether the only field is a string named `$base64`, which would be read back from a document as binary data.
     pub(crate) fn is_mistaken_for_bytes(&self) -> bool {
         matches!(self, Plain::Fields(fields) if fields.len() == 1 && fields.get(BASE64_KEY).is_some_and(|json| json.starts_with('"')))
     }
 
-    /// The bytes that a pipe gets: a structured value is a JSON object.
+    /// Returns the bytes for raw output. A structured value becomes a JSON object.
     pub(crate) fn raw(&self) -> Zeroizing<Vec<u8>> {
         match self {
             Plain::Bytes(bytes) => bytes.clone(),
@@ -97,7 +98,7 @@ impl Plain {
         self == other || (matches!((self, other), (Plain::Fields(_), Plain::Fields(_))) && self.raw() == other.raw())
     }
 
-    /// One field: the text of a JSON string, the JSON of all else.
+    /// Returns a field: the contents of a string, nothing for null, and JSON for other types.
     pub(crate) fn field(&self, name: &str) -> Option<Zeroizing<Vec<u8>>> {
         match self {
             Plain::Bytes(_) => None,
@@ -105,7 +106,7 @@ impl Plain {
         }
     }
 
-    /// Whether a field says that there is no value.
+    /// Whether a field is null.
     pub(crate) fn is_null(&self, name: &str) -> bool {
         matches!(self, Plain::Fields(fields) if fields.get(name).is_some_and(|json| json.trim() == "null"))
     }
@@ -118,12 +119,12 @@ impl Plain {
         }
     }
 
-    /// Whether there is nothing in it.
+    /// Whether the value is an empty byte string.
     pub(crate) fn is_empty(&self) -> bool {
         matches!(self, Plain::Bytes(bytes) if bytes.is_empty())
     }
 
-    /// What a person sees who asked to see it.
+    /// Formats the value for display. Binary data is shown as base64.
     pub(crate) fn display_text(&self) -> String {
         match self {
             Plain::Bytes(bytes) => match std::str::from_utf8(bytes) {
@@ -135,12 +136,12 @@ impl Plain {
     }
 }
 
-/// The value of a field; text that is no JSON (from a foreign client) stays text.
+/// Parses a field's JSON. Invalid JSON, from a third-party client, is kept as a string.
 fn parse_field(json: &str) -> Node {
     json::read(json).map_or_else(|_| json.into(), Node::sorted)
 }
 
-/// The text of a field as people read it: that of a JSON string, nothing for null, the JSON of all else.
+/// Formats a field for display: the contents of a string, nothing for null, and JSON for other types.
 pub(crate) fn field_text(json: &str) -> String {
     match parse_field(json) {
         Node { kind: Kind::Text(text), .. } => text,
@@ -174,7 +175,7 @@ impl From<Option<v1::Value>> for Plain {
     }
 }
 
-/// The value that stands in a JSON document.
+/// Builds a value from JSON.
 #[cfg(test)]
 pub(crate) fn plain(json: &serde_json::Value) -> Plain {
     Plain::from_node(&Node::from(json)).unwrap()

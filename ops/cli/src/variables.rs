@@ -1,7 +1,7 @@
-//! Secrets as variables of a program: what paths and fields are called there.
+//! Maps secret paths and fields to environment variables.
 //!
-//! `db/api-key` becomes `DB_API_KEY`. A secret with fields is JSON in `DB_LOGIN`, and each field is `DB_LOGIN_USER` alone, too. A field that
-//! is null says that there is no value, and so there is no variable.
+//! `db/api-key` becomes `DB_API_KEY`. A structured secret is JSON in `DB_LOGIN`, and each field also gets its own variable, such
+//! as `DB_LOGIN_USER`. A null field sets no variable.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::{exit::Failure, value::Plain};
 
-/// A name that every shell takes.
+/// Converts `name` to an upper-case variable name that is valid in every shell.
 pub(crate) fn variable_name(name: &str) -> String {
     identifier(name).to_ascii_uppercase()
 }
@@ -19,7 +19,7 @@ fn identifier(name: &str) -> String {
     if text.starts_with(|ch: char| ch.is_ascii_digit()) { format!("_{text}") } else { text }
 }
 
-/// Variables from which interpreters and `make` take code or options, whatever program they were started for.
+/// Variables from which interpreters and `make` load code or options, whichever program they run.
 const INTERPRETER_VARIABLES: [&str; 16] = [
     "BASH_ENV",
     "BUN_OPTIONS",
@@ -39,10 +39,10 @@ const INTERPRETER_VARIABLES: [&str; 16] = [
     "_JAVA_OPTIONS",
 ];
 
-/// How more such names begin. The setting `NPM_CONFIG_NODE_OPTIONS` of npm, for one, becomes `NODE_OPTIONS` for what it starts.
+/// Prefixes of more such variables. For example, npm passes `NPM_CONFIG_NODE_OPTIONS` to its children as `NODE_OPTIONS`.
 const SYSTEM_PREFIXES: [&str; 5] = ["LD_", "DYLD_", "LUA_INIT", "NPM_CONFIG_", "PNPM_CONFIG_"];
 
-/// Whether the machine finds, loads or starts programs by this variable.
+/// Whether this variable controls how programs are found, loaded or started.
 pub(crate) fn is_system_variable(name: &str) -> bool {
     ["PATH", "HOME", "SHELL", "IFS"].contains(&name)
         || INTERPRETER_VARIABLES.contains(&name)
@@ -51,7 +51,7 @@ pub(crate) fn is_system_variable(name: &str) -> bool {
         || (name.starts_with("ERL_") && name.ends_with("FLAGS"))
 }
 
-/// What a variable is set to: nothing where a field is null.
+/// A variable's value; `None` for a null field.
 type VariableValue = Option<Zeroizing<Vec<u8>>>;
 
 /// Variables by name, each with the secret that it comes from.
@@ -67,7 +67,7 @@ enum Case {
 }
 
 impl Variables {
-    /// No variables yet. With `keep_case`, letters in their names stay as they are in the path.
+    /// Creates an empty set. With `keep_case`, names keep the case of their paths.
     pub(crate) fn with_case(keep_case: bool) -> Variables {
         Variables(BTreeMap::new(), if keep_case { Case::Preserved } else { Case::Upper })
     }
@@ -92,16 +92,16 @@ impl Variables {
         self.0.extract_if(.., |name, _| matches(name)).map(|(name, _)| name).collect()
     }
 
-    /// Adds what the secret at `path` becomes when it is called `name`.
+    /// Adds the variables for the secret at `path` and its fields, named after `name`.
     ///
     /// # Errors
-    /// When another secret, or another field, has that name already.
+    /// If another secret or field already maps to one of these variables.
     pub(crate) fn add(&mut self, path: &str, name: &str, plain: &Plain) -> Result<(), Failure> {
         self.insert(self.name(name), path.to_owned(), Some(plain.raw()))?;
         self.add_fields(path, &format!("{name}/"), plain)
     }
 
-    /// Adds the fields alone, with `start` before the name of each.
+    /// Adds variables for the fields only, with `prefix` before each name.
     ///
     /// # Errors
     /// As `add`.
@@ -122,10 +122,10 @@ impl Variables {
         Ok(())
     }
 
-    /// Leaves only these names. `unread` are those of secrets that were not read, because nobody wants them.
+    /// Keeps only `names`. `unread` lists the variables of secrets that were skipped, for the error message.
     ///
     /// # Errors
-    /// When one of them is not there; the error lists those that are.
+    /// If one of `names` is missing. The error lists the available names.
     pub(crate) fn retain_only(&mut self, names: &[String], unread: &[String]) -> Result<(), Failure> {
         const SHOWN: usize = 20;
         if let Some(missing) = names.iter().find(|name| !self.0.contains_key(*name)) {
@@ -144,8 +144,8 @@ impl Variables {
         Ok(())
     }
 
-    /// Takes away those that are the machine's own: with another PATH no program is found, and whoever writes a secret `ld-preload` would
-    /// run his own. Their names.
+    /// Removes system variables, and returns their names. Overriding `PATH` would break program lookup, and a user who can write
+    /// a secret `ld-preload` could run their own code.
     pub(crate) fn remove_system_variables(&mut self) -> Vec<String> {
         self.remove_if(is_system_variable)
     }
@@ -155,7 +155,7 @@ impl Variables {
         self.0.iter().filter_map(|(name, (_, value))| Some((name.as_str(), value.as_ref()?)))
     }
 
-    /// Names for which there is no value.
+    /// Returns the names of the variables for null fields.
     pub(crate) fn without_value(&self) -> Vec<&str> {
         self.0.iter().filter(|(_, (_, value))| value.is_none()).map(|(name, _)| name.as_str()).collect()
     }

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::{error::ClientError, retry, services::Secrets};
 
-/// Concurrent calls with little data that a slow link or a low rate limit still serves in time.
+/// The number of concurrent small calls that complete in time even on a slow link or under a low rate limit.
 pub const CALLS_IN_FLIGHT: usize = 64;
 /// The server's limit for `GetMany`.
 const BATCH_ITEMS_MAX: usize = 256;
@@ -20,7 +20,7 @@ const BATCHES_IN_FLIGHT: usize = 4;
 const BATCH_PARTS: usize = 4;
 /// Half of the HTTP/2 streams that a node allows on a connection.
 const SMALL_WRITES_IN_FLIGHT: usize = 512;
-/// Writes are small if they have no more than this together: half a second at 2 Mbit/s.
+/// The total size up to which more than `CALLS_IN_FLIGHT` writes may be in flight: half a second at 2 Mbit/s.
 const SMALL_WRITES_BYTES: usize = 128 << 10;
 /// Limits the concurrent writes of large values, which must all meet their deadline.
 const BYTES_IN_FLIGHT_MAX: usize = 16 << 20;
@@ -79,7 +79,8 @@ impl Secrets<'_> {
                 calls.push_back(self.write_one(request, &rate_limited));
             }
             let Some(result) = calls.next().await else { return results };
-            // A node closes a connection that has many calls without a valid token.
+            // Raise the concurrency only once the token is known to be valid, because a node closes a connection with many
+            // unauthenticated calls.
             let is_authenticated = result.as_ref().err().is_none_or(|error| error.code == Code::FailedPrecondition);
             if is_authenticated && initial == CALLS_IN_FLIGHT {
                 in_flight = maximum;

@@ -1,4 +1,4 @@
-//! The client: its nodes, and the loop that asks them in turn.
+//! The client: its nodes, and the retry and failover loop.
 
 mod edits;
 
@@ -38,10 +38,10 @@ const AUTHORIZATION: &str = "authorization";
 /// A connection to one node that carries the caller's credentials.
 pub type Service = InterceptedService<Channel, Credentials>;
 
-/// The same for gRPC calls only: a load balancer's error page becomes a gRPC status, whose HTTP status is 200.
+/// Like [`Service`], but for gRPC calls only: a load balancer's error page becomes a gRPC status with HTTP status 200.
 pub(crate) type GrpcService = InterceptedService<GatewayFilter, Credentials>;
 
-/// Speaks to a cluster. Cloning is cheap and shares the connections.
+/// A client for one cluster. Cloning is cheap and shares the connections.
 #[derive(Clone)]
 pub struct Client {
     nodes: Arc<[Node]>,
@@ -92,7 +92,7 @@ impl Node {
         if is_bulk { links.bulk.clone() } else { links.regular.clone() }
     }
 
-    /// The next call makes a connection of its own: behind a balancer's address it leads to another node.
+    /// Replaces the connections. Behind a load balancer, the next call can then reach another node.
     fn reconnect(&self) {
         *self.links.lock().unwrap_or_else(PoisonError::into_inner) = Links::new(&self.endpoint, self.dialer.as_ref());
     }
@@ -102,7 +102,7 @@ impl Client {
     /// A client for the nodes of `config`. Connections are made when they are first used, and again when they break.
     ///
     /// # Errors
-    /// When the configuration cannot be used. That no node answers shows at the first call.
+    /// If the configuration is invalid. Unreachable nodes are reported by the first call.
     #[allow(clippy::unused_async, reason = "connections live on the runtime that this is awaited in")]
     pub async fn connect(config: ClientConfig) -> Result<Client, ConfigError> {
         let endpoints = config.endpoints()?;
@@ -122,10 +122,10 @@ impl Client {
         })
     }
 
-    /// The same client for another caller.
+    /// Returns a clone that uses another token.
     ///
     /// # Errors
-    /// When the token cannot stand in a header.
+    /// If the token is not a valid header value.
     pub fn with_token(&self, token: &Token) -> Result<Client, ConfigError> {
         Ok(Client { credentials: Credentials::build(Some(token), self.credentials.timelines.clone())?, ..self.clone() })
     }
@@ -150,7 +150,7 @@ impl Client {
         Client { rate_limit_timeout: timeout, ..self.clone() }
     }
 
-    /// The same client, whose calls all carry `id`: to ask once more for a write whose outcome is not known.
+    /// Returns a clone that sends `id` with every call, to retry a write with an unknown outcome.
     #[must_use]
     pub fn with_request_id(&self, id: Uuid) -> Client {
         Client { request_id: Some(id), ..self.clone() }
@@ -170,8 +170,8 @@ impl Client {
         Client { credentials: Credentials { timelines, ..self.credentials.clone() }, ..self.clone() }
     }
 
-    /// The same client, whose calls are handled by member `id`: any other node forwards them. A node of an older release handles a call
-    /// itself, which is reported as [`Code::Unimplemented`].
+    /// Returns a clone that has member `id` handle every call: any other node forwards them. A node of an older release handles a
+    /// call itself, which is reported as [`Code::Unimplemented`].
     #[must_use]
     pub fn for_node(&self, id: u64) -> Client {
         Client { target: Some(id), ..self.clone() }
@@ -202,7 +202,7 @@ impl Client {
         InterceptedService::new(inner, Credentials { target: self.target, ..self.credentials.clone() })
     }
 
-    /// Sends a message until it is answered, refused for good, or the time is up.
+    /// Makes a unary call, retrying until it succeeds, fails permanently or times out.
     pub(crate) async fn call<Q, A, F, S>(&self, message: Q, send: F) -> Result<A, ClientError>
     where
         Q: Clone + prost::Message,
@@ -211,14 +211,14 @@ impl Client {
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
         let bytes = message.encoded_len();
-        // Long work is not given up, and repeated at another node, for one late ping.
+        // One late ping must not abort a long call and repeat it on another node.
         let is_bulk = bytes >= BULK_BYTES || !self.attempt_timeout.is_zero();
         let mut call = TypedCall { message: || message.clone(), send, response: None };
         self.send_with_failover((TimeoutScope::WholeCall, is_bulk, bytes), &mut call).await?;
         Ok(call.into_response())
     }
 
-    /// Opens a stream of answers; the time limit holds for the opening alone.
+    /// Opens a response stream. The timeout applies only to opening it.
     pub(crate) async fn open<Q, A, F, S>(&self, message: impl Fn() -> Q + Send, send: F) -> Result<OpenStream<A>, ClientError>
     where
         A: Send,
@@ -237,7 +237,7 @@ impl Client {
         })
     }
 
-    /// Asks the nodes in turn. It returns the request id, and the address and timeline of the node that answered.
+    /// Tries the nodes in turn. Returns the request id, and the address and timeline of the node that answered.
     async fn send_with_failover(
         &self,
         (scope, is_bulk, bytes): (TimeoutScope, bool, usize),
@@ -254,7 +254,7 @@ impl Client {
             let attempt_deadline = deadline.max(Instant::now() + self.attempt_timeout);
             let (request, Link { channel, state, speed }) = (request(request_id, scope, attempt_deadline), node.link(is_bulk));
             let (service, upload) = (self.with_credentials(GatewayFilter(channel)), speed.begin_upload(bytes));
-            // The last node is waited for: there is no other to ask instead.
+            // Wait for the last node even if it connects slowly, since no other is left to try.
             let has_others = attempt as usize + 1 < self.nodes.len();
             let status = tokio::select! {
                 biased;
@@ -290,7 +290,7 @@ impl Client {
                 choice.record_failure(index);
             }
             let mut error = ClientError::from_status(&status, request_id, &node.address, attempt + 1);
-            // What one attempt left open, only a final refusal closes.
+            // An unknown outcome of an earlier attempt is resolved only by a final refusal.
             let is_final = status.metadata().get(proto::FINAL_METADATA).is_some_and(|id| *id == request_id.to_string());
             error.outcome_unknown |= !is_final && last_failure.as_ref().is_some_and(|earlier| earlier.error.outcome_unknown);
             let failure = Failure::new(&status, error).merge(last_failure);
@@ -308,9 +308,9 @@ impl Client {
     }
 }
 
-/// A call without the types of its messages: the loop over the nodes is compiled once, not for each method of the contract.
+/// A type-erased call, so that the failover loop is compiled once instead of for each RPC.
 trait Call: Send {
-    /// Sends the message to one node, keeps the answer, and returns its headers.
+    /// Sends the message to one node, stores the response, and returns its headers.
     fn send(&mut self, service: GrpcService, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>>;
 }
 
@@ -343,16 +343,16 @@ where
     }
 }
 
-/// How much a failure says.
+/// The kind of a failed attempt, from least to most informative.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum FailureKind {
-    /// The time ran out while asking.
+    /// The attempt timed out.
     Timeout,
-    /// That one node is not there; the others may have said why they cannot help.
+    /// One node is unreachable. Another may have returned a more useful error.
     Unreachable,
-    /// That a node is there, but it or the client does not trust the other's certificate.
+    /// The node or the client rejected the other's certificate.
     Certificate,
-    /// What a node answered.
+    /// A node returned an error.
     Refused,
 }
 
@@ -374,7 +374,7 @@ impl Failure {
         Failure { error, kind }
     }
 
-    /// The newer of two failures, unless the one before says more.
+    /// Keeps this failure, unless the earlier one is more informative.
     fn merge(self, earlier: Option<Failure>) -> Failure {
         match earlier {
             Some(earlier) if earlier.kind > self.kind => {
@@ -392,7 +392,7 @@ enum TimeoutScope {
     StreamOpen,
 }
 
-/// A stream that was opened, and where.
+/// An open response stream, and the node that serves it.
 pub(crate) struct OpenStream<A> {
     pub(crate) response: A,
     pub(crate) request_id: Uuid,

@@ -17,7 +17,7 @@ pub struct CloudLogin {
     pub cloud: Cloud,
     /// The name given to `holdfast issuer put --cloud`.
     pub issuer: String,
-    /// That issuer's audience. Azure needs one; elsewhere the default is `holdfast`.
+    /// That issuer's audience. Required on Azure; on other clouds the default is `holdfast`.
     pub audience: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What a client needs to know before its first call.
+//! Client configuration: endpoints, TLS, token and timeout.
 
 use std::{fmt, time::Duration};
 
@@ -10,28 +10,28 @@ use crate::{
     ping_timeout::{PING_INTERVAL, PING_TIMEOUT_MAX},
 };
 
-/// How long a call may take, all its attempts together, unless told otherwise.
+/// The default timeout of a call, including retries.
 pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
-/// A node that does not take a connection and finish its handshake in this time is passed over, however long the call may take.
+/// Upper bound of the per-node timeout for connecting and the TLS handshake, however long the call's timeout is.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
-/// Messages from this size on are large.
+/// Messages of at least this size use the bulk connection.
 pub(crate) const BULK_BYTES: usize = 32 << 10;
 
-/// Where the cluster is and who asks.
+/// The cluster's addresses and the caller's credentials.
 #[derive(Clone)]
 pub struct ClientConfig {
     /// `https://host:port` of every node; one is enough, more survive the loss of one. `HTTPS_PROXY` and `NO_PROXY` apply.
     pub endpoints: Vec<String>,
-    /// The certificates (PEM) that the nodes' certificates must lead to. `None` uses the system's trust store, or the certificates that
+    /// The CA certificates (PEM) that verify the nodes. `None` uses the system's trust store, or the certificates that
     /// `SSL_CERT_FILE` and `SSL_CERT_DIR` name. These are read once per process.
     pub ca_pem: Option<Vec<u8>>,
-    /// Who asks.
+    /// The caller's token.
     pub token: Option<Token>,
-    /// The client's own certificate, where the cluster asks for one.
+    /// The client certificate, for mutual TLS.
     pub identity: Option<Identity>,
-    /// For one call with all its attempts.
+    /// The timeout of one call, including retries.
     pub timeout: Duration,
-    /// The name that stands in the nodes' certificates, where it is not the host of the endpoint.
+    /// The name in the nodes' certificates, if it differs from the endpoint's host.
     pub server_name: Option<String>,
 }
 
@@ -49,7 +49,7 @@ impl ClientConfig {
         }
     }
 
-    /// For each node how it is reached.
+    /// Builds each node's endpoint, with a dialer if it uses TLS.
     pub(crate) fn endpoints(&self) -> Result<Vec<(Endpoint, Option<TlsDialer>)>, ConfigError> {
         if self.endpoints.is_empty() {
             return Err(ConfigError::NoEndpoint);
@@ -82,10 +82,10 @@ impl ClientConfig {
             Some("http") => return Err(bad("the token would be sent unencrypted: use https".into())),
             _ => return Err(bad("it must start with https://".into())),
         };
-        // The connection brings its own TLS: below it this is plain HTTP to the same place, and the calls name the true one.
+        // The dialer does the TLS, so tonic gets a plain HTTP endpoint. `origin` puts the real URI into requests.
         let port = uri.port_u16().unwrap_or(if dialer.is_some() { 443 } else { 80 });
         let base = Endpoint::from_shared(format!("http://{host}:{port}")).map_err(|error| bad(error_chain(&error)))?;
-        // Over TLS the way has its own limit. The one here would say the same less well.
+        // The dialer has its own timeout, with a better error message.
         let base = if dialer.is_some() { base } else { base.connect_timeout(self.connect_timeout().min(TCP_TIMEOUT)) };
         let endpoint = base
             .user_agent(user_agent())
@@ -117,7 +117,7 @@ impl fmt::Debug for ClientConfig {
     }
 }
 
-/// An error with everything below it, each cause once: tonic's own text says only "transport error".
+/// Formats an error with its causes, each once. tonic's own text is only "transport error".
 pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = String::new();
     let mut next = Some(error);
@@ -136,15 +136,15 @@ pub(crate) fn is_loopback(host: &str) -> bool {
     host == "localhost" || bare.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-/// The text that proves who asks. Zeroed when dropped, and not printable.
+/// A bearer token. Zeroed on drop, and not printable.
 #[derive(Clone)]
 pub struct Token(Zeroizing<String>);
 
 impl Token {
-    /// A token as it stands in a file or a variable; white space around it does not count.
+    /// Parses a token, ignoring surrounding whitespace.
     ///
     /// # Errors
-    /// When it is empty or holds characters that no token has.
+    /// If it is empty or contains invalid characters.
     pub fn parse(text: impl Into<String>) -> Result<Token, ConfigError> {
         let whole = Zeroizing::new(text.into());
         let text = whole.trim();
@@ -168,7 +168,7 @@ impl fmt::Debug for Token {
 /// A client's own certificate and its key, both PEM.
 #[derive(Clone)]
 pub struct Identity {
-    /// The certificate, with those between it and the authority.
+    /// The certificate and any intermediates.
     pub certificate_pem: Vec<u8>,
     /// The private key.
     pub key_pem: Zeroizing<Vec<u8>>,

@@ -1,5 +1,5 @@
-//! Connecting to a node, within one limit for everything that it takes. A node that hangs takes connections all the same: the system does it
-//! for it, and only the handshake of TLS shows that nobody is there.
+//! Connects to a node, with one timeout for DNS, TCP and TLS. The kernel still accepts TCP connections for a hung node, so only
+//! the TLS handshake reveals it.
 
 use std::{
     io,
@@ -37,9 +37,9 @@ use crate::{
     proxy::{Proxy, with_fallback},
 };
 
-/// A machine that is there takes a connection in this time. The handshake may take longer: a proxy or a busy node is behind it.
+/// The maximum time for the TCP connection. The TLS handshake may take longer, behind a proxy or on a busy node.
 pub(crate) const TCP_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum time for the handshake while there are other nodes: after it the next one is asked.
+/// How long to wait for a connection before trying the next node, if there is one.
 const FAILOVER_DELAY: Duration = Duration::from_millis(500);
 /// A firewall may drop direct connections silently. Without a TCP connection after this time, the proxy is tried too (RFC 8305).
 const DIRECT_HEAD_START: Duration = Duration::from_millis(250);
@@ -55,7 +55,7 @@ pub(crate) fn has_system_roots() -> bool {
     !SYSTEM_ROOTS.is_empty()
 }
 
-/// How a node is reached over TLS.
+/// Opens TLS connections to a node.
 #[derive(Clone)]
 pub(crate) struct TlsDialer {
     tls: TlsConnector,
@@ -65,11 +65,11 @@ pub(crate) struct TlsDialer {
 }
 
 impl TlsDialer {
-    /// The node's certificate must lead to one of `ca_pem`, or else to the system's trust store, and be for `name`. The client shows its
-    /// own, where `identity` has one with its key, both as PEM.
+    /// Creates a dialer that verifies the node's certificate for `name` against `ca_pem`, or else the system's trust store.
+    /// `identity` is the client certificate and key, as PEM.
     ///
     /// # Errors
-    /// What is wrong with a certificate, a key or the name.
+    /// If a certificate, the key or the name is invalid.
     pub(crate) fn new(
         ca_pem: Option<&[u8]>,
         identity: Option<(&[u8], &[u8])>,
@@ -84,7 +84,7 @@ impl TlsDialer {
             None => SYSTEM_ROOTS.clone(),
             Some(ca_pem) => {
                 let mut roots = RootCertStore::empty();
-                // Bundles of many authorities hold old ones that no library reads.
+                // CA bundles often contain old certificates that cannot be parsed.
                 roots.add_parsable_certificates(
                     certificates(ca_pem).map_err(|reason| format!("the CA file cannot be read: {reason}"))?,
                 );
@@ -169,7 +169,8 @@ impl TlsDialer {
         if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
             return Err(RouteError("HTTP/2 was not negotiated".into()));
         }
-        // A handshake that was abandoned continues only with the next call, so a late one measures nothing.
+        // A connection attempt that its call abandoned is polled again only by the next call, so a handshake that finishes after
+        // the deadline gives no valid round-trip time.
         let round_trip = if Instant::now() < deadline { reached.elapsed() } else { Duration::ZERO };
         Ok(Connection { stream, round_trip })
     }
@@ -197,7 +198,7 @@ fn is_unknown_issuer(error: &io::Error) -> bool {
     matches!(cause, Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)))
 }
 
-/// A connection that is made when it is first used, and again when it broke.
+/// A connection that is opened on first use, and reopened after a failure.
 #[derive(Clone)]
 pub(crate) struct Link {
     pub(crate) channel: Channel,
@@ -205,7 +206,7 @@ pub(crate) struct Link {
     pub(crate) speed: Arc<LinkSpeed>,
 }
 
-/// Whether a node has taken the connection, which may have broken since. Without TLS nobody knows, and it counts as taken.
+/// Whether the last connection attempt succeeded; it may have broken since. Not tracked without TLS, where it is assumed.
 #[derive(Clone, Default)]
 pub(crate) struct ConnectState(Option<Arc<AtomicBool>>);
 
@@ -243,7 +244,7 @@ impl ConnectState {
         self.0.as_ref().is_none_or(|is_connected| is_connected.load(Ordering::SeqCst))
     }
 
-    /// Completes when the node has not taken the connection after [`SOON`], and never if it has.
+    /// Completes if the node is not connected after [`FAILOVER_DELAY`], and never otherwise.
     pub(crate) async fn overdue(&self) {
         tokio::time::sleep(FAILOVER_DELAY).await;
         if self.is_connected() {
@@ -251,7 +252,7 @@ impl ConnectState {
         }
     }
 
-    /// What is said of a node that was given up because it was late.
+    /// The status for a node that was skipped because it connected too slowly.
     pub(crate) fn overdue_status(&self) -> Status {
         if self.is_connected() {
             // The connection was made at the last moment: the call may have been sent.
@@ -261,7 +262,7 @@ impl ConnectState {
     }
 }
 
-/// Why a connection was given up. `words.rs` knows this text, and says it in plain words.
+/// The connect timeout error. `error_text.rs` matches this text and rewords it.
 fn timeout_error() -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, "deadline has elapsed")
 }

@@ -1,5 +1,5 @@
-//! Looking up the name of a node. Where the first DNS server of a machine is away, an answer takes five seconds or more: longer than a node is
-//! waited for. So a question goes on when nobody waits for it any more, and the next attempt finds what came of it.
+//! Resolves node host names. If a machine's first DNS server is down, a lookup takes five seconds or more, longer than the
+//! connect timeout. So a lookup outlives the attempt that started it, and the next attempt uses its result.
 
 use std::{
     io,
@@ -18,32 +18,32 @@ use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
 use tokio::time::Instant;
 use tower::Service;
 
-/// What was asked so long ago is asked again.
+/// An unused lookup older than this is restarted.
 const LOOKUP_AGE_MAX: Duration = Duration::from_secs(30);
-/// `words.rs` knows this text, and says it in plain words.
+/// `error_text.rs` matches this text and rewords it.
 const LOOKUP_TIMED_OUT: &str = "the lookup of the name got no answer";
 
-/// How the addresses of a name are found.
+/// A function that resolves a host name.
 pub type LookUp = fn(Name) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 
 type SharedLookup = Shared<BoxFuture<'static, Result<Vec<SocketAddr>, Arc<io::Error>>>>;
 
-/// The addresses of one node.
+/// The DNS resolver for one node.
 #[derive(Clone)]
 pub struct Names {
     look_up: LookUp,
-    /// The newest question whose answer nobody has used yet, and when it was asked.
+    /// The latest lookup and its start time, until its result is used.
     pending: Arc<Mutex<Option<(Instant, SharedLookup)>>>,
     timeout: Duration,
 }
 
 impl Names {
-    /// Whoever connects waits no longer than `limit` for an answer.
+    /// Uses the system resolver. Each attempt waits at most `timeout`.
     pub(crate) fn new(timeout: Duration) -> Names {
         Names::found_by(system_lookup, timeout)
     }
 
-    /// As `new`, with another way to look names up.
+    /// Like `new`, with a custom lookup function.
     #[must_use]
     pub fn found_by(look_up: LookUp, timeout: Duration) -> Names {
         Names { look_up, pending: Arc::default(), timeout }
@@ -78,7 +78,7 @@ impl Service<Name> for Names {
         let result = async move {
             let result = tokio::time::timeout(timeout, lookup).await;
             let result = result.map_err(|_| Arc::new(io::Error::new(io::ErrorKind::TimedOut, LOOKUP_TIMED_OUT)))?;
-            // The next connection asks anew: the node may have moved by then.
+            // The next connection resolves again, since the node may have moved.
             drop(pending.lock().unwrap_or_else(PoisonError::into_inner).take());
             result.map(Vec::into_iter)
         };

@@ -1,30 +1,30 @@
-//! Why a call did not give its answer.
+//! The error type of client calls.
 
 use tonic::{Code, Status, metadata::MetadataMap};
 use uuid::Uuid;
 
 use crate::{error_text, retry};
 
-/// A call that ended without its answer: refused by the cluster, or never answered.
+/// A failed call: refused by the cluster, or not answered.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{message}")]
 pub struct ClientError {
     /// The kind of failure, as gRPC names it.
     pub code: Code,
-    /// What happened, in the cluster's words where it answered.
+    /// The cluster's error message, or a description of the transport failure.
     pub message: String,
-    /// What to do about it, where the cluster said so (metadata `holdfast-hint`).
+    /// The cluster's suggested fix, if any (metadata `holdfast-hint`).
     pub hint: Option<String>,
     /// The exact cause, such as `missing-policy`, or else the error code, such as `not-found`. It is for choosing advice, and may change
     /// between releases.
     pub case: Option<Box<str>>,
-    /// The id under which the journal holds the call.
+    /// The call's request id, as recorded in the journal (audit log).
     pub request_id: Uuid,
-    /// The node that was asked last.
+    /// The address of the node that the error came from.
     pub endpoint: String,
-    /// How many times a node was asked.
+    /// The number of attempts.
     pub attempts: u32,
-    /// The call may have been done, or may yet be: only asking again with the same request id tells.
+    /// The call may have taken effect, or still may. Retry with the same request id to find out.
     pub outcome_unknown: bool,
 }
 
@@ -35,11 +35,11 @@ impl ClientError {
             let error = ClientError::from_status(&unavailable, request_id, endpoint, attempts);
             return ClientError { outcome_unknown: true, ..error };
         }
-        // What a node answers has nothing below it: these are its words.
+        // A status returned by a node has no source, and its message is used unchanged.
         let cause = std::error::Error::source(status);
         let message = cause.map_or_else(|| status.message().to_owned(), |cause| error_text::of(cause, endpoint));
         let code = match status.code() {
-            // No node has answered: that is all that is known.
+            // A transport error: no node has answered.
             Code::Unknown | Code::Internal | Code::Cancelled if cause.is_some() => Code::Unavailable,
             code => code,
         };

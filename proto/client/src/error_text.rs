@@ -1,13 +1,13 @@
-//! Why no answer came, in words for people: what libraries say of sockets and certificates is for programmers.
+//! Turns low-level socket, DNS and TLS errors into messages for users.
 
 use std::error::Error;
 
 use crate::{config::error_chain, ping_timeout::UNRESPONSIVE};
 
-/// Begins the message of a failure with two causes, which are in plain words already.
+/// The prefix of a combined proxy and direct failure, which is already reworded.
 pub(crate) const THROUGH_PROXY: &str = "through the proxy in";
 
-/// What is said of a cause whose text holds one of these pieces, in lower case; the first that fits.
+/// Lowercase substrings of library errors, and the message for them. The first match wins.
 const CAUSES: [(&[&str], &str); 19] = [
     (&[UNRESPONSIVE, "keep-alive timed out"], UNRESPONSIVE),
     (&["proxy authorization required"], "it requires a valid login, as in http://USER:PASSWORD@HOST:PORT"),
@@ -36,7 +36,7 @@ const CAUSES: [(&[&str], &str); 19] = [
     (&["operation was canceled", "channel closed"], "the connection broke before the answer came"),
 ];
 
-/// Why a request to `endpoint` has failed below gRPC or HTTP, in plain words.
+/// Describes a transport failure of a request to `endpoint` in plain words.
 #[must_use]
 pub fn of(cause: &dyn Error, endpoint: &str) -> String {
     let original = error_chain(cause);
@@ -47,7 +47,7 @@ pub fn of(cause: &dyn Error, endpoint: &str) -> String {
         Some((patterns, message)) if !endpoint.starts_with("http://") || patterns[0] == "connection refused" => {
             (*message).to_owned()
         }
-        // A node that is spoken to without TLS answers with an alert, which is no HTTP, or with nothing.
+        // A TLS port answers plain HTTP with a TLS alert, or not at all.
         _ if endpoint.starts_with("http://") => "it does not speak plain HTTP: write https:// instead of http://".to_owned(),
         _ => original,
     }

@@ -17,7 +17,8 @@ use tower::Service;
 
 use crate::retry::OUTCOME_UNKNOWN;
 
-/// The methods that keep an application supplied. Every release has them, and denies them with a `holdfast-reason`.
+/// The methods that applications need to keep receiving secrets. Every release implements them and adds `holdfast-reason` to its
+/// denials, so a denial without Holdfast metadata comes from a proxy.
 const DELIVERY_METHODS: [&str; 11] = [
     "Secrets/Get",
     "Secrets/GetMany",
@@ -31,7 +32,7 @@ const DELIVERY_METHODS: [&str; 11] = [
     "Credentials/Create",
     "Leases/Renew",
 ];
-/// Begins the one such denial that has no reason: that of a large request without a valid token.
+/// The message prefix of the only denial that a node sends without `holdfast-reason`: for a large request without a valid token.
 const NO_VALID_TOKEN: &str = "no valid token was given";
 
 type Filter = fn(Response<Body>) -> Response<Body>;
@@ -56,7 +57,7 @@ impl Service<Request<Body>> for GatewayFilter {
     }
 }
 
-/// The page's text is not repeated, because it might echo the request.
+/// Converts a non-gRPC response, such as an error page, to a gRPC status. The body is omitted, because it might echo the request.
 fn map_page(response: Response<Body>) -> Response<Body> {
     let (code, content_type) = (response.status(), response.headers().get(header::CONTENT_TYPE));
     if code == StatusCode::OK && content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {

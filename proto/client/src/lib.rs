@@ -1,7 +1,7 @@
 //! The Rust client of Holdfast.
 //!
-//! A [`Client`] knows every node of a cluster. Any node answers any call; when one does not, the client asks the next with the
-//! same request id until its time is up, and the cluster does what was asked at most once.
+//! A [`Client`] knows every node of a cluster, and any node can serve any call. If one fails, the client retries on the next with
+//! the same request id until its timeout. The cluster executes each request at most once.
 //!
 //! ```no_run
 //! use proto_client::{Client, ClientConfig, Token, v1};
@@ -21,7 +21,7 @@
 //! ```
 //!
 //! # This crate never
-//! prints or keeps a value, and decides nothing: what is allowed, and what happened, the cluster says.
+//! prints or stores a secret value, or makes access decisions: the cluster alone authorizes and reports outcomes.
 
 mod bulk;
 mod client;

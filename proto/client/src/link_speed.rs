@@ -23,7 +23,8 @@ struct State {
     round_trip: Duration,
     /// The size of all unanswered requests.
     in_flight_bytes: usize,
-    /// The most that the connection has carried within the minimum timeout. That much needs no extra time.
+    /// The most bytes that the connection has carried within `ping_timeout_min`. Uploads up to this size do not extend the ping
+    /// timeout.
     proven_bytes: usize,
 }
 
@@ -70,7 +71,8 @@ impl LinkSpeed {
 }
 
 impl Upload<'_> {
-    /// A quick answer shows a fast link. A late one shows nothing, because the node may have been slow.
+    /// Updates the estimate if the response was fast. A slow response says nothing about the link, because the node may have been
+    /// slow.
     pub(crate) fn record_response(&self) {
         let (elapsed, mut state) = (self.began.elapsed(), self.speed.state());
         state.round_trip = state.round_trip.min(elapsed);

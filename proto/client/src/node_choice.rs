@@ -12,7 +12,7 @@ use std::{
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
-/// Calls in flight beyond this many are spread.
+/// With more calls in flight than this, further calls are distributed round-robin over all nodes.
 const FEW_CALLS: usize = 8;
 /// Hints needed before the client acts on them. For fewer calls, another TLS handshake costs more than it saves.
 const HINTS_MIN: u32 = 16;
@@ -24,7 +24,7 @@ const BUSY_PAUSE: Duration = Duration::from_secs(30);
 /// What a response says about the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hint {
-    /// The leader is this one of the client's nodes.
+    /// The leader's index among the client's nodes.
     Leader(usize),
     /// The leader has an address that the client was not given.
     Unlisted,
@@ -54,7 +54,7 @@ struct State {
     hints: u32,
     /// The node that got the last spread call.
     round_robin: usize,
-    /// Until when each node gets no spread calls and is not moved to.
+    /// For each node that has failed: until when it is skipped by round-robin and not preferred as the leader.
     failed_until: Vec<Option<Instant>>,
     busy_until: Option<Instant>,
 }

@@ -1,4 +1,4 @@
-//! Fails a connection whose node has gone silent, after a time that suits the link.
+//! Fails a connection when its node goes silent, with a timeout adapted to the link.
 //!
 //! hyper sends the pings. Its own timeout is fixed before the connection exists, and expires even while data arrives, so it serves only
 //! as the upper bound.
@@ -20,9 +20,9 @@ use crate::link_speed::LinkSpeed;
 
 /// During a call, a connection is pinged after this much silence.
 pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(400);
-/// On a fast link, a node that was stopped or cut off thus costs 0.8 s, about as long as the others need to elect a leader.
+/// The ping timeout on a fast link. With `PING_INTERVAL`, a dead node is detected in 0.8 s, about as long as an election takes.
 pub(crate) const PING_TIMEOUT_MIN: Duration = Duration::from_millis(400);
-/// Large messages and long calls always get this much. A link of 2 Mbit/s takes four seconds for 1 MiB.
+/// The upper bound of the ping timeout, which bulk connections always use. A link of 2 Mbit/s takes four seconds for 1 MiB.
 pub(crate) const PING_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 pub(crate) const UNRESPONSIVE: &str = "the node stopped responding";
 
@@ -45,7 +45,8 @@ pub(crate) struct PingTimeout<S> {
     timer: Pin<Box<Sleep>>,
 }
 
-/// The timeout is fixed at the start, or new requests to a dead node would keep extending it.
+/// A running ping timeout. Its length is fixed at the start, because new requests to a dead node would otherwise keep extending
+/// it.
 #[derive(Clone, Copy)]
 struct Wait {
     began: Instant,
@@ -152,7 +153,7 @@ struct PingFinder {
 }
 
 impl PingFinder {
-    /// Whether the next bytes of the connection complete the header of such a frame.
+    /// Consumes the next bytes of the connection. Returns whether they complete the header of a PING frame with `ack_flag`.
     fn scan(&mut self, mut bytes: &[u8]) -> bool {
         let mut is_found = false;
         loop {

@@ -1,7 +1,7 @@
-//! When to ask again, and how long to wait first.
+//! The retry policy: which errors are retried, and the backoff.
 //!
-//! Asking again is always safe: the request id stays the same, and the cluster does one id once. The question is only whether
-//! another attempt can end differently.
+//! Retrying is always safe, because the request id stays the same and the cluster executes each id once. The only question is
+//! whether another attempt can succeed.
 
 use std::{error::Error, time::Duration};
 
@@ -9,16 +9,17 @@ use proto_time::Backoff;
 use tonic::{Code, Status, TimeoutExpired};
 use uuid::Uuid;
 
-/// The cluster says with this that the call may be sent again as it is.
+/// Response metadata: the call may be retried unchanged.
 const RETRY_SAME_ID: (&str, &str) = ("holdfast-retry", "same-request-id");
-/// The cluster says with this that asking again at once would only repeat what failed.
+/// Response metadata: an immediate retry would fail again.
 const RETRY_LATER: (&str, &str) = (RETRY_SAME_ID.0, "later");
-/// The cluster says with this that it does not know whether the call was done.
+/// Response metadata: the cluster does not know whether the call took effect.
 pub(crate) const OUTCOME_UNKNOWN: (&str, &str) = ("holdfast-outcome", "unknown");
-/// A node says with this that it takes no calls, and another one does.
+/// Response metadata: this node accepts no calls, but another one does.
 const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
 const RETRY_AFTER: &str = "retry-after-ms";
-/// Limits on failed logins have the same status as most of these. Only older releases send the last one.
+/// Substrings of the messages that report overload during a login. Matched by text, because most have the same status code as a
+/// limit on failed logins. Only older releases send the last one.
 const OVERLOAD_MESSAGES: [&str; 4] = [
     "too busy to verify the login",
     "too many passwords at once",
@@ -50,11 +51,11 @@ pub async fn with_retries<T, F: Future<Output = Attempt<T>>>(attempts_max: u32, 
     }
 }
 
-/// Whether another node, or the same one later, may give the answer.
+/// Whether a retry on another node, or on the same one later, may succeed.
 pub(crate) fn is_retryable(status: &Status) -> bool {
     match status.code() {
         Code::Unavailable | Code::Unknown => !has_metadata(status, RETRY_LATER),
-        // A connection that breaks in the middle of a call surfaces as either, with the cause below it.
+        // A connection that breaks during a call surfaces as either code, with the cause as its source.
         Code::Internal | Code::Cancelled => status.source().is_some() || is_truncated(status),
         Code::ResourceExhausted if names_overload(status.message()) => true,
         _ => has_metadata(status, RETRY_SAME_ID),
@@ -86,23 +87,23 @@ pub(crate) fn is_truncated(status: &Status) -> bool {
     matches!(status.code(), Code::Unknown | Code::Internal) && texts.iter().any(|text| status.message().starts_with(*text))
 }
 
-/// Whether the node sends its callers to another one.
+/// Whether the node asks the client to use another node.
 pub(crate) fn is_redirect(status: &Status) -> bool {
     status.metadata().contains_key(TRY_OTHER_NODE)
 }
 
-/// Whether the limit that was sent along cut the call off, here or at the node: gRPC's library calls that cancelled.
+/// Whether the request's gRPC timeout expired, here or on the node. tonic reports that as `Cancelled`.
 pub(crate) fn is_timeout(status: &Status) -> bool {
     status.code() == Code::Cancelled && status.message() == TimeoutExpired(()).to_string()
 }
 
-/// Whether the call may have been done, or may yet be, in spite of this status.
+/// Whether the call may have taken effect, or still may, despite this status.
 pub(crate) fn is_outcome_unknown(status: &Status) -> bool {
     let is_flagged = has_metadata(status, OUTCOME_UNKNOWN);
     let node_answered = status.source().is_none();
     match status.code() {
         Code::DeadlineExceeded | Code::Unknown => true,
-        // A node that answers so says itself whether the call may have happened; a broken connection cannot.
+        // A node that returns these codes flags an unknown outcome itself; a broken connection cannot.
         Code::Unavailable | Code::ResourceExhausted if node_answered => is_flagged,
         _ => is_flagged || (is_retryable(status) && !was_never_sent(status)),
     }

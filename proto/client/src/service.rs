@@ -1,4 +1,4 @@
-//! How a service of the contract becomes methods: one for each call, and one for each stream.
+//! The macro that generates a service's client, with one method per unary or streaming RPC.
 
 macro_rules! service {
     (

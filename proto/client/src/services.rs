@@ -1,4 +1,4 @@
-//! Every call of the contract as a method: one message in, one answer out.
+//! Typed clients for the gRPC services, with one method per RPC.
 
 mod access_inventory;
 mod administration;
@@ -64,7 +64,7 @@ use crate::{
     streams::{Answers, ReadStream},
 };
 
-/// What a server takes: a value is at most 1 MiB, a transaction several of them.
+/// The server's request size limit. A value is at most 1 MiB, and a transaction has several.
 const ENCODED_BYTES_MAX: usize = 8 << 20;
 /// `GetMany` may answer with 256 values.
 const DECODED_BYTES_MAX: usize = 64 << 20;
@@ -73,15 +73,15 @@ service! {
     /// Reading and writing secrets.
     Secrets as SecretsClient, raw secrets;
     calls {
-        /// Adds a version, and the secret where there was none.
+        /// Adds a version, creating the secret if needed.
         put(PutRequest) -> PutResponse;
         /// Changes some fields of a structured value.
         patch(PatchRequest) -> PutResponse;
         /// Reads one version of one secret.
         get(GetRequest) -> GetResponse;
-        /// Reads up to 256 secrets; each is answered, or refused, by itself.
+        /// Reads up to 256 secrets, each with its own result.
         get_many(GetManyRequest) -> GetManyResponse;
-        /// Changes what is known of a secret besides its value.
+        /// Updates a secret's metadata.
         set_metadata(SetMetadataRequest) -> SetMetadataResponse;
         /// Lists secrets by prefix, one page.
         list(ListRequest) -> ListResponse;
@@ -91,21 +91,21 @@ service! {
         find_names(FindNamesRequest) -> ListResponse;
         /// Metadata of a secret and of all its versions.
         history(HistoryRequest) -> HistoryResponse;
-        /// Makes a new version with the value of an older one.
+        /// Creates a new version with the value of an older one.
         rollback(RollbackRequest) -> PutResponse;
-        /// Hides versions.
+        /// Soft-deletes versions.
         delete(VersionsRequest) -> VersionsResponse;
-        /// Brings hidden versions back.
+        /// Restores soft-deleted versions.
         undelete(VersionsRequest) -> VersionsResponse;
-        /// Removes values and their keys for good.
+        /// Permanently removes values and their keys.
         destroy(VersionsRequest) -> VersionsResponse;
         /// Copies the newest version to another path.
         copy(CopyRequest) -> PutResponse;
         /// Moves a secret with all its versions.
         r#move(CopyRequest) -> PutResponse;
-        /// Several changes, all or nothing.
+        /// Applies several changes atomically.
         transact(TransactRequest) -> TransactResponse;
-        /// Transactions in several environments, all or nothing.
+        /// Applies transactions in several environments atomically.
         transact_many(TransactManyRequest) -> TransactManyResponse;
     }
     streams {
@@ -117,10 +117,10 @@ service! {
 }
 
 impl Secrets<'_> {
-    /// Opens one stream for many reads, with at most `window` of them waiting for an answer.
+    /// Opens one stream for many reads, with at most `window` of them in flight.
     ///
     /// # Errors
-    /// When the cluster refuses, or nobody answers in time.
+    /// If the cluster refuses, or no node responds in time.
     pub async fn get_stream(&self, window: usize) -> Result<ReadStream, ClientError> {
         ReadStream::open(self.0, window, secrets).await
     }
@@ -146,17 +146,17 @@ service! {
     /// Tokens.
     Tokens as TokensClient, raw tokens;
     calls {
-        /// Makes a token. Its text is in the answer and nowhere else.
+        /// Creates a token. It is returned only in this response.
         create(CreateTokenRequest) -> CreateTokenResponse;
-        /// What the caller's own token is and may.
+        /// Looks up the caller's own token.
         lookup_self(LookupSelfRequest) -> Token;
         /// Lists tokens.
         list(ListTokensRequest) -> ListTokensResponse;
-        /// Ends a token by its accessor.
+        /// Revokes a token by its accessor.
         revoke(RevokeTokenRequest) -> RevokeTokenResponse;
-        /// Makes a token last longer.
+        /// Renews a token.
         renew(RenewTokenRequest) -> Token;
-        /// What a token is and may.
+        /// Looks up a token.
         lookup(LookupTokenRequest) -> Token;
     }
     streams {}
@@ -174,11 +174,11 @@ service! {
         list(ListPoliciesRequest) -> ListPoliciesResponse;
         /// Deletes a policy.
         delete(DeletePolicyRequest) -> DeletePolicyResponse;
-        /// Whether somebody may do something, and why.
+        /// Tests whether a request would be allowed, and explains why.
         test(TestPolicyRequest) -> TestPolicyResponse;
         /// Whether the caller has a capability on each of up to 1,024 paths.
         test_many(TestManyRequest) -> TestManyResponse;
-        /// What a policy would have made of past requests.
+        /// Evaluates a policy against past requests.
         simulate(SimulatePolicyRequest) -> SimulatePolicyResponse;
         /// Lists what changes when stored Vault policies are evaluated by their text.
         check_upgrade(CheckPolicyUpgradeRequest) -> CheckPolicyUpgradeResponse;
@@ -205,14 +205,14 @@ service! {
 }
 
 service! {
-    /// The journal.
+    /// The journal (audit log).
     Audit as AuditClient, raw audit;
     calls {
-        /// Where the chain of the node that answers stands.
+        /// Returns the head of the responding node's hash chain.
         head(HeadRequest) -> HeadResponse;
-        /// Who has read a secret.
+        /// Lists the principals that have read a secret.
         readers(ReadersRequest) -> ReadersResponse;
-        /// What a principal has read.
+        /// Lists the secrets that a principal has read.
         seen(SeenRequest) -> SeenResponse;
         /// How often each secret was read, changed and refused.
         totals(TotalsRequest) -> TotalsResponse;
@@ -222,30 +222,30 @@ service! {
     streams {
         /// Records that match.
         query(QueryRequest) -> AuditRecord;
-        /// Records that match, followed by what the answer covers.
+        /// Streams the matching records, then a summary of what the search covered.
         search(QueryRequest) -> AuditSearchEvent;
-        /// Records as they are made.
+        /// Streams new records as they are written.
         tail(TailRequest) -> AuditRecord;
-        /// Leaves and links, in order.
+        /// Streams the raw records with their chain hashes, in order.
         export(ExportRequest) -> ExportedRecord;
     }
 }
 
 service! {
-    /// Alerts and where they go.
+    /// Alerts and their sinks (destinations).
     Alerts as AlertsClient, raw alerts;
     calls {
         /// Alerts, the newest last.
         list(ListAlertsRequest) -> ListAlertsResponse;
-        /// Takes note of an alert.
+        /// Acknowledges an alert.
         acknowledge(AcknowledgeAlertRequest) -> AcknowledgeAlertResponse;
-        /// Raises an alert that says nothing.
+        /// Raises a test alert.
         test(TestAlertRequest) -> TestAlertResponse;
-        /// Sends alerts to one more place.
+        /// Creates or replaces a sink.
         put_sink(PutSinkRequest) -> AlertSink;
-        /// Sends alerts there no more.
+        /// Deletes a sink.
         delete_sink(DeleteSinkRequest) -> DeleteSinkResponse;
-        /// Where alerts go, and how far behind each place is.
+        /// Lists the sinks with their delivery backlog.
         list_sinks(ListSinksRequest) -> ListSinksResponse;
     }
     streams {}
@@ -257,17 +257,17 @@ service! {
     calls {
         /// Plans which values go from one environment to another.
         plan(PlanPromotionRequest) -> Promotion;
-        /// A plan and where it stands.
+        /// Returns a plan and its status.
         get(PromotionRequest) -> Promotion;
         /// Plans that the caller may see.
         list(ListPromotionsRequest) -> ListPromotionsResponse;
-        /// Says yes to a plan of somebody else.
+        /// Approves another person's plan.
         approve(PromotionRequest) -> Promotion;
-        /// Says no to a plan.
+        /// Rejects a plan.
         reject(PromotionRequest) -> Promotion;
-        /// Takes a plan of one's own back.
+        /// Withdraws the caller's own plan.
         cancel(PromotionRequest) -> Promotion;
-        /// Carries out an approved plan.
+        /// Applies an approved plan.
         apply(PromotionRequest) -> Promotion;
     }
     streams {}
@@ -293,29 +293,29 @@ service! {
     /// The cluster and its members.
     Cluster as ClusterClient, raw cluster;
     calls {
-        /// The cluster as the node that answers sees it.
+        /// Returns the responding node's view of the cluster.
         status(StatusRequest) -> StatusResponse;
-        /// Adds a member that receives everything and does not vote.
+        /// Adds a non-voting member.
         add_learner(AddLearnerRequest) -> MembershipResponse;
-        /// Lets a learner vote.
+        /// Promotes a learner to a voter.
         promote(MemberRequest) -> MembershipResponse;
-        /// Takes a voter's vote; it stays as a learner.
+        /// Demotes a voter to a learner.
         demote(MemberRequest) -> MembershipResponse;
-        /// Takes a member out.
+        /// Removes a member.
         remove(MemberRequest) -> MembershipResponse;
-        /// Puts a learner in a member's place.
+        /// Replaces a member with a learner.
         replace(ReplaceRequest) -> MembershipResponse;
-        /// Hands leadership over.
+        /// Transfers leadership.
         transfer_leader(MemberRequest) -> MembershipResponse;
-        /// Makes a snapshot on the node that answers.
+        /// Takes a snapshot on the responding node.
         trigger_snapshot(TriggerSnapshotRequest) -> TriggerSnapshotResponse;
         /// The common settings and the encrypted seal file, for a new node.
         export_settings(ExportSettingsRequest) -> ExportSettingsResponse;
-        /// How the node that answers is; needs no token.
+        /// Returns the responding node's health. Needs no token.
         health(HealthRequest) -> HealthResponse;
-        /// Lets a node take no calls and hand leadership over; the node itself has to be among the endpoints.
+        /// Makes a node stop accepting calls and transfer leadership. The node must be among the endpoints.
         drain(MemberRequest) -> MembershipResponse;
-        /// Lets a drained node take calls again.
+        /// Lets a drained node accept calls again.
         resume(MemberRequest) -> MembershipResponse;
         /// Makes a learner a standby.
         add_standby(AddStandbyRequest) -> MembershipResponse;
@@ -335,39 +335,39 @@ service! {
         rotate(RotateKeyRequest) -> RotateKeyResponse;
         /// Seals one environment, cluster-wide.
         seal_environment(SealEnvironmentRequest) -> SealEnvironmentResponse;
-        /// Unseals it.
+        /// Unseals one environment.
         unseal_environment(SealEnvironmentRequest) -> SealEnvironmentResponse;
-        /// Makes a new root key and hands it to every member.
+        /// Generates a new root key and distributes it to every member.
         rotate_root(RotateRootRequest) -> RotateRootResponse;
-        /// Forgets root keys that nothing needs any more.
+        /// Removes root keys that are no longer needed.
         drop_roots(DropRootsRequest) -> DropRootsResponse;
-        /// Begins a change of the seal.
+        /// Starts a rekey (a change of the seal).
         rekey(RekeyRequest) -> RekeyResponse;
-        /// Ends it.
+        /// Completes a rekey.
         confirm_rekey(ConfirmRekeyRequest) -> ConfirmRekeyResponse;
-        /// The sealed seal file, for a node that is new.
+        /// Returns the encrypted seal file, for a new node.
         seal_file(SealFileRequest) -> SealFileResponse;
     }
     streams {}
 }
 
 service! {
-    /// The seal of the node that answers.
+    /// The seal of the responding node.
     Seal as SealClient, raw seal;
     calls {
-        /// Where the node stands.
+        /// Returns the node's seal status.
         status(SealStatusRequest) -> SealStatusResponse;
-        /// Makes the keys of a new cluster.
+        /// Generates the keys of a new cluster.
         init(InitRequest) -> InitResponse;
-        /// Takes the seal file of a cluster.
+        /// Installs an existing cluster's seal file.
         adopt(AdoptRequest) -> SealStatusResponse;
         /// Lists the ids of the members, for [`Client::for_node`].
         members(MembersRequest) -> MembersResponse;
-        /// A new token that may everything, for whoever opens the seal.
+        /// Generates a root token for a caller who can open the seal.
         root_token(RootTokenRequest) -> RootTokenResponse;
-        /// Gives a share, a passphrase or a key.
+        /// Submits a share, a passphrase or a key.
         unseal(UnsealRequest) -> SealStatusResponse;
-        /// Forgets every key.
+        /// Seals the node, removing all keys from memory.
         seal(SealRequest) -> SealStatusResponse;
     }
     streams {}
@@ -377,21 +377,21 @@ service! {
     /// Snapshots for disaster recovery.
     Snapshots as SnapshotsClient, raw snapshots;
     calls {
-        /// Has the node that answers put a snapshot where its settings say.
+        /// Saves a snapshot to the responding node's backup location.
         save_to_store(SaveToStoreRequest) -> SaveToStoreResponse;
-        /// What lies where the node's settings say.
+        /// Lists the snapshots in the backup location.
         list(ListSnapshotsRequest) -> ListSnapshotsResponse;
         /// The chain hash after a record.
         get_chain_hash(GetChainHashRequest) -> GetChainHashResponse;
-        /// Deletes old snapshots from where the node's settings say.
+        /// Deletes old snapshots from the backup location.
         prune(PruneSnapshotsRequest) -> PruneSnapshotsResponse;
-        /// Records what a drill found.
+        /// Records the result of a restore drill.
         report_drill(ReportDrillRequest) -> ReportDrillResponse;
     }
     streams {
-        /// Makes a snapshot and sends it.
+        /// Takes a snapshot and streams it.
         save(SaveSnapshotRequest) -> SnapshotPart;
-        /// Brings back what an environment held.
+        /// Restores an environment's earlier contents in place.
         restore(RestoreInPlaceRequest) -> RestoreInPlaceEvent;
     }
 }

@@ -1,4 +1,4 @@
-//! Streams: answers that keep coming, and many reads over one connection.
+//! Response streams, and multiplexed reads over one bidirectional stream.
 
 use std::{
     collections::HashMap,
@@ -28,7 +28,7 @@ use crate::{
     timelines::StreamTimeline,
 };
 
-/// Answers of one call, as they come. Dropping it ends the call.
+/// The response stream of one call. Dropping it cancels the call.
 pub struct Answers<T> {
     messages: Streaming<T>,
     request_id: Uuid,
@@ -47,7 +47,7 @@ impl<T> Answers<T> {
         self.timeline.own
     }
 
-    /// The id under which the journal holds the call.
+    /// The call's request id, as recorded in the journal (audit log).
     #[must_use]
     pub fn request_id(&self) -> Uuid {
         self.request_id
@@ -70,8 +70,8 @@ impl<T> fmt::Debug for Answers<T> {
     }
 }
 
-/// Many reads over one stream, answered as they commit. When the stream breaks, every read that waits fails with
-/// `UNAVAILABLE`, and so does every later one: open another.
+/// Multiplexes reads over one stream; each is answered when it commits. If the stream breaks, all pending and later reads fail:
+/// open a new one.
 pub struct ReadStream {
     requests: mpsc::Sender<v1::GetStreamRequest>,
     pending: Arc<PendingReads>,
@@ -85,7 +85,7 @@ pub struct ReadStream {
 
 type ReadResult = Result<v1::GetResponse, Status>;
 
-/// Reads that wait for their answer.
+/// Reads that await their response.
 struct PendingReads(Mutex<State>);
 
 struct State {
@@ -102,7 +102,7 @@ impl ReadStream {
         generated: fn(GrpcService) -> SecretsClient<GrpcService>,
     ) -> Result<ReadStream, ClientError> {
         let window = window.max(1);
-        // Each attempt has its own outbound half; the sender that stays belongs to the attempt that succeeded.
+        // Each attempt creates its own outbound channel. The last sender stored belongs to the one that succeeded.
         let sender = Mutex::new(None);
         let message = || {
             let (requests, outbound) = mpsc::channel(window);
@@ -159,7 +159,7 @@ impl fmt::Debug for ReadStream {
     }
 }
 
-/// A read that is no longer awaited leaves nothing behind.
+/// Unregisters a read on drop, so that a cancelled one does not leak.
 struct ReadGuard<'a> {
     pending: &'a PendingReads,
     id: u64,
@@ -195,7 +195,7 @@ impl PendingReads {
     fn complete(&self, message: v1::GetStreamResponse) {
         let read = self.state().reads.remove(&message.id);
         if let Some(read) = read {
-            // Nobody waits any more when the read was given up.
+            // The read may have been cancelled.
             let _ = read.send(into_result(message.result));
         }
     }

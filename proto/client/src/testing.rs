@@ -1,4 +1,4 @@
-//! Ways in for the tests of this crate (`tests/it`), and for nobody else: how a failure is judged and told, and how names are looked up.
+//! Exposes internals to this crate's tests (`tests/it`) only: error classification, error messages and DNS lookups.
 
 use std::{error::Error, time::Duration};
 
@@ -13,19 +13,19 @@ pub fn uses_proxy(node: &Uri, exceptions: &str) -> bool {
     proxy::choose(node, "proxy.example:3128", exceptions).is_some()
 }
 
-/// Whether another node, or the same one later, may give the answer.
+/// Whether a retry on another node, or on the same one later, may succeed.
 #[must_use]
 pub fn may_help(status: &Status) -> bool {
     retry::is_retryable(status)
 }
 
-/// Whether the limit that was sent along cut the call off.
+/// Whether the request's gRPC timeout expired.
 #[must_use]
 pub fn is_out_of_time(status: &Status) -> bool {
     retry::is_timeout(status)
 }
 
-/// Whether the call may have been done, or may yet be, in spite of this status.
+/// Whether the call may have taken effect, or still may, despite this status.
 #[must_use]
 pub fn leaves_outcome_unknown(status: &Status) -> bool {
     retry::is_outcome_unknown(status)
@@ -37,7 +37,7 @@ pub fn wait(attempt: u32) -> Duration {
     retry::delay(attempt)
 }
 
-/// Why a call to `endpoint` has failed below gRPC.
+/// Describes a transport failure of a call to `endpoint`.
 #[must_use]
 pub fn in_words(cause: &dyn Error, endpoint: &str) -> String {
     error_text::of(cause, endpoint)

@@ -1,4 +1,7 @@
-//! The newest timeline that a client has seen of each cluster. Requests name them, and nodes of a replaced timeline refuse those requests.
+//! Tracks the newest timeline that a client has seen of each cluster. A timeline is the history that a restore, recovery or
+//! standby promotion starts.
+//!
+//! Every request carries the known timelines, so that nodes on a replaced timeline refuse it.
 
 use std::{
     cmp::Reverse,
@@ -15,7 +18,7 @@ use tonic::{
 /// Beyond this many clusters, the one with the lowest epoch is forgotten.
 const CLUSTERS_MAX: usize = 16;
 
-/// What keeps a client from returning to a timeline that a restore, recovery or promotion has replaced. Clones share it.
+/// Keeps a client from returning to a timeline that a restore, recovery or promotion has replaced. Clones share it.
 #[derive(Clone, Default)]
 pub struct KnownTimelines {
     state: Arc<RwLock<State>>,
@@ -95,7 +98,7 @@ impl fmt::Debug for KnownTimelines {
 /// The timeline of an open stream. Its node checked the client's header only when the stream was opened.
 pub(crate) struct StreamTimeline {
     pub(crate) known: KnownTimelines,
-    /// That of `known` before the stream was requested.
+    /// The generation of `known` before the stream was requested.
     pub(crate) generation: u64,
     pub(crate) own: Option<Timeline>,
 }

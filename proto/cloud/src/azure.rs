@@ -91,12 +91,13 @@ impl Entra {
         Ok(named.filter(|domain| login_host(domain).is_some() || is_own(domain)).unwrap_or_else(|| CLOUDS[0].0.to_owned()))
     }
 
-    /// A token of this machine for an application. Pods outside the public cloud have `AZURE_AUTHORITY_HOST`.
+    /// Gets this machine's token for the application `audience`. The public cloud is assumed, since pods in other clouds have
+    /// `AZURE_AUTHORITY_HOST` set.
     pub(crate) async fn identity_token(&self, http: &Http, audience: &str) -> Result<Token, StoreError> {
         self.machine_token(http, CLOUDS[0].0, audience).await
     }
 
-    /// Key Vault's `domain` selects the cloud.
+    /// Gets a token for `resource` by workload identity, or else by managed identity. Key Vault's `domain` selects the cloud.
     async fn machine_token(&self, http: &Http, domain: &str, resource: &str) -> Result<Token, StoreError> {
         let Some(file) = self.node.variable("AZURE_FEDERATED_TOKEN_FILE") else { return self.managed_identity(resource).await };
         let jwt = read_token_file(&file).await?;

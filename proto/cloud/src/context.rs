@@ -11,7 +11,7 @@ use super::{ErrorKind, Options, StoreError};
 type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 type Variables = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
-/// The node's way to the network, its clock and its environment.
+/// The node's HTTP client settings, clock and environment variables.
 pub struct StoreContext {
     http: ClientBuilder,
     /// The clock and the environment.

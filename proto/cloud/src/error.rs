@@ -94,7 +94,8 @@ impl StoreError {
         StoreError::new(ErrorKind::Unavailable, message)
     }
 
-    /// For a step that follows a change: a temporary failure no longer means that nothing was written.
+    /// Adjusts the error of a step that follows a successful write: kinds that imply that nothing was written become
+    /// `UnknownOutcome`.
     pub fn after_change(mut self) -> StoreError {
         if matches!(self.kind, ErrorKind::Throttled | ErrorKind::Unavailable | ErrorKind::Unauthenticated | ErrorKind::Blocked) {
             self.kind = ErrorKind::UnknownOutcome;

@@ -100,7 +100,8 @@ impl OAuth {
         if source.is_some() {
             token = impersonate(http, credential, &token).await?;
         }
-        // Billing another project needs a permission there, which keys and federated identities are not expected to have.
+        // Only user and impersonated credentials set a quota project. It requires a permission in that project, which service
+        // account keys and federated identities usually lack.
         if source.is_some() || is_user(base) {
             token.quota_project = credential.field("quota_project_id").map(str::to_owned);
         }
@@ -214,7 +215,7 @@ async fn impersonate(http: &Http, credential: &Credential, caller: &Token) -> Re
     Ok(Token::new(required(&body.map_err(|error| error.redact(&caller.secret))?, "accessToken")?, Some(LIFETIME_S)))
 }
 
-/// The private key and the address of a service account.
+/// Returns the private key and the email address of a service account.
 fn signing_key(credential: &Credential) -> Result<(RsaKeyPair, &str), StoreError> {
     let (Some(pem), Some(email)) = (credential.field("private_key"), credential.field("client_email")) else {
         return Err(missing_fields(

@@ -20,7 +20,7 @@ pub const FORM: &str = "application/x-www-form-urlencoded";
 /// Everything but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
-/// Whether a request changes a secret. It decides what a lost response means.
+/// Whether a request changes a secret. If it does, a lost response is `UnknownOutcome` instead of `Unavailable`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
     Reads,
@@ -134,7 +134,7 @@ impl Response {
         Some(rest.split_once('<')?.0.trim())
     }
 
-    /// The body of a success, or else the error that the status stands for. A web page with status 200 is no success.
+    /// Returns the JSON body on success, or else the error for the HTTP status. A non-JSON page with status 200 is an error.
     pub fn into_body(self) -> Result<Value, StoreError> {
         let is_api = self.body.is_object();
         Err(match self.status {

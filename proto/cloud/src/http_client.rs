@@ -8,7 +8,7 @@ pub fn builder() -> ClientBuilder {
     ClientBuilder::new().redirect(redirect::Policy::none()).user_agent(concat!("holdfast/", env!("CARGO_PKG_VERSION")))
 }
 
-/// An error with its causes: the outermost alone says little.
+/// Formats an error with all its causes, since the outermost alone is rarely informative.
 pub fn chain(error: &dyn std::error::Error) -> String {
     std::iter::successors(error.source(), |cause| cause.source())
         .fold(error.to_string(), |text, cause| format!("{text}: {cause}"))

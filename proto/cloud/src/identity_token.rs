@@ -11,7 +11,7 @@ use crate::{ErrorKind, Options, StoreContext, StoreError, aws, gcp, http_client}
 /// The audience of tokens from AWS and Google, unless another is given.
 pub const AUDIENCE_DEFAULT: &str = "holdfast";
 
-/// The credential chains advise the operator of a store. A workload has no node and none of those flags.
+/// Replacements for error messages that were written for store operators. A workload has no node and none of those flags.
 const REWORDED: [(&str, &str); 5] = [
     ("--ca-cert", "SSL_CERT_FILE"),
     ("the login. Check the store's credential or the node's identity", "the request"),

@@ -38,5 +38,5 @@ pub use identity_token::{AUDIENCE_DEFAULT, Cloud, IdentityError, UnknownCloud, i
 pub use limits::REQUEST_TIMEOUT;
 use options::Options;
 
-/// The reply of a server, on its way.
+/// A boxed future for a server's response.
 pub type Reply<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;

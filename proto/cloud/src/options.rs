@@ -1,4 +1,4 @@
-//! The options that direct a login.
+//! Options for logging in to a cloud.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,7 +18,8 @@ impl Options {
         self.0.get(name).map(String::as_str)
     }
 
-    /// Where logins go, if not to the cloud's own service. An emulator on this machine serves its logins too.
+    /// The authentication endpoint, if it is not the cloud's default. A loopback `endpoint` is an emulator, which also handles
+    /// logins.
     pub fn auth_address(&self) -> Option<&str> {
         let is_local = |endpoint: &&str| Url::parse(endpoint).is_ok_and(|url| is_loopback(&url));
         self.option("auth-endpoint").or(self.option("endpoint").filter(is_local))

@@ -1,4 +1,4 @@
-//! Logins that end in an OAuth 2.0 bearer token.
+//! Logins that return an OAuth 2.0 bearer token.
 
 use reqwest::RequestBuilder;
 
@@ -6,7 +6,7 @@ use crate::http::{self, Effect, Http, Response};
 use crate::token_cache::Token;
 use crate::{Reply, StoreError};
 
-/// Assumed where a token response does not say.
+/// The lifetime assumed if a token response has no `expires_in`.
 const LIFETIME_S_DEFAULT: u64 = 600;
 
 /// A login method.

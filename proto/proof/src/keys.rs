@@ -15,9 +15,9 @@ pub struct Quorum {
     pub needed: u64,
     /// The epoch of their checkpoints.
     pub epoch: u64,
-    /// Their checkpoints end at this record or later.
+    /// The lowest number that the last record of this quorum's checkpoints may have.
     pub from: u64,
-    /// And at this record or earlier. `None` for the current voters.
+    /// The highest number that the last record of this quorum's checkpoints may have. `None` for the current voters.
     pub to: Option<u64>,
     /// Their ids.
     pub nodes: Vec<u64>,

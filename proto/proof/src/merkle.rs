@@ -88,7 +88,7 @@ pub fn inclusion_ranges(index: u64, size: u64) -> Vec<Range<u64>> {
 #[must_use]
 pub fn consistency_ranges(old: u64, new: u64) -> Vec<Range<u64>> {
     let (last, mut ranges) = descend(old - 1, new, |subtree| subtree.end == old);
-    // A subtree that begins at 0 is the old tree, whose root the verifier has.
+    // A subtree that begins at 0 is the old tree, and the verifier already has its root.
     if last.start > 0 {
         ranges.insert(0, last);
     }

@@ -4,7 +4,7 @@ use crate::checkpoint::Checkpoint;
 use crate::text::{self, Invalid, invalid};
 use crate::witness::Witness;
 
-/// Most witnesses, and most groups, as C2SP recommends.
+/// Maximum number of witnesses, and of groups, as C2SP recommends.
 const ENTRIES_MAX: usize = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct WitnessPolicy {
     quorum: usize,
 }
 
-/// What the cosignatures of a checkpoint show.
+/// The result of verifying a checkpoint's cosignatures.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witnessed {
     /// The key names of the witnesses that cosigned.

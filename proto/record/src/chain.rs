@@ -2,13 +2,13 @@
 //!
 //! The genesis value binds the cluster, so that two clusters never share a chain.
 
-/// One link: 32 bytes that stand for every leaf up to and including one.
+/// A chain hash, which commits to its leaf and to all earlier ones.
 pub type Link = [u8; 32];
 
 const CONTEXT: &str = "holdfast/v1/journal/chain";
 const GENESIS_CONTEXT: &str = "holdfast/v1/journal/genesis";
 
-/// The epoch in which every cluster is founded. Later ones go on with the chain that they begin from.
+/// The epoch of a new cluster. Later epochs continue the existing chain.
 const INITIAL_EPOCH: u32 = 1;
 
 /// The link before the first leaf of `cluster`.

@@ -1,14 +1,13 @@
-//! The one place that knows how a value becomes bytes on disk and in the log.
+//! Binary encoding of values on disk and in the log.
 //!
-//! Every record stands in an envelope `kind | version | body`. The body is bincode's standard configuration in this release;
-//! the envelope lets another encoding take over without touching a caller (bincode is no longer maintained, so it must stay
-//! replaceable).
+//! Every record is wrapped in an envelope `kind | version | body`. The body uses bincode's standard configuration. bincode is no
+//! longer maintained, so the envelope allows it to be replaced without changing callers.
 
 use bincode::{BorrowDecode, de::BorrowDecoder, error::DecodeError, serde::BorrowCompat};
 use serde::{Serialize, de::DeserializeOwned};
 use std::cell::Cell;
 
-/// What an envelope holds; a record of one kind never opens as another.
+/// The type of an envelope's content. A record never decodes as another kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Kind {
@@ -22,40 +21,40 @@ pub enum Kind {
     RaftVote = 4,
     /// A Raft log id.
     RaftLogId = 5,
-    /// Where a snapshot stands: log id and membership.
+    /// The log id and membership of a snapshot.
     RaftPosition = 6,
     /// A message between replicas.
     RaftMessage = 7,
     /// A row of materialized state.
     Row = 8,
-    /// A piece of state inside a snapshot.
+    /// A state row inside a snapshot.
     StateRow = 9,
-    /// A command travelling from the node that took it to the leader.
+    /// A command forwarded to the leader.
     Command = 10,
-    /// The leader's answer to a command.
+    /// The leader's reply to a command.
     Outcome = 11,
-    /// What a new cluster starts from.
+    /// The initial state of a new cluster.
     Bootstrap = 12,
 }
 
 /// The newest version of the envelope's body that this release writes and reads.
 pub const VERSION: u8 = 1;
 
-/// Why bytes are not the record that was expected.
+/// An error decoding a record.
 #[derive(Debug, thiserror::Error)]
 pub enum CodecError {
-    /// Fewer bytes than an envelope has.
+    /// The input is shorter than the envelope header.
     #[error("record is empty or cut short")]
     Short,
     /// Another kind of record.
     #[error("expected a record of kind {expected}, found kind {found}")]
     Kind {
-        /// The kind asked for.
+        /// The expected kind.
         expected: u8,
         /// The kind in the envelope.
         found: u8,
     },
-    /// A record of a release that does not exist yet for this one.
+    /// The record was written by a newer release.
     #[error("record has format {0}, this release reads up to {VERSION}: it was written by a newer holdfast")]
     Newer(u8),
     /// The body does not decode, or bytes are left over.
@@ -91,7 +90,7 @@ pub fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
     bytes
 }
 
-/// Shows `read` what [`encode`] would return, usually without allocating.
+/// Calls `read` with the bytes that [`encode`] would return, usually without allocating.
 pub fn with_encoded<T: Serialize, R>(kind: Kind, value: &T, read: impl FnOnce(&[u8]) -> R) -> R {
     let scratch = encode_in_scratch(kind, value);
     let result = read(&scratch);
@@ -107,17 +106,17 @@ fn encode_in_scratch<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
     bytes
 }
 
-/// A record may contain a key, and this buffer is not freed, so the allocator does not zero it.
+/// Zeroes the buffer and stores it for reuse. It may contain a key, and the allocator zeroes only freed memory.
 fn recycle_scratch(mut scratch: Vec<u8>) {
     if scratch.capacity() <= SCRATCH_BYTES_MAX {
         scratch.fill(0);
         std::hint::black_box(&mut scratch).clear();
-        // A thread that is ending keeps nothing.
+        // Fails only while the thread is exiting.
         let _ = SCRATCH.try_with(|cell| cell.set(scratch));
     }
 }
 
-/// How many bytes `value` takes where it is encoded.
+/// Returns the encoded size of `value`, without the envelope.
 #[must_use]
 pub fn encoded_bytes<T: Serialize>(value: &T) -> usize {
     struct Count(usize);
@@ -154,11 +153,11 @@ pub fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T, CodecE
     Ok(value)
 }
 
-/// What the largest record may ask for.
+/// The allocation limit for decoding the largest records.
 const CLAIM_BYTES_MAX: usize = 64 << 20;
 
-/// The limit keeps a damaged length prefix from asking for more memory than a record of so many bytes may need: one byte stands for at most
-/// 16 (a number of 128 bits).
+/// Decodes with a memory limit based on the input size, so that a corrupt length prefix cannot cause a huge allocation. One input
+/// byte decodes to at most 16 (a 128-bit integer).
 fn decode_bounded<T: DeserializeOwned>(body: &[u8]) -> Result<(T, usize), DecodeError> {
     let limit = match body.len() {
         0..=0x1000 => 64 << 10,
@@ -170,8 +169,8 @@ fn decode_bounded<T: DeserializeOwned>(body: &[u8]) -> Result<(T, usize), Decode
     Ok((value, used))
 }
 
-/// A value that is decoded under a lower limit than that of the configuration: the context says how many bytes count as claimed already.
-/// Limits are types to bincode, and all decoders would be compiled again for each.
+/// Decodes a value under a lower limit than the configuration's, by first claiming the number of bytes in the context. bincode's
+/// limits are type parameters, so each extra limit would compile all decoders again.
 struct Limited<T>(T);
 
 impl<'de, T: DeserializeOwned> BorrowDecode<'de, usize> for Limited<T> {

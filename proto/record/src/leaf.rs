@@ -14,17 +14,17 @@ use serde::{Deserialize, Serialize};
 /// The four bytes a leaf starts with.
 pub const MAGIC: &[u8; 4] = b"HFL2";
 
-/// How a request ended.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[repr(u16)]
 pub enum Outcome {
-    /// It was done.
+    /// The request succeeded.
     Done = 0,
-    /// It was refused because the caller may not.
+    /// Permission was denied.
     Denied = 1,
-    /// It was refused because the state did not allow it (a conflict, nothing there, a limit).
+    /// The state did not allow the request (a conflict, not found, a limit).
     Refused = 2,
-    /// It was refused because it reached into an environment that the caller has nothing to do with.
+    /// The request was for an environment in which the caller has no permissions.
     Violation = 3,
 }
 
@@ -41,7 +41,7 @@ impl Outcome {
         })
     }
 
-    /// The word people read.
+    /// The display name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -53,55 +53,55 @@ impl Outcome {
     }
 }
 
-/// A journal record, borrowed from whoever holds its parts.
+/// A journal record with borrowed fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leaf<'a> {
-    /// The cluster whose journal this is.
+    /// The cluster id.
     pub cluster: [u8; 16],
     /// Counts restores: each starts a new epoch.
     pub epoch: u32,
-    /// Dense number of the record, from 1.
+    /// The record's sequence number, from 1 and without gaps.
     pub seq: u64,
     /// The leader's clock when it decided, microseconds since 1970, strictly increasing along the journal.
     pub stamp_us: u64,
-    /// What was asked: a number from the table of operations.
+    /// The operation's number in the table of operations.
     pub operation: u16,
-    /// How it ended.
+    /// The outcome of the request.
     pub outcome: Outcome,
     /// The secret version concerned, 0 where none.
     pub version: u64,
     /// The secret concerned, 0 where none.
     pub secret: u64,
-    /// The record that changed a policy or role last before this one: which rules were in force.
+    /// The last earlier record that changed a policy or role. It identifies the rules in force.
     pub policies: u64,
-    /// The public id of the token shown, zeros where none.
+    /// The accessor of the caller's token, or zeros.
     pub accessor: [u8; 12],
     /// The caller's request id.
     pub request: [u8; 16],
-    /// Who asked: the principal's name, or `-` where none was recognised.
+    /// The principal's name, or `-` if none was recognised.
     pub actor: &'a str,
-    /// Where it came from: `node/address`.
+    /// The origin of the request: `node/address`.
     pub source: &'a str,
     /// The environment concerned, empty where none.
     pub environment: &'a str,
     /// The path, token, policy or member concerned.
     pub subject: &'a str,
-    /// Why it was refused, empty where it was done.
+    /// Why the request was refused; empty on success.
     pub reason: &'a str,
     /// The event, encoded.
     pub detail: &'a [u8],
 }
 
-/// Why bytes are not a leaf.
+/// An error decoding a leaf.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum LeafError {
-    /// Other bytes, or another format.
+    /// The magic bytes do not match.
     #[error("not an audit record of format HFL2")]
     Magic,
     /// The bytes end inside a field.
     #[error("the audit record is truncated in its {0}")]
     Short(&'static str),
-    /// A field holds what it may not.
+    /// A field has an invalid value.
     #[error("the audit record has an invalid {0}")]
     Bad(&'static str),
 }

@@ -1,4 +1,4 @@
-//! The forms that outlive a release: how a value becomes bytes, how a journal record becomes a leaf, and how leaves chain.
+//! Formats that are stable across releases: value encoding, the leaf form of a journal (audit log) record, and the hash chain.
 //!
 //! An auditor's verifier and the server both link this crate, and nothing else is needed to check a journal bundle.
 //!

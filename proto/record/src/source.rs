@@ -1,14 +1,14 @@
 //! The `source` of a record: `2/10.1.2.3 program=curl/8.5.0 break-glass:41`.
 //!
-//! A leaf stores it as one text, which only this module writes or takes apart. The client chooses the program, so that is one word behind its
-//! own mark, and can never be read as an address or a grant.
+//! A leaf stores it as one string, which only this module formats and parses. The client controls the program name, so it is a
+//! single word with its own prefix, and can never be parsed as an address or a grant.
 
 use std::fmt;
 use std::net::IpAddr;
 
 const PROGRAM_PREFIX: &str = " program=";
 const GRANT_PREFIX: &str = " break-glass:";
-/// Most bytes of a program's name. With the longest address and a grant, the source stays within its limit.
+/// Maximum length of a program name. With the longest address and a grant, the source stays within its limit.
 const PROGRAM_BYTES_MAX: usize = 40;
 
 /// Where a request came from. `Display` writes the stored form.

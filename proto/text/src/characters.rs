@@ -1,11 +1,11 @@
-//! Characters that nobody sees, or that look like others.
+//! Detects invisible and look-alike characters.
 
-/// The first character of the text that nobody sees:
+/// Finds an invisible character in `text`:
 ///
-/// - those that come along when text is copied from web pages, chats and word processors,
-/// - a carriage return without a line feed: a shell leaves it of a file of Windows (`$(cat FILE)`),
-/// - those that terminals take for commands,
-/// - a blank at either end, where the text is a single line.
+/// - Unicode spaces and format characters, as pasted from web pages, chats and word processors,
+/// - a carriage return without a line feed, which `$(cat FILE)` leaves from a Windows file,
+/// - other control characters, except tabs and line feeds,
+/// - a leading or trailing space or tab, if the text is a single line.
 #[must_use]
 pub fn find_invisible(text: &str) -> Option<char> {
     let mut characters = text.chars().peekable();
@@ -31,7 +31,7 @@ pub fn find_invisible(text: &str) -> Option<char> {
     ends.into_iter().flatten().find(|character| matches!(character, ' ' | '\t') && !text.contains('\n'))
 }
 
-/// An invisible character by its code point, and by a name where people know one.
+/// Describes an invisible character by its code point and, for common ones, in words.
 #[must_use]
 pub fn describe_invisible(character: char) -> String {
     let name = match character {
@@ -43,14 +43,14 @@ pub fn describe_invisible(character: char) -> String {
     format!("U+{:04X}{name}", u32::from(character))
 }
 
-/// Whether this is a typographic quote. Word processors write them, and no file format takes them for quotes.
+/// Whether this is a typographic quote. Word processors insert them, but parsers do not treat them as quotes.
 #[must_use]
 pub fn is_typographic_quote(character: char) -> bool {
     matches!(character, '“' | '”' | '„' | '‘' | '’')
 }
 
-/// Why a document cannot be read that looks right: word processors, chats and web pages change its quotes and blanks. `here` is the text from
-/// the place where reading failed. `None`: the cause is another.
+/// Returns a hint if parsing failed at a typographic quote or an invisible non-ASCII character, as found in pasted text. `rest`
+/// starts at the error position.
 #[must_use]
 pub fn character_hint(rest: &str) -> Option<&'static str> {
     let first = rest.chars().next().filter(|first| !first.is_ascii())?;

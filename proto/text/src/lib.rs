@@ -1,10 +1,10 @@
-//! Text as people, editors and systems save it: the one reader for the command line and the nodes.
+//! Text decoding and input diagnostics, shared by the CLI and the server.
 //!
-//! UTF-8 with or without a byte-order mark, and UTF-16 as PowerShell and Notepad write it. The mark is no part of the text. An older
-//! encoding, such as Windows-1252, does not tell itself: it is refused, not guessed.
+//! Accepts UTF-8 with or without a byte-order mark (BOM), and UTF-16 as PowerShell and Notepad write it. The BOM is stripped.
+//! Legacy encodings such as Windows-1252 cannot be detected reliably, so they are rejected.
 //!
 //! # This crate never
-//! touches a disk or a socket, quotes what it reads.
+//! touches a disk or a socket, or quotes the text that it decodes.
 
 mod characters;
 mod names;
@@ -25,32 +25,26 @@ pub use tokens::TOKEN_FORMATS;
 
 use zeroize::Zeroizing;
 
-/// Why bytes are no text, and where.
+/// A text decoding error and its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {reason}")]
 pub struct DecodeError {
-    /// From 1.
+    /// The line, from 1.
     pub line: usize,
-    /// From 1.
+    /// The column, from 1.
     pub column: usize,
     /// What is wrong there.
     pub reason: &'static str,
 }
 
-/// How the characters of a text are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Encoding {
     Utf8,
-    /// Units of two bytes; whether the low one comes first.
-    Utf16 {
-        little_endian: bool,
-    },
-    Utf32 {
-        little_endian: bool,
-    },
+    Utf16 { little_endian: bool },
+    Utf32 { little_endian: bool },
 }
 
-/// Byte-order marks. That of UTF-32 begins as that of UTF-16 does, so it is looked for first.
+/// Byte-order marks. UTF-32 comes first, because its little-endian BOM starts with that of UTF-16.
 const BOMS: [(&[u8], Encoding); 5] = [
     (&[0xff, 0xfe, 0, 0], Encoding::Utf32 { little_endian: true }),
     (&[0, 0, 0xfe, 0xff], Encoding::Utf32 { little_endian: false }),
@@ -59,10 +53,10 @@ const BOMS: [(&[u8], Encoding); 5] = [
     (&[0xfe, 0xff], Encoding::Utf16 { little_endian: false }),
 ];
 
-/// The text in these bytes.
+/// Detects the encoding of `bytes` and decodes them.
 ///
 /// # Errors
-/// When they are no text, or text in an encoding that cannot be known.
+/// If they are binary, malformed, or in an unsupported encoding.
 pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, DecodeError> {
     let detected = BOMS.iter().find(|(bom, _)| bytes.starts_with(bom));
     let (body, encoding) =
@@ -78,13 +72,14 @@ pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, DecodeError> {
     }
 }
 
-/// Whether bytes begin with a mark that belongs to text: a value that is kept byte for byte keeps it, too.
+/// Whether `bytes` start with a byte-order mark, which a value stored verbatim would retain.
 #[must_use]
 pub fn has_bom(bytes: &[u8]) -> bool {
     BOMS.iter().any(|(bom, _)| bytes.starts_with(bom))
 }
 
-/// Windows and old Macs end lines in their own way. Where one line ends as on Unix, a carriage return in quotes belongs to its value.
+/// Converts CRLF or CR line endings to LF. Text that has a bare LF is unchanged, because a carriage return there may be part of a
+/// quoted value.
 #[must_use]
 pub fn normalize_newlines(text: &str) -> String {
     let lf_count = text.matches('\n').count();
@@ -95,7 +90,7 @@ pub fn normalize_newlines(text: &str) -> String {
     }
 }
 
-/// Text without a mark is UTF-8, but for UTF-16 that begins with a letter: no text in UTF-8 holds a zero byte.
+/// Without a BOM, assumes UTF-8 unless a zero in one of the first two bytes suggests UTF-16. UTF-8 text has no zero bytes.
 fn guess_encoding(bytes: &[u8]) -> Encoding {
     match bytes {
         [0, 0, ..] => Encoding::Utf8,
@@ -112,7 +107,7 @@ fn error_at(text: &str, offset: usize, reason: &'static str) -> DecodeError {
 
 fn decode_utf8(bytes: &[u8]) -> Result<Zeroizing<String>, DecodeError> {
     let reason = match bytes {
-        // A sequence longer than 127 bytes: what all certificates, keys and their packages are.
+        // An ASN.1 SEQUENCE longer than 127 bytes, as in DER certificates, keys and PKCS#12 files.
         [0x30, 0x81..=0x83, ..] => {
             "this is a binary (DER or PKCS#12) certificate or key: convert it to PEM with `openssl x509 -inform der`, `openssl \
              pkey -inform der` or `openssl pkcs12 -nodes`"

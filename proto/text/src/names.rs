@@ -1,11 +1,11 @@
-//! Names that people misspell, and paths as they write them.
+//! Suggestions for misspelled names, and `~` expansion in paths.
 
 use std::path::{Path, PathBuf};
 
-/// The known name that somebody probably meant.
+/// Returns the most similar known name, if it is similar enough.
 #[must_use]
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    /// From 0 to 1; `denied` is as near to `deny` as 0.87, and `when` to `name` as 0.5.
+    /// Jaro-Winkler similarity, from 0 to 1: `denied` and `deny` score 0.87, `when` and `name` 0.5.
     const SIMILARITY_MIN: f64 = 0.8;
     let normalize = |text: &str| text.to_lowercase().replace(['-', ' '], "_");
     let similarity = |known: &str| strsim::jaro_winkler(&normalize(name), &normalize(known));
@@ -28,7 +28,7 @@ pub fn correct_typo<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) ->
     (edits <= edits_max).then_some(suggestion)
 }
 
-/// What is said of a name that is not known: the one that was probably meant, or all that there are.
+/// Returns the error message for an unknown name, with a suggestion or else all known names.
 #[must_use]
 pub fn unknown_name(name: &str, known: &[&str]) -> String {
     match nearest(name, known.iter().copied()) {
@@ -37,7 +37,7 @@ pub fn unknown_name(name: &str, known: &[&str]) -> String {
     }
 }
 
-/// The path with the home directory for `~`: a shell does not put it there behind `@` or `=`, nor in a file.
+/// Expands a leading `~` to the home directory. Shells do not expand it after `@` or `=`, or in a file.
 #[must_use]
 pub fn expand_home(path: &Path) -> PathBuf {
     let relative = path.strip_prefix("~").ok().zip(std::env::home_dir());

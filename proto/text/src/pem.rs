@@ -1,8 +1,8 @@
-//! What is wrong with a certificate or a key in PEM. The library quotes what it cannot read, and that may be a private key.
+//! Messages for PEM errors. The library's own messages quote the input, which may be a private key.
 
 use rustls_pki_types::pem::Error;
 
-/// In plain words, and without anything of the file.
+/// Describes the error without quoting the file.
 #[must_use]
 pub fn describe_error(error: &Error) -> &'static str {
     match error {

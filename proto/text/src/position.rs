@@ -1,4 +1,4 @@
-//! Places in a text, as editors count them.
+//! Converts byte offsets to line and column numbers.
 
 /// Line and column, from 1, of the byte at `offset`.
 #[must_use]
@@ -6,7 +6,7 @@ pub fn line_column(text: &str, offset: usize) -> (usize, usize) {
     LineCursor::new(text).position(offset)
 }
 
-/// Places in one text, found in one pass where they are asked for in their order.
+/// Looks up positions in a text, in a single pass if the offsets ascend.
 pub struct LineCursor<'a> {
     text: &'a str,
     offset: usize,
@@ -16,13 +16,13 @@ pub struct LineCursor<'a> {
 }
 
 impl<'a> LineCursor<'a> {
-    /// Those of this text.
+    /// Creates a cursor at the start of `text`.
     #[must_use]
     pub fn new(text: &'a str) -> LineCursor<'a> {
         LineCursor { text, offset: 0, line: 1, column: 1, after_cr: false }
     }
 
-    /// Line and column, from 1. A line ends as on Unix, on Windows, or as on old Macs.
+    /// Returns the line and column of `offset`, from 1. Lines end with LF, CRLF or CR.
     pub fn position(&mut self, offset: usize) -> (usize, usize) {
         let offset = self.text.floor_char_boundary(offset);
         if offset < self.offset {

@@ -1,6 +1,6 @@
-//! One text as people and systems save and write it: for the tests of whatever reads text.
+//! Test inputs for parsers: one text in many encodings and layouts.
 
-/// The same text as editors and shells save it, in each encoding.
+/// Returns `text` in plain UTF-8, and with a byte-order mark in UTF-8, UTF-16 and UTF-32.
 #[must_use]
 pub fn encodings(text: &str) -> Vec<Vec<u8>> {
     let utf16 = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<_>>();
@@ -15,8 +15,7 @@ pub fn encodings(text: &str) -> Vec<Vec<u8>> {
     ]
 }
 
-/// The same document as people, Windows and old Macs write it again: with other line ends, with blanks and empty lines where they mean
-/// nothing, in each encoding.
+/// Returns variants of `text` with different line endings and insignificant whitespace, in each encoding.
 #[must_use]
 pub fn variants(text: &str) -> Vec<Vec<u8>> {
     let layouts = [
@@ -31,7 +30,7 @@ pub fn variants(text: &str) -> Vec<Vec<u8>> {
     texts.flat_map(|text| encodings(&text).into_iter().chain(utf16_without_bom(&text))).collect()
 }
 
-/// UTF-16 that does not tell itself: text that begins with a letter is known all the same.
+/// UTF-16 without a byte-order mark, which is still detected if the text starts with an ASCII character.
 fn utf16_without_bom(text: &str) -> [Vec<u8>; 2] {
     [u16::to_le_bytes, u16::to_be_bytes].map(|order| text.encode_utf16().flat_map(order).collect())
 }

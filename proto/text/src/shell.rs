@@ -1,4 +1,4 @@
-//! Text in commands that people paste into a shell.
+//! Shell quoting for commands that users copy and paste.
 
 /// `text` as one word for a POSIX shell, in quotes if it needs them.
 #[must_use]

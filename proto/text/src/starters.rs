@@ -4,7 +4,8 @@
 pub const ADMINISTRATOR: &str = "administrator";
 /// The policy for daily work.
 pub const DEVELOPER: &str = "developer";
-/// Reads in three environments. It exists for the scripts that name it: `application-ENVIRONMENT` replaces it.
+/// Allows reading `app/*` in all three environments. Superseded by `application-ENVIRONMENT`, and kept for scripts that refer to
+/// it.
 pub const APPLICATION: &str = "application";
 /// Allows tokens in one's own name, which sessions need. Release 0.4.0 created [`DEVELOPER`] without it.
 pub const SESSIONS: Rule = ("vault", "token/create", "tokens");

@@ -1,10 +1,10 @@
-//! What is wrong with a TOML file, in plain words.
+//! Actionable messages for TOML syntax errors.
 
 use crate::character_hint;
 
 const BACKSLASH: &str = "this backslash is not a valid escape in double quotes: use single quotes to keep it";
 
-/// Words of the library, and what is to be done about that line.
+/// Prefixes of the parser's messages, each with the hint that replaces it.
 const HINTS: [(&str, &str); 6] = [
     ("string values must be quoted", "strings must be in quotes, with only spaces around `=`"),
     ("key with no value", "this line is not a setting: write NAME = VALUE"),
@@ -14,7 +14,7 @@ const HINTS: [(&str, &str); 6] = [
     ("too few unicode value digits", BACKSLASH),
 ];
 
-/// What is to be done about a line that the library refuses as no TOML, by what the library says of it. `here` begins at that place.
+/// Returns a hint for the TOML parser's error `message`. `rest` starts at the error position.
 #[must_use]
 pub fn toml_hint(message: &str, rest: &str) -> &'static str {
     let known = HINTS.iter().find(|(prefix, _)| message.starts_with(prefix)).map(|(_, hint)| *hint);

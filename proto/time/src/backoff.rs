@@ -37,7 +37,7 @@ impl Backoff {
         full - self.random.map_or(0, |random| full.saturating_mul(random().into()) / 510)
     }
 
-    /// The same as a `Duration`.
+    /// Like [`delay_ms`](Backoff::delay_ms), as a `Duration`.
     #[must_use]
     pub fn delay(&self, retries: u32) -> Duration {
         Duration::from_millis(self.delay_ms(retries))

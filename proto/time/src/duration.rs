@@ -2,7 +2,7 @@
 
 const UNITS: [(u64, &str); 5] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s"), (1, "ms")];
 
-/// `1d 12h`, or `1s 500ms`.
+/// Formats a duration without rounding, such as `1d 12h` or `1s 500ms`.
 #[must_use]
 pub fn exact(mut ms: u64) -> String {
     let mut parts = Vec::new();

@@ -1,9 +1,9 @@
-//! What other nodes have said is durable on them, so that a disk that was put back to an earlier day is found out.
+//! Tracks what peers have acknowledged as durable, to detect a disk that was rolled back.
 //!
-//! raft never asks again for what was acknowledged: a leader that hears of it has no answer but to stop, and a leader that went on
-//! would count an entry as held by a quorum that holds it no more. So the sender remembers, for as long as its process lives, and tells
-//! with every append; a receiver whose log ends before that refuses the append and stops ([`LostLog`]). A receiver that answers all the
-//! same is not believed.
+//! Raft never resends acknowledged entries. A leader that learned of such a loss could only stop, and one that continued would
+//! count a quorum that no longer has the entry. So the sender remembers the acknowledged index for the life of its process, and
+//! sends it with every append. A receiver with a shorter log refuses the append and stops ([`LostLog`]). If it reports a conflict
+//! instead, the response is withheld from Raft.
 
 use std::{
     collections::BTreeMap,
@@ -17,10 +17,10 @@ use tokio::sync::watch;
 
 use crate::types::{TypeConfig, Vote};
 
-/// A log that ends before what its node had acknowledged as durable.
+/// A node's log is missing entries that the node had acknowledged as durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostLog {
-    /// Whose log.
+    /// The node's id.
     pub node: u64,
     /// The last index that it had acknowledged.
     pub acknowledged: u64,
@@ -43,7 +43,8 @@ impl fmt::Display for LostLog {
     }
 }
 
-/// With more nodes than this, read nodes are forgotten: each start of one has a new id, and no quorum relies on its log.
+/// Above this many tracked peers, read nodes are dropped: a read node gets a new id at every start, and no quorum relies on its
+/// log.
 const PEERS_MAX: usize = 1024;
 
 /// What the other nodes have acknowledged to this one. Clones share it.
@@ -53,39 +54,38 @@ pub struct AckTracker {
     lost: Arc<watch::Sender<BTreeMap<u64, LostLog>>>,
 }
 
-/// Of one node. An entry that it acknowledged may go again when another leader overwrites it; one that is committed as well may not.
+/// One peer's acknowledgements. Another leader may overwrite an acknowledged entry, unless it is also committed.
 #[derive(Clone, Copy)]
 struct PeerAcks {
-    /// Under whose lead.
+    /// The leader's vote under which `next` was recorded.
     vote: Vote,
-    /// The index after the last one that it acknowledged to this lead, or that is in `committed`.
+    /// One past the last index acknowledged under `vote`; at least `committed`.
     next: u64,
-    /// The same of what was committed besides.
+    /// One past the last index that is both acknowledged and committed.
     committed: u64,
 }
 
-/// One stream of appends to one node.
+/// Tracks one stream of appends to one node.
 #[derive(Clone)]
 pub(crate) struct AckSession {
     tracker: AckTracker,
     node: u64,
-    /// A stream belongs to one lead.
+    /// A stream belongs to a single leader vote.
     vote: Arc<OnceLock<Vote>>,
 }
 
 impl AckTracker {
-    /// The nodes that lost what they had acknowledged, as they are found.
+    /// Watches the set of nodes that have lost acknowledged entries.
     #[must_use]
     pub fn watch_lost(&self) -> watch::Receiver<BTreeMap<u64, LostLog>> {
         self.lost.subscribe()
     }
 
-    /// A conversation with one node.
     pub(crate) fn session(&self, node: u64) -> AckSession {
         AckSession { tracker: self.clone(), node, vote: Arc::default() }
     }
 
-    /// Makes it known that a node has lost what it had acknowledged.
+    /// Publishes a loss, and logs it once.
     fn report_lost(&self, lost: &LostLog) {
         let is_new = self.lost.send_if_modified(|reported| reported.insert(lost.node, lost.clone()).as_ref() != Some(lost));
         if is_new {
@@ -95,12 +95,12 @@ impl AckTracker {
 }
 
 impl AckSession {
-    /// Another one with the same node, perhaps under another lead.
+    /// Returns a new session with the same node, which may use another vote.
     pub(crate) fn renew(&self) -> AckSession {
         self.tracker.session(self.node)
     }
 
-    /// Takes note of a request that is about to be sent; the index after the last one that the node has acknowledged, 0 for none.
+    /// Records an outgoing request. Returns one past the last index that the node has acknowledged, or 0.
     pub(crate) fn record_request(&self, request: &AppendEntriesRequest<TypeConfig>) -> u64 {
         let vote = *self.vote.get_or_init(|| request.vote);
         let committed = request.leader_commit.map_or(0, |log_id| log_id.index + 1);
@@ -116,14 +116,14 @@ impl AckSession {
         acks.next
     }
 
-    /// Takes note of an answer.
+    /// Records a response.
     ///
     /// # Errors
-    /// When it says that the log ends before what was acknowledged: raft must not hear of it.
+    /// If it reports a conflict at an acknowledged entry. Raft must not see that response.
     pub(crate) fn record_response(&self, response: &AppendResult<TypeConfig>) -> Result<(), LostLog> {
         let mut peers = self.tracker.peers.lock();
         let acks = peers.get_mut(&self.node).filter(|acks| Some(&acks.vote) == self.vote.get());
-        // An answer to an earlier lead says nothing.
+        // Ignore responses to an earlier vote.
         let Some(acks) = acks else { return Ok(()) };
         match response {
             Ok(Some(log_id)) => acks.next = acks.next.max(log_id.index + 1),
@@ -138,7 +138,7 @@ impl AckSession {
         Ok(())
     }
 
-    /// The node itself says that it has lost what it had acknowledged.
+    /// Records the node's own report that it has lost acknowledged entries.
     pub(crate) fn record_loss(&self, next_index: u64) {
         let acknowledged = self.tracker.peers.lock().get(&self.node).map_or(0, |acks| acks.next.saturating_sub(1));
         self.tracker.report_lost(&LostLog { node: self.node, acknowledged, next_index });

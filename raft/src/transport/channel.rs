@@ -1,7 +1,7 @@
-//! Replicas of one process, joined by function calls: the in-memory twin of the gRPC transport.
+//! An in-memory transport between replicas in one process, for tests.
 //!
-//! A [`Hub`] carries messages between the replicas that joined it, and can cut or slow each direction of each link by itself.
-//! A request over a link whose way back is cut arrives and takes effect; only its answer is lost.
+//! A [`Hub`] carries messages between the replicas that joined it, and can cut or delay each direction of a link separately. If
+//! only the return direction is cut, a request takes effect but its response is lost.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -34,7 +34,7 @@ use crate::{
     types::{Member, Snapshot, TypeConfig, Vote},
 };
 
-/// Appends on their way over one link.
+/// Maximum queued appends per link.
 const STREAM_LENGTH: usize = 64;
 
 /// The network of one process.
@@ -57,28 +57,28 @@ impl Default for Hub {
 }
 
 impl Hub {
-    /// What node `id` gives to [`Replica::start`](crate::Replica::start).
+    /// The transport that node `id` passes to [`Replica::start`](crate::Replica::start).
     #[must_use]
     pub fn transport(&self, id: u64) -> ChannelTransport {
         ChannelTransport { hub: self.clone(), from: id }
     }
 
-    /// From now on messages to node `id` reach `inbox`.
+    /// Delivers messages for node `id` to `inbox`.
     pub fn join(&self, id: u64, inbox: Inbox) {
         self.change(|net| net.inboxes.insert(id, inbox));
     }
 
-    /// From now on nothing reaches node `id`.
+    /// Disconnects node `id`.
     pub fn leave(&self, id: u64) {
         self.change(|net| net.inboxes.remove(&id));
     }
 
-    /// Loses everything from `from` to `to`, and nothing the other way.
+    /// Drops all messages from `from` to `to`, in that direction only.
     pub fn cut_one_way(&self, from: u64, to: u64) {
         self.change(|net| net.cut.insert((from, to)));
     }
 
-    /// Loses everything between `a` and `b`.
+    /// Drops all messages between `a` and `b`.
     pub fn cut(&self, a: u64, b: u64) {
         self.cut_one_way(a, b);
         self.cut_one_way(b, a);
@@ -89,7 +89,7 @@ impl Hub {
         self.change(|net| net.delay.insert((from, to), by));
     }
 
-    /// Ends every cut and delay.
+    /// Removes all cuts and delays.
     pub fn heal(&self) {
         self.change(|net| {
             net.cut.clear();
@@ -103,7 +103,7 @@ impl Hub {
         });
     }
 
-    /// Takes a message over the link: its delay, then nothing more, or an error when it is lost.
+    /// Simulates one message on a link: waits for the link's delay, then fails if it is cut.
     async fn transmit(&self, from: u64, to: u64) -> Result<(), RPCError<TypeConfig>> {
         let delay = self.net.borrow().delay.get(&(from, to)).copied();
         if let Some(delay) = delay {
@@ -113,7 +113,7 @@ impl Hub {
         if lost { Err(unreachable(format!("link from node {from} to node {to} is cut"))) } else { Ok(()) }
     }
 
-    /// Returns when the link from `a` to `b` is cut in one of its directions, or nobody is there any more.
+    /// Returns when the link is cut in either direction, or `b` has left.
     async fn wait_until_broken(&self, a: u64, b: u64) {
         let mut net = self.net.subscribe();
         let is_broken = |net: &Net| net.cut.contains(&(a, b)) || net.cut.contains(&(b, a)) || !net.inboxes.contains_key(&b);
@@ -126,7 +126,7 @@ impl Hub {
     }
 }
 
-/// Makes links from one node.
+/// Creates the outgoing links of one node.
 #[derive(Clone)]
 pub struct ChannelTransport {
     hub: Hub,
@@ -149,7 +149,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// Request there, work, answer back.
+    /// Runs `work` on the target's inbox as one round trip, with a timeout.
     async fn call<T, F>(&self, timeout: Duration, work: impl FnOnce(Inbox) -> F) -> Result<T, RPCError<TypeConfig>>
     where
         F: Future<Output = io::Result<T>>,
@@ -236,8 +236,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
     }
 }
 
-/// Sends requests over one by one. It is polled with the answers and ends with them: raft does not let go of the requests of an
-/// old stream before it starts a new one.
+/// Forwards requests one by one. It is polled and dropped together with the response stream, because Raft does not close an old
+/// request stream before it starts a new one.
 async fn forward_requests(
     hub: Hub,
     from: u64,
@@ -254,8 +254,8 @@ async fn forward_requests(
     Ok(())
 }
 
-/// Brings the answers back. Like a dead connection, a cut or the end of the other node ends the stream with an error though nothing is
-/// being sent: raft would wait for ever on one that merely ended.
+/// Forwards the responses. As on a dead connection, a cut or a stopped peer fails the stream even when it is idle: Raft would
+/// wait forever on a stream that merely ended.
 fn forward_responses(
     hub: Hub,
     from: u64,

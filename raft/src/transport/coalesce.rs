@@ -1,8 +1,8 @@
-//! Holds messages to other nodes back for a moment where nobody waits for them, and sends them with the next ones.
+//! Briefly delays appends that no caller waits for, and merges them with the next ones.
 //!
-//! - News of a commit: raft sends it to every node in a message of its own, and each node answers. While callers ask one after the other, these
-//!   are half of all messages between the nodes. A node needs the news to apply changes, and to answer callers that wait for their own record.
-//!   Where the answers themselves bring it, as [`commit_news`](crate::Replica::commit_news), raft need not hurry.
+//! - Commit index updates: Raft sends each one to every node in a separate message. With sequential callers, these and their
+//!   responses are half of all peer traffic. A node needs the update to apply changes, and to answer callers that wait for their
+//!   own record. It is not urgent if the leader's reply carries a [`commit_notice`](crate::Replica::commit_notice).
 //! - Entries for standbys and read nodes: no commit waits for them, so they get entries in groups unless their own callers wait.
 //!
 //! Voters get every entry at once, so that the fastest majority commits it and one slow disk or link delays nobody.
@@ -28,15 +28,15 @@ use crate::{
     types::{Entry, Payload, TypeConfig},
 };
 
-/// How long news waits for entries to go along with.
+/// How long a commit index update waits for entries to merge with.
 const COMMIT_WAIT: Duration = Duration::from_millis(10);
-/// The same for a change and its news. A caller who goes on writing is back before that.
+/// The shorter wait for a state change and its commit. A sequential writer sends its next request sooner than this.
 const CHANGE_WAIT: Duration = Duration::from_millis(2);
 /// How long entries for a read node wait for more.
 const READ_NODE_WAIT: Duration = Duration::from_millis(5);
-/// How long anything waits that goes to a standby. It adds to what a promotion can lose, and saves the leader most messages.
+/// How long a message to a standby is delayed. This saves the leader most messages, but a failover can lose that much more.
 const STANDBY_WAIT: Duration = Duration::from_millis(25);
-/// So many entries, and so many bytes of them, are worth a message.
+/// A request is sent at once when it has this many entries or payload bytes.
 const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 256 << 10;
 
@@ -47,25 +47,25 @@ pub struct AwaitedCommits(Arc<Mutex<Interests>>);
 /// Which other nodes wait for a payload.
 #[derive(Clone, Debug, Default)]
 pub struct Interest {
-    /// It changes the state: all do.
+    /// The payload changes the state, so all nodes wait for it.
     pub is_change: bool,
-    /// Nodes whose callers wait for it.
+    /// Nodes with callers that wait for it.
     pub callers: BTreeSet<u64>,
-    /// Of these, nodes that hear of its commit from raft alone.
+    /// The subset of `callers` that learns of the commit only through Raft.
     pub listeners: BTreeSet<u64>,
 }
 
-/// A payload on its way. Dropped, nobody waits for it any more.
+/// Registers interest in an in-flight payload until it is dropped.
 #[must_use]
 pub struct AwaitedCommit {
     registry: AwaitedCommits,
-    /// Nodes whose callers wait for it.
+    /// Nodes with callers that wait for it.
     callers: BTreeSet<u64>,
-    /// Who waits for its commit.
+    /// Nodes that wait for Raft to report its commit.
     listeners: Vec<Audience>,
 }
 
-/// A node; all of them where none is named.
+/// One node, or `None` for all nodes.
 type Audience = Option<u64>;
 
 #[derive(Default)]
@@ -77,18 +77,19 @@ struct Interests {
 /// What a node waits for.
 #[derive(Default)]
 struct Awaited {
-    /// Payloads under way that its callers wait for.
+    /// The number of in-flight payloads that its callers wait for.
     entries: usize,
-    /// The newest of these that has committed. The voters can commit it before it is sent to this node.
+    /// The index of the newest committed payload that its callers waited for. The voters can commit a payload before it is sent
+    /// to this node.
     newest_entry: u64,
-    /// Payloads under way whose commits it waits for.
+    /// The number of in-flight payloads for which it awaits the commit.
     commits: usize,
-    /// The newest entry whose commit was one of these.
+    /// The index of the newest committed payload among those counted in `commits`.
     newest_commit: u64,
 }
 
 impl AwaitedCommits {
-    /// Says who waits for the payload that is proposed next.
+    /// Registers which nodes wait for the next proposed payload.
     pub fn expect_next(&self, Interest { is_change, callers, listeners: nodes }: Interest) -> AwaitedCommit {
         let mut interests = self.0.lock();
         let listeners: Vec<Audience> = nodes.into_iter().map(Some).chain(is_change.then_some(None)).collect();
@@ -97,14 +98,14 @@ impl AwaitedCommits {
         AwaitedCommit { registry: self.clone(), callers, listeners }
     }
 
-    /// Names the standbys, whose messages may wait longer.
+    /// Sets the standbys. Messages to them may wait longer.
     pub fn set_standbys(&self, standbys: BTreeSet<u64>) {
         self.0.lock().standbys = standbys;
     }
 }
 
 impl AwaitedCommit {
-    /// The payload has committed as entry `index`. The news may have yet to be sent.
+    /// Records that the payload committed at `index`. The commit index update may not have been sent yet.
     pub fn mark_committed(self, index: u64) {
         let mut interests = self.registry.0.lock();
         for node in &self.callers {
@@ -131,7 +132,7 @@ impl Interests {
         self.awaited.entry(audience).or_default()
     }
 
-    /// Whether the node, or all of them, waits for more than the commit of entry `told`.
+    /// Whether `audience` waits for a commit beyond index `sent_commit`.
     fn is_commit_awaited(&self, audience: Audience, sent_commit: u64) -> bool {
         self.awaited.get(&audience).is_some_and(|awaited| awaited.commits > 0 || awaited.newest_commit > sent_commit)
     }
@@ -145,20 +146,20 @@ impl Interests {
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// The requests of one stream of appends. One that may wait goes along with the next.
+/// A stream of appends in which requests that may wait are merged with the next one.
 pub(crate) struct Coalescer<S> {
     requests: Fuse<S>,
     node: u64,
     awaited: AwaitedCommits,
-    /// The newest entry that the node was told has committed.
+    /// The last commit index sent to the node.
     sent_commit: u64,
-    /// What waits, and until when.
+    /// The delayed request and its deadline.
     held: Option<(Instant, Request)>,
     timer: Pin<Box<Sleep>>,
 }
 
 impl<S: Stream<Item = Request>> Coalescer<S> {
-    /// Those for `node`.
+    /// Wraps the requests for `node`.
     pub(crate) fn new(requests: S, node: u64, awaited: AwaitedCommits) -> Coalescer<S> {
         Coalescer { requests: requests.fuse(), node, awaited, sent_commit: 0, held: None, timer: Box::pin(sleep(COMMIT_WAIT)) }
     }
@@ -171,7 +172,7 @@ impl<S> Coalescer<S> {
         Poll::Ready(Some(request))
     }
 
-    /// How long a request may wait for others to go along with. `None`: it goes at once.
+    /// How long a request may wait to be merged, or `None` to send it at once.
     fn max_delay(&self, request: &Request) -> Option<Duration> {
         let is_proposed = |entry: &Entry| matches!(entry.payload, EntryPayload::Normal(_));
         let interests = self.awaited.0.lock();
@@ -223,7 +224,7 @@ impl<S: Stream<Item = Request> + Unpin> Stream for Coalescer<S> {
     }
 }
 
-/// Two requests as one. In a stream, each goes on where the one before has ended.
+/// Merges two requests. Consecutive requests in a stream have contiguous entries.
 fn merge(held: Option<(Instant, Request)>, next: Request) -> Request {
     match held {
         Some((_, mut held)) if !held.entries.is_empty() => {

@@ -36,7 +36,7 @@ use crate::{
     types::{Snapshot, SnapshotMeta, TypeConfig, Vote},
 };
 
-/// The receiving half of a replica. A transport hands it what arrived, after it has made sure who sent it.
+/// The receiving half of a replica. A transport delivers messages to it after authenticating the sender.
 #[derive(Clone)]
 pub struct Inbox {
     id: u64,
@@ -59,25 +59,26 @@ impl Inbox {
         Inbox { id, raft, machine, wal, lost_log, stalled }
     }
 
-    /// Nothing is promised any more by a node that was found to have lost what it had promised.
+    /// Keeps a node that has lost acknowledged entries from voting or acknowledging again.
     ///
     /// # Errors
-    /// When it was.
+    /// If such a loss has been detected.
     pub(crate) fn check_log_intact(&self) -> Result<(), LostLog> {
         self.lost_log.borrow().clone().map_or(Ok(()), Err)
     }
 
-    /// Makes sure that this node still has what it has acknowledged to the leader that `vote` names: all before `acknowledged_to`.
+    /// Verifies that the log still has all entries before `acknowledged_to`, which this node acknowledged to the leader in
+    /// `vote`.
     ///
     /// # Errors
-    /// When it has not. The node is to stop: see [`Replica::watch_lost_log`](crate::Replica::watch_lost_log).
+    /// If entries are missing. The node must stop: see [`Replica::watch_lost_log`](crate::Replica::watch_lost_log).
     pub(crate) fn check_acknowledged(&self, vote: &Vote, acknowledged_to: u64) -> Result<(), LostLog> {
         let next_index = self.wal.next_index().unwrap_or(0);
         if next_index >= acknowledged_to {
             return Ok(());
         }
-        // A message of a deposed leader came late: what it was told may have been overwritten since. Asked after the log, because a
-        // new leader's vote is kept before its first change of the log.
+        // A late message from a deposed leader proves nothing, since its entries may have been overwritten. The vote is read
+        // after the log, because a new leader's vote is saved before its first log change.
         let stored = self.wal.vote().and_then(|stored| codec::decode::<Vote>(Kind::RaftVote, &stored).ok());
         if stored.is_some_and(|stored| stored > *vote) {
             return Ok(());
@@ -122,7 +123,7 @@ impl Inbox {
         self.raft.handle_transfer_leader(request).await.map_err(io::Error::other)
     }
 
-    /// A fresh file for a snapshot that arrives.
+    /// Creates a file for an incoming snapshot.
     pub(crate) async fn receive_snapshot(&self) -> io::Result<IncomingSnapshot> {
         let machine = Arc::clone(&self.machine);
         blocking(move || {
@@ -133,8 +134,7 @@ impl Inbox {
         .await
     }
 
-    /// Verifies a snapshot that has arrived completely, and installs it. What does not verify never reaches raft, which would
-    /// stop the node over it.
+    /// Verifies and installs a fully received snapshot. An invalid one never reaches Raft, which would stop the node.
     pub(crate) async fn install(
         &self,
         vote: Vote,
@@ -156,7 +156,7 @@ impl Inbox {
         // On its own task, so that the file is not removed under Raft when the sender disconnects.
         tokio::spawn(async move {
             let response = raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
-            // Raft may have had no use for it: then it is still here.
+            // Removes the file if Raft did not use it.
             drop(incoming);
             response.map_err(io::Error::other)
         })
@@ -164,7 +164,7 @@ impl Inbox {
     }
 }
 
-/// A snapshot file that is being received. Dropped before it was installed, it removes what is there.
+/// A snapshot file that is being received. It is removed on drop unless it was installed.
 pub(crate) struct IncomingSnapshot {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -177,14 +177,14 @@ impl IncomingSnapshot {
         self.length
     }
 
-    /// Adds what arrived next.
+    /// Appends the next chunk.
     pub(crate) async fn write(&mut self, chunk: Bytes) -> io::Result<()> {
         let (file, offset) = (Arc::clone(&self.file), self.length);
         self.length += chunk.len() as u64;
         blocking(move || file.write_all_at(&chunk, offset)).await
     }
 
-    /// Returns when all of it is on the disk. Its name need not be: until it is installed nobody looks for it.
+    /// Syncs the contents. The directory entry need not be durable until the snapshot is installed.
     pub(crate) async fn sync(&self) -> io::Result<()> {
         let file = Arc::clone(&self.file);
         blocking(move || file.sync_data()).await

@@ -1,4 +1,4 @@
-//! Whether a file of a set is what its entry says.
+//! Verifies a backup file against its manifest.
 
 use crate::entry::{Entry, file_name};
 use std::path::Path;
@@ -8,43 +8,43 @@ use storage::{
 };
 use storage_crypto::{Key, PublicKey, hex};
 
-/// The key of snapshots under a version of the root key, where it is at hand.
+/// Returns the snapshot key for a root key version, if it is available.
 pub type KeyLookup<'a> = &'a dyn Fn(u32) -> Option<Key>;
 
-/// A file that is whole and is what its entry says.
+/// A file that is intact and matches its manifest.
 #[derive(Clone, Debug)]
 pub struct CheckedEntry {
-    /// What was found without a key.
+    /// The result of the checks that need no key.
     pub checked: CheckedSnapshot,
-    /// Records in it, where it was opened.
+    /// The number of records, if the file was decrypted.
     pub records: Option<u64>,
 }
 
-/// Why a file of a set cannot be used.
+/// Why a backup file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckError {
-    /// It is damaged, or was sealed by another key.
+    /// It is damaged, or was encrypted with another key.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// It is whole, and another one than its entry says.
+    /// It is intact, but does not match its manifest.
     #[error("{file} does not match its manifest: {what} differs")]
     Mismatch {
         /// The file.
         file: String,
-        /// In what.
+        /// The property that differs.
         what: &'static str,
     },
-    /// Somebody else's signature.
+    /// It is signed by an unexpected key.
     #[error("{file} is signed by {found}, not by {expected}")]
     Signer {
         /// The file.
         file: String,
-        /// Whose it is.
+        /// The actual signer.
         found: PublicKey,
-        /// Whose it should be.
+        /// The expected signer.
         expected: PublicKey,
     },
-    /// It cannot be opened with what is at hand.
+    /// The root key version that decrypts it is not available.
     #[error("{file} is sealed by version {version} of the root key, which the seal file does not hold")]
     NoKey {
         /// The file.
@@ -54,19 +54,19 @@ pub enum CheckError {
     },
 }
 
-/// Checks one file of this machine without any key. `progress` is told how many bytes were read so far.
+/// Checks a local file without a key. `progress` receives the number of bytes read so far.
 ///
 /// # Errors
-/// When any byte is not as it was written.
+/// If the file is unreadable or corrupt.
 pub fn check_file(path: &Path, progress: impl FnMut(u64)) -> Result<CheckedSnapshot, SnapshotError> {
     snapshot::check(&RealDisk, path, progress)
 }
 
-/// Reads the whole file at `path` and compares it with its entry. With `keys` it is opened besides; `signer` is whose signature it must
-/// bear. `progress` is told how many bytes were read so far, each time the file is read.
+/// Reads the whole file at `path` and compares it with its manifest. With `keys` it is also decrypted, and with `signer` it must
+/// be signed by that key. `progress` receives the number of bytes read so far.
 ///
 /// # Errors
-/// When any byte is not as it was written, or it is another file.
+/// If the file is corrupt, does not match the manifest or the signer, or needs a key that `keys` lacks.
 pub fn check_entry(
     disk: &dyn Disk,
     path: &Path,

@@ -1,10 +1,10 @@
-//! What a set says of one of its files: a line of JSON, and a line with its signature.
+//! The manifest ("entry") of a backup file: a line of JSON, and a line with its signature.
 
 use serde::{Deserialize, Serialize};
 use storage::snapshot::{CheckedSnapshot, Contents};
 use storage_crypto::{PublicKey, Signer, hex, signing::SIGNATURE_BYTES};
 
-/// What stands behind a file's name in the name of its entry.
+/// The extension that is appended to a file's name to name its manifest.
 pub const ENTRY_EXTENSION: &str = "entry";
 /// The newest format of entries that this release reads and writes.
 const FORMAT: u32 = 1;
@@ -14,7 +14,7 @@ pub(crate) const ENTRY_BYTES_MAX: u64 = 64 * 1024;
 pub(crate) const CONTINUOUS_FOLDER: &str = "continuous";
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/backup entry\n";
 
-/// One file of a backup set. Bytes stand in it as hexadecimal digits.
+/// The manifest of one file in a backup set. Binary values are hex-encoded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
@@ -22,55 +22,55 @@ pub struct Entry {
     pub format: u32,
     /// Name of the file in the set.
     pub file: String,
-    /// Its bytes.
+    /// The size of the file.
     pub bytes: u64,
     /// BLAKE3 of the file before its signature.
     pub digest: String,
     /// The cluster.
     pub cluster: String,
-    /// Counts restores.
+    /// The cluster's epoch, which increases with each restore.
     pub epoch: u32,
-    /// A whole state or an increment.
+    /// Full snapshot or increment.
     pub kind: EntryKind,
-    /// For an increment: the newest record of the state that it starts from; 0 else.
+    /// For an increment, the revision that it starts from; otherwise 0.
     pub after_revision: u64,
-    /// The journal's chain at it; empty else.
+    /// The journal's chain hash at `after_revision`; empty for a full snapshot.
     pub after_chain: String,
-    /// The newest record of the state that it leads to.
+    /// The newest record of the state that the file restores.
     pub revision: u64,
-    /// Stamp of that record, microseconds since 1970.
+    /// The timestamp of that record, in microseconds since 1970.
     pub stamp_us: u64,
-    /// The journal's chain at it.
+    /// The journal's chain hash at `revision`.
     pub chain: String,
     /// Digest of the state.
     pub state_digest: String,
-    /// Index of the log at that state: where the next increment goes on.
+    /// The Raft log index of that state, from which the next increment continues.
     pub log_index: u64,
     /// Secrets in the state.
     pub secrets: u64,
-    /// When it was made, milliseconds since 1970.
+    /// The creation time, in milliseconds since 1970.
     pub created_ms: u64,
     /// Which version of the root key opens it.
     pub key_version: u32,
-    /// Whose signature this and the file bear.
+    /// The public key that verifies the signatures of this manifest and the file.
     pub signer: String,
     /// Whether it belongs to the continuous backup. That follows from its folder, and is not signed.
     #[serde(skip)]
     pub is_continuous: bool,
 }
 
-/// What a file of a set holds.
+/// The kind of a backup file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EntryKind {
-    /// A whole state.
+    /// A snapshot of the whole state.
     Full,
-    /// What happened after another one.
+    /// The records since an earlier backup file.
     Increment,
 }
 
 impl EntryKind {
-    /// The word for it.
+    /// The name of the kind, which is also the file extension.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -80,13 +80,13 @@ impl EntryKind {
     }
 }
 
-/// Why an entry is not believed.
+/// Why a manifest is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EntryError {
-    /// It does not read.
+    /// It cannot be parsed.
     #[error("the snapshot manifest cannot be parsed: {0}")]
     Malformed(String),
-    /// A release that does not exist yet for this one.
+    /// It has the format of a newer release.
     #[error("the snapshot manifest was written by a newer holdfast (format {0}, this one reads up to {FORMAT})")]
     Newer(u32),
     /// It was changed since it was signed.
@@ -94,7 +94,7 @@ pub enum EntryError {
     Signature,
 }
 
-/// The name of a file: names sort by where they lead to.
+/// The name of a backup file. Names sort by epoch, then by revision.
 #[must_use]
 pub fn file_name(checked: &CheckedSnapshot) -> String {
     let header = &checked.header;
@@ -118,7 +118,7 @@ impl EntryKind {
 }
 
 impl Entry {
-    /// The entry of a file that was checked; `log_index` is where the log stood at the state that it leads to.
+    /// Builds the manifest of a checked file. `log_index` is the Raft log index of the state that the file restores.
     #[must_use]
     pub fn new(checked: &CheckedSnapshot, log_index: u64) -> Entry {
         let header = &checked.header;
@@ -155,13 +155,13 @@ impl Entry {
         if self.is_continuous { format!("{CONTINUOUS_FOLDER}/{}/{}", self.cluster, self.file) } else { self.file.clone() }
     }
 
-    /// The name of the entry beside its file.
+    /// The path of the manifest in the store.
     #[must_use]
     pub fn name(&self) -> String {
         format!("{}.{ENTRY_EXTENSION}", self.path())
     }
 
-    /// The entry as it lies in the set.
+    /// Serializes and signs the manifest.
     #[must_use]
     pub fn sign(&self, signer: &Signer) -> Vec<u8> {
         let json = serde_json::to_vec(self).expect("texts and numbers always serialize");
@@ -169,10 +169,11 @@ impl Entry {
         [&json[..], b"\n", hex::encode(&signature).as_bytes(), b"\n"].concat()
     }
 
-    /// Reads an entry and checks its signature by the key that it names: what is known of that key, the caller has to ask.
+    /// Parses a manifest, and verifies its signature with the key that it names. The caller must decide whether to trust that
+    /// key.
     ///
     /// # Errors
-    /// When it does not read, or was changed.
+    /// If it is malformed, has a newer format, or was modified.
     pub fn parse(bytes: &[u8]) -> Result<Entry, EntryError> {
         let malformed = |why: &str| EntryError::Malformed(why.to_owned());
         let text = str::from_utf8(bytes).map_err(|_| malformed("it is not text"))?;
@@ -192,7 +193,7 @@ impl Entry {
         }
     }
 
-    /// Whether `next` is an increment that starts where this one leads to.
+    /// Whether `next` is an increment that starts from this file's state.
     #[must_use]
     pub fn is_base_of(&self, next: &Entry) -> bool {
         next.kind == EntryKind::Increment

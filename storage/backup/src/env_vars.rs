@@ -1,6 +1,6 @@
-//! Variables of the environment, as Docker, Compose and Kubernetes hand them to a program.
+//! Environment variables, with the quirks of Docker, Compose and Kubernetes.
 
-/// How the names of the variables of an object store begin: `HOLDFAST_S3_ACCESS_KEY_ID` is for the store what `AWS_ACCESS_KEY_ID` is for everything.
+/// The prefix of the S3 variables. `HOLDFAST_S3_ACCESS_KEY_ID` is like `AWS_ACCESS_KEY_ID`, but applies only to the backup store.
 pub(crate) const S3_PREFIX: &str = "HOLDFAST_S3_";
 pub(crate) const AZURE_PREFIX: &str = "HOLDFAST_AZURE_";
 pub(crate) const GCS_PREFIX: &str = "HOLDFAST_GCS_";
@@ -11,8 +11,8 @@ pub fn is_store_variable(name: &str) -> bool {
     [S3_PREFIX, AZURE_PREFIX, GCS_PREFIX].iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// Whether a variable is one that Kubernetes makes. A Service called `holdfast-node-1` gives every container beside it
-/// `HOLDFAST_NODE_1_SERVICE_HOST`, `…_SERVICE_PORT`, `…_PORT`, `…_PORT_7100_TCP` and more.
+/// Whether a variable looks like a Kubernetes service link. A Service called `holdfast-node-1` gives every container in its
+/// namespace `HOLDFAST_NODE_1_SERVICE_HOST`, `…_SERVICE_PORT`, `…_PORT`, `…_PORT_7100_TCP` and more.
 #[must_use]
 pub fn is_service_link(name: &str) -> bool {
     let is_port = |rest: &str| rest.is_empty() || rest.starts_with('_');
@@ -21,8 +21,8 @@ pub fn is_service_link(name: &str) -> bool {
         || markers.iter().any(|marker| name.rsplit_once(marker).is_some_and(|(_, rest)| is_port(rest)))
 }
 
-/// The value of a variable as it is meant. From a file of Windows it ends with a carriage return, and `docker run --env-file` hands on the
-/// quotes around it.
+/// Strips surrounding whitespace and quotes. A Windows file leaves a carriage return, and `docker run --env-file` keeps the
+/// quotes.
 #[must_use]
 pub fn trim_value(text: &str) -> &str {
     let text = text.trim();

@@ -1,11 +1,11 @@
-//! Backup sets: full snapshots, and the increments that join them, in a directory or under a prefix of an object store.
+//! Backup sets: full snapshots and the increments between them, in a directory or under a prefix of an object store.
 //!
-//! Each file of a set has a signed [`Entry`] beside it, which is written last: a file without one is not in the set. What a set holds, and
-//! which files lead to a wished point, is decided by [`BackupSet`]; where the files lie is the business of [`Store`].
+//! Each file has a signed manifest, its [`Entry`], which is written last: a file without one is not in the set. [`BackupSet`]
+//! selects the files that restore a given point, and [`Store`] reads and writes them.
 //!
 //! # This crate never
-//! opens a file's contents without being handed its key, believes an entry whose signature is wrong, or deletes a full snapshot that
-//! increments which stay need.
+//! decrypts a file unless the caller supplies the key, trusts a manifest with an invalid signature, or deletes a full snapshot
+//! that retained increments need.
 
 #![forbid(unsafe_code)]
 

@@ -51,7 +51,7 @@ impl Store {
     /// Stores a name.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn put_name(&self, name: &SnapshotName) -> Result<(), StoreError> {
         self.write_unless_stored(&name.object(), format!("{}\n", name.file).into_bytes()).await
     }
@@ -59,7 +59,7 @@ impl Store {
     /// Removes a name.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn delete_name(&self, name: &SnapshotName) -> Result<(), StoreError> {
         self.delete_object(&name.object()).await
     }

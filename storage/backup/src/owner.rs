@@ -39,7 +39,8 @@ pub struct Owner {
     pub node: u64,
     /// Random for each term of a leader, because a cloned machine has the same node id.
     pub writer: String,
-    /// One more than the previous writer's. Of two running writers, the lower one keeps the location.
+    /// One more than the previous writer's generation. If two writers are running, the one with the lower generation keeps the
+    /// location.
     pub generation: u64,
     /// The leader's newest record, which may not be saved yet.
     pub revision: u64,
@@ -51,7 +52,7 @@ pub struct Owner {
     pub renewed_us: u64,
     /// The time between renewals.
     pub renew_every_ms: u64,
-    /// The leader has stopped in order.
+    /// The leader has stopped cleanly.
     pub is_released: bool,
     /// The boot id of the machine on which the leader holds the lock file.
     pub locked_on: Option<String>,
@@ -69,7 +70,7 @@ struct Record {
 /// Whether a location is in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Liveness {
-    /// Its owner runs.
+    /// Its owner is running.
     Alive(Owner),
     /// It has no owner, or this one has stopped.
     Gone(Option<Owner>),
@@ -84,7 +85,7 @@ pub struct OwnerLock {
 }
 
 impl Owner {
-    /// The owner is gone once its object has not changed for this long.
+    /// The owner is considered stopped once it has not renewed for this long.
     #[must_use]
     pub fn lease(&self) -> Duration {
         Duration::from_millis(self.renew_every_ms.saturating_mul(3) / 2) + RENEWAL_SLACK
@@ -138,12 +139,12 @@ impl Store {
     /// Adds an owner record. Call [`owner`](Store::owner) just before, which finds the next free name.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn put_owner(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
         self.put_owner_record(owner, signer).await?;
         let seen = self.owner_cursor(&owner.cluster).seen;
         let needs_marker = match parse_legacy(&seen, &owner.cluster, &owner.signer) {
-            // In a directory, 0.4.0 tests the lock instead of waiting. The marker must then say whose lock that is.
+            // In a directory, 0.4.0 tests the lock instead of waiting. The marker must then identify the lock's holder.
             Some(marker) if marker.is_marker() => {
                 marker.locked_on != owner.locked_on || (marker.locked_on.is_some() && marker.epoch != owner.epoch)
             }
@@ -160,7 +161,7 @@ impl Store {
     /// As [`put_owner`](Store::put_owner), while a member may run 0.4.0: it replaces the legacy object.
     ///
     /// # Errors
-    /// When the store refuses. It then adds a record, so that later releases still see the owner.
+    /// If the store request fails. It then adds a record, so that later releases still see the owner.
     pub async fn put_legacy_owner(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
         let replaced = self.write_legacy_owner(&owner.cluster, signed::sign(owner, SIGNED_CONTEXT, signer)).await;
         if replaced.is_err() {

@@ -1,16 +1,16 @@
-//! What can be restored. Health, drills, verification, restores, pruning and the dropping of root keys all ask here.
+//! Determines what a backup set can restore, for health checks, drills, verification, restores, pruning and dropping root keys.
 
 use crate::entry::{Entry, parse_position};
 use crate::set::{ABANDONED_EXTENSION, BackupSet, PlanError, RestorePlan, RestoreTarget, format_time};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The newest record that a set restores, and what lies beyond it.
+/// The newest record that a set can restore, and whether later records are missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restorable {
-    /// Its epoch.
+    /// The epoch of the newest restorable record.
     pub epoch: u32,
-    /// The record; 0 if nothing can be restored.
+    /// The number of that record; 0 if nothing can be restored.
     pub revision: u64,
     /// Its time, microseconds since 1970.
     pub stamp_us: u64,
@@ -21,13 +21,13 @@ pub struct Restorable {
 }
 
 impl Restorable {
-    /// The answer for a location that restores nothing.
+    /// The result for a location from which nothing can be restored.
     #[must_use]
     pub fn nothing(why: String) -> Restorable {
         Restorable { problem: Some(why), ..Restorable::default() }
     }
 
-    /// The same answer for a caller that knows of a later record.
+    /// Raises `known_revision` to at least `revision`.
     #[must_use]
     pub fn with_known_revision(self, revision: u64) -> Restorable {
         Restorable { known_revision: self.known_revision.max(revision), ..self }
@@ -67,10 +67,10 @@ impl BackupSet {
         self.filtered(|entry| !self.faults.contains_key(&entry.file))
     }
 
-    /// The usable files that lead to a point.
+    /// Plans a restore to `target` from usable files only.
     ///
     /// # Errors
-    /// When there are none, with the fault that is in the way.
+    /// If there is no such plan. The message names the fault that prevents it.
     pub fn usable_plan(&self, target: RestoreTarget) -> Result<RestorePlan, String> {
         let intended = self.plan(target).map_err(|error| error.to_string())?;
         let Some(fault) = intended.files().find_map(|entry| self.faults.get(&entry.file)) else { return Ok(intended) };
@@ -79,7 +79,7 @@ impl BackupSet {
         same_epoch.plan(target).map_err(|_: PlanError| fault.clone())
     }
 
-    /// What this set of one cluster restores, given the faults that are known.
+    /// Determines what this single-cluster set can restore, given the known faults.
     #[must_use]
     pub fn restorable(&self) -> Restorable {
         let plan = match self.usable_plan(RestoreTarget::Newest) {

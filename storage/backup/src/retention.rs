@@ -1,4 +1,4 @@
-//! Which files of a set may go.
+//! Selects the files of a backup set that can be pruned.
 
 use crate::{
     entry::{Entry, EntryKind},
@@ -6,17 +6,17 @@ use crate::{
 };
 use std::collections::BTreeSet;
 
-/// What stays of each cluster.
+/// The retention policy, applied to each cluster separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetentionPolicy {
-    /// So many of the newest full snapshots, with all that joins them. At least one always stays.
+    /// How many of the newest full snapshots to keep, with their increments. At least one is always kept.
     pub fulls: usize,
-    /// Everything made at or after this time stays besides, milliseconds since 1970.
+    /// Files created at or after this time, in milliseconds since 1970, are also kept.
     pub since_ms: u64,
 }
 
-/// The entries that go, those first that nothing else needs. A full snapshot goes only with every increment that needs it, and an
-/// increment that stays keeps its full snapshot. The newest restorable record stays restorable, and nothing goes if there is none.
+/// Returns the entries to delete, dependents first. A full snapshot is deleted only together with every increment that needs it.
+/// The newest restorable record stays restorable, and nothing is deleted if there is none.
 #[must_use]
 pub fn select_expired(set: &BackupSet, policy: RetentionPolicy) -> Vec<Entry> {
     let clusters: BTreeSet<&str> = set.entries.iter().map(|entry| entry.cluster.as_str()).collect();
@@ -35,7 +35,7 @@ fn expired_in_cluster(set: &BackupSet, policy: RetentionPolicy) -> Vec<Entry> {
     for (_, full) in fulls.iter().enumerate().filter(|(at, full)| is_retained(*at, full)) {
         kept.extend(set.reachable_from(full).iter().map(|entry| entry.file.as_str()));
     }
-    // From the newest on: where several lead to one that stays, the nearest one is enough.
+    // Newest first: if several full snapshots lead to a retained increment, the nearest one is enough.
     for full in fulls.iter().rev().filter(|full| !kept.contains(full.file.as_str())).collect::<Vec<_>>() {
         let reached = set.reachable_from(full);
         let needed = reached.iter().any(|entry| !is_old(entry) && !kept.contains(entry.file.as_str()));
@@ -51,7 +51,7 @@ fn expired_in_cluster(set: &BackupSet, policy: RetentionPolicy) -> Vec<Entry> {
         is_superseded && !kept.contains(name) && (!orphaned.contains(name) || is_old(entry))
     };
     let mut expired: Vec<Entry> = set.entries.iter().filter(is_expired).cloned().collect();
-    // Increments before what they need, the last ones first: whenever this stops, what is left is whole.
+    // Increments first, newest to oldest, so that an interrupted deletion leaves a consistent set.
     expired.sort_by_key(|entry| (entry.kind == EntryKind::Full, std::cmp::Reverse(entry.revision)));
     expired
 }

@@ -1,27 +1,27 @@
-//! Files that are needed for a moment: a snapshot is fetched before it is checked, and may be larger than memory.
+//! Chooses the directory for temporary files. A snapshot is downloaded before it is checked, and may be larger than memory.
 
 use std::path::Path;
 
-/// Like `/tmp`, but on a disk where `/tmp` is memory, as on many systems today.
+/// Unlike `/tmp`, which is a tmpfs on many systems, this is on disk.
 const DISK_TEMP_DIR: &str = "/var/tmp";
 
-/// Has this process keep its temporary files on a disk, unless `TMPDIR` says where. To be called first of all.
+/// Puts this process's temporary files on disk, unless `TMPDIR` is set. Call it at startup.
 pub fn use_disk_temp_dir() {
     if std::env::var_os("TMPDIR").is_none() && tempfile::tempfile_in(DISK_TEMP_DIR).is_ok() {
-        // Where files were made already, they go on lying where they do.
+        // This fails only if the directory was overridden before, and that choice then stays.
         let _ = tempfile::env::override_temp_dir(Path::new(DISK_TEMP_DIR));
     }
 }
 
-/// Has this process keep its temporary files in a folder of `directory` where it cannot make them elsewhere: of many services only the data
-/// can be written.
+/// Uses a folder in `directory` for temporary files if the default is not writable. Many services may write only to their data
+/// directory.
 pub fn set_fallback_temp_dir(directory: &Path) {
     if tempfile::tempfile().is_ok() {
         return;
     }
     let scratch = directory.join("scratch");
     if std::fs::create_dir_all(&scratch).is_ok() {
-        // Nothing was made elsewhere, so nobody has said where files go.
+        // This fails only if the directory was overridden before.
         let _ = tempfile::env::override_temp_dir(&scratch);
     }
 }

@@ -1,28 +1,28 @@
-//! What a set holds, and which of its files lead to a wished point.
+//! The contents of a backup set, and the selection of files for a point-in-time restore.
 
 use crate::entry::{CONTINUOUS_FOLDER, Entry, EntryKind};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Ends the name of a list of abandoned files.
+/// The extension of a list of abandoned files.
 pub(crate) const ABANDONED_EXTENSION: &str = ".abandoned";
 
-/// The entries of a set.
+/// The manifests in a backup location.
 #[derive(Clone, Debug, Default)]
 pub struct BackupSet {
-    /// Believed entries, by epoch, revision and name.
+    /// Valid manifests, sorted by epoch, revision and name.
     pub entries: Vec<Entry>,
-    /// Entries that are not believed: name and why.
+    /// Invalid or unreadable manifests: the path and the reason.
     pub invalid: Vec<(String, String)>,
-    /// Files without an entry: a backup that was cut short, or one that is being written.
+    /// Files without a manifest, from a backup that was interrupted or is in progress.
     pub strays: Vec<String>,
     /// Why the files of some entries cannot be used, by file name.
     pub faults: BTreeMap<String, String>,
 }
 
-/// Which state somebody wants back.
+/// The point to restore to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RestoreTarget {
-    /// The newest there is.
+    /// The latest available state.
     Newest,
     /// As of this record.
     Revision(u64),
@@ -30,45 +30,45 @@ pub enum RestoreTarget {
     Time(u64),
 }
 
-/// The files that lead to a point, in the order of use.
+/// The files that a restore applies, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestorePlan {
-    /// Where it starts.
+    /// The base snapshot.
     pub full: Entry,
-    /// What is replayed on it.
+    /// The increments that are replayed on it.
     pub increments: Vec<Entry>,
 }
 
-/// Why no files lead there.
+/// Why the target cannot be restored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
     /// No full snapshot at all.
     #[error("there is no full snapshot among {0} entries: is this the right place, and is its volume mounted?")]
     NoFull(usize),
-    /// Before the oldest.
+    /// The target is before the oldest full snapshot.
     #[error("the oldest full snapshot is at record {revision} ({}): nothing before it can be restored", format_time(*.stamp_us))]
     TooEarly {
-        /// Where it stands.
+        /// The revision of that snapshot.
         revision: u64,
         /// Its time.
         stamp_us: u64,
     },
-    /// After the newest.
+    /// The target is after the newest restorable record.
     #[error("the snapshots reach to record {revision} ({}) only{}", format_time(*.stamp_us), .gap.map(|at| format!("; incremental snapshots after record {at} cannot be used, because an earlier one is missing")).unwrap_or_default())]
     TooLate {
-        /// Where the reachable ones end.
+        /// The newest restorable record.
         revision: u64,
         /// Its time.
         stamp_us: u64,
-        /// Where one begins that cannot be reached, where there is one.
+        /// The revision from which a later, unreachable increment starts, if there is one.
         gap: Option<u64>,
     },
-    /// Several clusters or timelines in one place.
+    /// The set has snapshots of several clusters.
     #[error("the backup store holds snapshots of several clusters, and none of this one")]
     Mixed,
 }
 
-/// A stamp as people write times, and as `--at-time` takes it.
+/// Formats a timestamp as RFC 3339, which `--at-time` accepts.
 pub(crate) fn format_time(stamp_us: u64) -> String {
     let time = i64::try_from(stamp_us).ok().and_then(|us| jiff::Timestamp::from_microsecond(us).ok());
     time.map_or_else(|| format!("{stamp_us} µs"), |time| time.to_string())
@@ -101,7 +101,7 @@ impl BackupSet {
         BackupSet { entries, ..BackupSet::default() }
     }
 
-    /// What one cluster has there: several may save to one place.
+    /// Returns the subset for one cluster. Several may share a location.
     #[must_use]
     pub fn for_cluster(&self, cluster: &str) -> BackupSet {
         let mut subset = self.filtered(|entry| entry.cluster == cluster);
@@ -124,13 +124,13 @@ impl BackupSet {
         self.entries.iter().filter(|entry| entry.kind == EntryKind::Full)
     }
 
-    /// The newest state that a full snapshot and increments lead to, where the next increment may go on.
+    /// The newest entry that is reachable from a full snapshot. The next increment can build on it.
     #[must_use]
     pub fn newest(&self) -> Option<&Entry> {
         self.fulls().flat_map(|full| self.reachable_from(full)).max_by_key(|entry| (entry.epoch, entry.revision))
     }
 
-    /// Everything that can be reached from a full snapshot, itself first.
+    /// Returns `full`, followed by every increment that is reachable from it.
     #[must_use]
     pub fn reachable_from<'a>(&'a self, full: &'a Entry) -> Vec<&'a Entry> {
         let mut reached = vec![full];
@@ -162,10 +162,10 @@ impl BackupSet {
         self.entries.iter().filter(|entry| !reached.contains(entry.file.as_str()) && !is_merged(entry)).collect()
     }
 
-    /// The files that lead to a point: from the newest full snapshot before it, by as few increments as there are.
+    /// Plans a restore from the newest suitable full snapshot, with as few increments as possible.
     ///
     /// # Errors
-    /// When nothing leads there.
+    /// If the target is unreachable, or the set has several clusters.
     pub fn plan(&self, target: RestoreTarget) -> Result<RestorePlan, PlanError> {
         if self.entries.windows(2).any(|pair| pair[0].cluster != pair[1].cluster) {
             return Err(PlanError::Mixed);
@@ -200,7 +200,7 @@ impl BackupSet {
         Err(PlanError::TooLate { revision, stamp_us, gap })
     }
 
-    /// The shortest way from a full snapshot to what `reaches`, or to the furthest there is.
+    /// Finds the shortest chain from `full` to an entry that satisfies `reaches`, or else to the highest reachable revision.
     fn shortest_chain(&self, full: &Entry, reaches: impl Fn(&Entry) -> bool) -> RestorePlan {
         let mut paths: Vec<Vec<&Entry>> = vec![vec![]];
         let mut seen = BTreeSet::from([&full.file]);

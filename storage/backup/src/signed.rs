@@ -9,7 +9,7 @@ pub(crate) fn sign(record: &impl Serialize, context: &[u8], signer: &Signer) -> 
     [&json[..], b"\n", hex::encode(&signature).as_bytes(), b"\n"].concat()
 }
 
-/// Reads an object that is signed by the key it names. The caller must check whose key that is.
+/// Parses an object that is signed by the key it names. The caller must check that this key is trusted.
 pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], context: &[u8], signer: fn(&T) -> &str) -> Option<T> {
     let (json, signature) = str::from_utf8(bytes).ok()?.split_once('\n')?;
     let record: T = serde_json::from_str(json).ok()?;

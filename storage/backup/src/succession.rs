@@ -60,7 +60,7 @@ pub struct Revocation {
     pub signer: String,
 }
 
-/// An epoch whose succession record or revocation cannot be read.
+/// An epoch with an unreadable succession record or revocation.
 pub(crate) struct UnreadableRecord {
     pub(crate) epoch: u32,
     pub(crate) may_be_revoked: bool,
@@ -74,7 +74,7 @@ impl Revocation {
 }
 
 impl Succession {
-    /// The record as it is stored and sent.
+    /// Serializes and signs the record.
     #[must_use]
     pub fn sign(&self, signer: &Signer) -> Vec<u8> {
         signed::sign(self, SIGNED_CONTEXT, signer)
@@ -86,7 +86,7 @@ impl Succession {
         signed::parse::<Succession>(bytes, SIGNED_CONTEXT, |record| record.signer.as_str())
     }
 
-    /// What would withdraw it.
+    /// Builds the revocation that withdraws this record.
     #[must_use]
     pub fn revocation(&self) -> Revocation {
         Revocation { cluster: self.cluster.clone(), epoch: self.epoch, signer: self.signer.clone() }
@@ -155,7 +155,7 @@ impl Store {
     /// Stores a revocation, unless it is there already.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If a store request fails.
     pub async fn put_revocation(&self, revocation: &Revocation, signer: &Signer) -> Result<(), StoreError> {
         if self.has_revocation(revocation).await? {
             return Ok(());
@@ -166,7 +166,7 @@ impl Store {
     /// Stores a succession record.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn put_succession(&self, record: &Succession, signer: &Signer) -> Result<(), StoreError> {
         self.write_unless_stored(&format!("{}/{}{EXTENSION}", folder(&record.cluster), record.epoch), record.sign(signer)).await
     }

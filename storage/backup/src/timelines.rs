@@ -1,4 +1,5 @@
-//! Decides which timeline of a backup set is the live one.
+//! Decides which timeline of a backup set is the live one. A timeline is the history of one epoch; each restore, recovery or
+//! promotion starts a new one.
 
 use crate::entry::{Entry, parse_position};
 use crate::set::BackupSet;
@@ -59,7 +60,7 @@ impl Timelines {
     }
 }
 
-/// What a set shows of one epoch.
+/// The succession record and the backup files of one epoch.
 #[derive(Default)]
 struct Timeline<'a> {
     epoch: u32,
@@ -103,7 +104,8 @@ impl BackupSet {
     }
 }
 
-/// A timeline that saved nothing is no candidate: there is nothing of it to restore. Nor is a revoked one, if there is another.
+/// Returns the only timeline that no other replaces. Timelines without backup files are ignored, and so are revoked ones unless
+/// no other remains.
 fn live_timeline<'a, 'b>(timelines: &'a [Timeline<'b>]) -> Result<&'a Timeline<'b>, TimelineError> {
     let has_valid = timelines.iter().any(|timeline| !timeline.entries.is_empty() && !timeline.is_revoked());
     let saved = || timelines.iter().filter(|timeline| !(timeline.entries.is_empty() || (has_valid && timeline.is_revoked())));

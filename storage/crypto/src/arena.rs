@@ -1,13 +1,12 @@
-//! Where keys lie: pages that are locked into memory, left out of core dumps and not handed to child processes.
+//! Protected memory for keys: pages that are locked in RAM, excluded from core dumps and not inherited by child processes.
 //!
-//! All keys of a process share these pages, 32 bytes each. A page is mapped when the free slots have run out, cut into slots, and never
-//! unmapped: a slot that was given back is zeroed and serves the next key. Taking and giving back is a push or a pop under one lock,
-//! tens of nanoseconds, so that the short-lived key of each value lies here too. There is no unsafe code of ours: a page is leaked on
-//! purpose, which makes its slots disjoint borrows that live as long as the process.
+//! All keys of a process share these pages, in 32-byte slots. Pages are mapped on demand and never unmapped; a freed slot is
+//! zeroed and reused. Allocating or freeing is a pop or a push under one lock, tens of nanoseconds, so even short-lived data keys
+//! are stored here. No unsafe code is needed: pages are leaked on purpose, which makes their slots disjoint `'static` borrows.
 //!
-//! Where the system refuses to lock (`RLIMIT_MEMLOCK`), the soft limit is raised to the hard one; where that is not enough either, the
-//! page is used unlocked. Where there are more keys than [`KEYS_MAX`], or no page can be mapped, a key lies on the heap. Both are
-//! reported by [`memory_protection`], never hidden and never a reason to fail.
+//! If locking fails (`RLIMIT_MEMLOCK`), the soft limit is raised to the hard one, and if it still fails, the page is used
+//! unlocked. Beyond [`KEYS_MAX`] keys, or if mapping fails, keys go on the heap. Neither fallback is an error, and
+//! [`memory_protection`] reports both.
 
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -24,12 +23,12 @@ const KEYS_PER_CHUNK: usize = CHUNK_BYTES / KEY_BYTES;
 /// 4 MiB: half of the usual limit for locked memory.
 const CHUNKS_MAX: usize = 256;
 
-/// Most keys that lie in protected pages at one time; further ones lie on the heap.
+/// Maximum number of keys in protected pages. Further ones go on the heap.
 pub const KEYS_MAX: usize = CHUNKS_MAX * KEYS_PER_CHUNK;
 
 static ARENA: Mutex<Arena> = Mutex::new(Arena::new(CHUNKS_MAX, lock));
 
-/// How the keys of this process are protected, each answer for all of them since it started.
+/// The protections that have applied to every key since this process started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Protection {
     /// No key can be written to swap.
@@ -40,7 +39,8 @@ pub struct Protection {
     pub excluded_from_forks: bool,
 }
 
-/// How the keys of this process are protected so far. A server says so at its start, and warns where it is less than it should be.
+/// Returns how this process's keys have been protected so far. A server reports it at startup, and warns about missing
+/// protections.
 #[must_use]
 pub fn memory_protection() -> Protection {
     let mut arena = arena();
@@ -51,15 +51,15 @@ pub fn memory_protection() -> Protection {
 }
 
 fn arena() -> MutexGuard<'static, Arena> {
-    // Nothing in here is left half done by a panic: a slot is in the list or it is not.
+    // Poisoning is harmless: a panic cannot leave the free list inconsistent.
     ARENA.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Room for one key: zero when taken, and zeroed when dropped.
+/// Memory for one key: zero when allocated, and zeroed when dropped.
 pub(crate) struct Slot(Memory);
 
 enum Memory {
-    /// Invariant: 32 bytes long, but for the moment of being dropped.
+    /// Invariant: 32 bytes long, except during `drop`.
     Page(&'static mut [u8]),
     Heap(Box<[u8; KEY_BYTES]>),
 }
@@ -112,7 +112,7 @@ impl Arena {
         Arena { free: Vec::new(), chunks: 0, chunks_max, protection, lock }
     }
 
-    /// A slot in a page, or nothing where there can be no more pages.
+    /// Returns a free slot, or `None` if no more pages can be mapped.
     fn allocate(&mut self) -> Option<&'static mut [u8]> {
         if self.free.is_empty() {
             self.grow();
@@ -123,7 +123,7 @@ impl Arena {
     fn grow(&mut self) {
         let mapped = if self.chunks < self.chunks_max { MmapMut::map_anon(CHUNK_BYTES).ok() } else { None };
         let Some(map) = mapped else {
-            // The next key lies on the heap, where none of this holds.
+            // The next key goes on the heap, which has none of these protections.
             self.protection = Protection { locked: false, excluded_from_dumps: false, excluded_from_forks: false };
             return;
         };

@@ -1,4 +1,4 @@
-//! Where chance comes from. The composition root names the real source; tests and simulations hand in a seeded one.
+//! Sources of randomness. Production uses the operating system's; tests and simulations inject a seeded one.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -26,16 +26,16 @@ pub struct OsEntropy;
 
 impl Entropy for OsEntropy {
     fn fill(&self, bytes: &mut [u8]) {
-        // There is no safe way on without chance: a guessed nonce or key would be worse than a stop.
+        // There is no safe fallback: a predictable nonce or key would be worse than a panic.
         getrandom::fill(bytes).expect("the operating system gives random bytes once it has booted");
     }
 }
 
-/// A twin for tests and simulations: the same seed gives the same bytes in the same order.
+/// A deterministic generator for tests and simulations: the same seed gives the same bytes.
 pub struct SeededEntropy(Mutex<ChaCha20Rng>);
 
 impl SeededEntropy {
-    /// A generator that always starts in the same place for one `seed`.
+    /// Creates a generator from `seed`.
     #[must_use]
     pub fn new(seed: u64) -> SeededEntropy {
         SeededEntropy(Mutex::new(ChaCha20Rng::seed_from_u64(seed)))

@@ -35,16 +35,16 @@ pub fn wrap_environment_key(
     WrappedKey { version, sealed: sealed::seal(root, root_version, &binding(scope, version), key.expose(), entropy) }
 }
 
-/// The environment's key inside `wrapped`.
+/// Decrypts an environment's key with the root key.
 ///
 /// # Errors
-/// When the root key is another, or the wrapped key is damaged or belongs to another cluster, environment or version.
+/// If the root key is wrong, or the wrapped key is damaged or belongs to another cluster, environment or version.
 pub fn unwrap_environment_key(root: &Key, scope: &ValueScope, wrapped: &WrappedKey) -> Result<Key, OpenError> {
     let key = sealed::open(root, &binding(scope, wrapped.version), &wrapped.sealed)?;
     Key::from_slice(key.expose()).ok_or(OpenError::DamagedOrMoved)
 }
 
-/// Wraps version `version` of the system's own key with version `root_version` of the root key.
+/// Wraps version `version` of the system key with version `root_version` of the root key.
 #[must_use]
 pub fn wrap_system_key(
     root: &Key,
@@ -57,10 +57,10 @@ pub fn wrap_system_key(
     WrappedKey { version, sealed: sealed::seal(root, root_version, &system_binding(cluster, version), key.expose(), entropy) }
 }
 
-/// The system's own key inside `wrapped`.
+/// Decrypts the system key with the root key.
 ///
 /// # Errors
-/// When the root key is another, or the wrapped key is damaged or belongs to another cluster or version.
+/// If the root key is wrong, or the wrapped key is damaged or belongs to another cluster or version.
 pub fn unwrap_system_key(root: &Key, cluster: &[u8; 16], wrapped: &WrappedKey) -> Result<Key, OpenError> {
     let key = sealed::open(root, &system_binding(cluster, wrapped.version), &wrapped.sealed)?;
     Key::from_slice(key.expose()).ok_or(OpenError::DamagedOrMoved)
@@ -74,7 +74,7 @@ fn binding(scope: &ValueScope, version: u32) -> Binding {
     scope.binding(Purpose::EnvironmentKey).u64(u64::from(version))
 }
 
-/// The opened versions of one environment's key.
+/// The decrypted versions of one environment's key.
 ///
 /// Invariant: the current version is present.
 #[derive(Debug)]
@@ -84,7 +84,7 @@ pub struct VersionedKey {
 }
 
 impl VersionedKey {
-    /// A ring with one key, which is current.
+    /// Starts with one version, which is current.
     #[must_use]
     pub fn new(version: u32, key: Key) -> VersionedKey {
         VersionedKey { versions: BTreeMap::from([(version, key)]), current: version }
@@ -108,7 +108,7 @@ impl VersionedKey {
         self.versions.get(&version)
     }
 
-    /// Forgets an old version; the current one stays. Says whether there was one to forget.
+    /// Removes a version, unless it is the current one. Returns whether it was removed.
     pub fn retire(&mut self, version: u32) -> bool {
         version != self.current && self.versions.remove(&version).is_some()
     }

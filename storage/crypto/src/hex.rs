@@ -2,7 +2,7 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 
-/// What is wrong with a text that should be hexadecimal.
+/// Why a text is not valid hexadecimal.
 #[derive(Debug, PartialEq, Eq)]
 pub enum HexError {
     /// A character that is not a hexadecimal digit, by its position.
@@ -11,16 +11,16 @@ pub enum HexError {
     Odd,
 }
 
-/// The digits of `bytes`.
+/// Encodes `bytes` as lower-case hexadecimal.
 #[must_use]
 pub fn encode(bytes: &[u8]) -> String {
     HEX.encode(bytes)
 }
 
-/// The bytes that `text` stands for; upper and lower case digits are read.
+/// Decodes hexadecimal in either case.
 ///
 /// # Errors
-/// When a character is no digit, or one digit is missing.
+/// If a character is not a hexadecimal digit, or the length is odd.
 pub fn decode(text: &str) -> Result<Vec<u8>, HexError> {
     let digits = text.as_bytes();
     if let Some(position) = digits.iter().position(|digit| !digit.is_ascii_hexdigit()) {

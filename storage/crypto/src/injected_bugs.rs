@@ -1,8 +1,8 @@
-//! Classic bugs, put back on purpose, to show that the tests would find them: `HOLDFAST_FAULT=bug:NAME`. Nothing in a release build.
+//! Classic bugs that `HOLDFAST_FAULT=bug:NAME` injects, to prove that the tests catch them. They are disabled in release builds.
 
 use std::sync::OnceLock;
 
-/// Every bug that can be put back, with what it is.
+/// The name and description of every bug that can be injected.
 pub const BUGS: [(&str, &str); 25] = [
     ("vote-not-synced", "a vote counts as saved before it is durable"),
     ("append-not-synced", "an entry counts as appended before it is durable"),
@@ -31,7 +31,7 @@ pub const BUGS: [(&str, &str); 25] = [
     ("refusal-forgotten", "a delayed attempt of a refused request is decided again"),
 ];
 
-/// Whether a bug was put back.
+/// Whether the bug `name` is injected.
 #[must_use]
 pub fn is_active(name: &str) -> bool {
     static SELECTED: OnceLock<Option<String>> = OnceLock::new();

@@ -1,4 +1,4 @@
-//! How a passphrase becomes a key, and how weak or dangerous that may be.
+//! Key derivation from a passphrase, and the bounds on its cost parameters.
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use serde::{Deserialize, Serialize};
@@ -14,19 +14,19 @@ use crate::{
     secret_bytes::SecretBytes,
 };
 
-/// Iterations of PBKDF2 where it is chosen and nothing else is said, and the least for a new seal (OWASP, 2023).
+/// The default number of PBKDF2 iterations, and the minimum for a new seal (OWASP, 2023).
 pub const PBKDF2_ITERATIONS: u32 = 600_000;
-/// The least that a seal made earlier may have to be opened still; a new seal needs [`PBKDF2_ITERATIONS`].
+/// The minimum for opening an existing seal. A new seal needs [`PBKDF2_ITERATIONS`].
 pub const PBKDF2_ITERATIONS_TO_OPEN: u32 = 100_000;
-/// The most: about four seconds. A changed file must not keep a machine busy.
+/// The maximum, about four seconds, so that a tampered file cannot tie up the CPU.
 pub const PBKDF2_ITERATIONS_MAX: u32 = 10_000_000;
 
-/// The most memory of Argon2id, in KiB: a node must survive a seal file that somebody else made. Our own take 64 MiB.
+/// Maximum Argon2id memory, in KiB, so that a crafted seal file cannot exhaust a node's memory. The default is 64 MiB.
 const ARGON2_KIB_MAX: u32 = 1024 * 1024;
 
 const PASSPHRASE_KEY_CONTEXT: &str = "holdfast/v1/seal key from passphrase";
 
-/// How a passphrase becomes a key, with its costs and 16 random bytes of salt. Not secret.
+/// A key derivation function, with its costs and 16 random bytes of salt. Not secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "algorithm", deny_unknown_fields)]
 pub enum Kdf {
@@ -73,8 +73,8 @@ impl Kdf {
         Kdf::Pbkdf2 { iterations, salt: entropy::random(entropy) }
     }
 
-    /// Whether a seal made earlier may be opened with these costs: the floor keeps a changed file from weakening the
-    /// passphrase, the ceiling from exhausting the machine. Argon2id's floor is OWASP's minimum.
+    /// Validates the costs for opening an existing seal. The lower bounds keep a tampered file from weakening the passphrase, and
+    /// the upper ones from exhausting the machine. Argon2id's lower bound is OWASP's minimum.
     ///
     /// # Errors
     /// Names the cost that is out of bounds, and the bounds.
@@ -92,7 +92,7 @@ impl Kdf {
         }
     }
 
-    /// Whether a new seal may have these costs.
+    /// Validates the costs for a new seal.
     ///
     /// # Errors
     /// Names the cost that is out of bounds, and the bounds.
@@ -106,7 +106,7 @@ impl Kdf {
         }
     }
 
-    /// The key that `passphrase` gives.
+    /// Derives a key from `passphrase`.
     pub(crate) fn stretch(&self, passphrase: &SecretBytes) -> Result<Key, SealFileError> {
         self.check()?;
         if passphrase.is_empty() {

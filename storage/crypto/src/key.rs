@@ -1,4 +1,4 @@
-//! A 256-bit key and what is derived from it.
+//! A 256-bit key, with key derivation and keyed hashing.
 
 use std::fmt;
 
@@ -22,7 +22,7 @@ impl Key {
         Key(slot)
     }
 
-    /// The key with exactly these bytes. The caller's array stays behind: [`Key::from_slice`] leaves no copy of its own.
+    /// Creates a key from an array. The caller's copy is not zeroed; [`Key::from_slice`] avoids making one.
     #[must_use]
     pub fn from_bytes(mut bytes: [u8; KEY_BYTES]) -> Key {
         let mut slot = Slot::allocate();
@@ -35,12 +35,12 @@ impl Key {
     #[must_use]
     pub fn from_slice(bytes: &[u8]) -> Option<Key> {
         let mut slot = Slot::allocate();
-        // Straight from the slice: an array on the way would leave a copy on the stack.
+        // Copy directly: an intermediate array would leave the key on the stack.
         (bytes.len() == KEY_BYTES).then(|| slot.bytes_mut().copy_from_slice(bytes))?;
         Some(Key(slot))
     }
 
-    /// A second owner of the same key. Explicit, so that a copy is a decision.
+    /// Copies the key. There is no `Clone`, so that every copy is deliberate.
     #[must_use]
     pub fn duplicate(&self) -> Key {
         let mut slot = Slot::allocate();
@@ -48,15 +48,15 @@ impl Key {
         Key(slot)
     }
 
-    /// The bytes themselves; every call is a place where a key is read.
+    /// Returns the raw key material.
     #[must_use]
     pub fn expose(&self) -> &[u8; KEY_BYTES] {
         self.0.bytes()
     }
 
-    /// A key for one use: BLAKE3 `derive_key` over this key and `info`.
+    /// Derives a subkey for one purpose: BLAKE3 `derive_key` over this key and `info`.
     ///
-    /// `context` is written in the source, globally unique and never built at run time; what varies goes into `info`.
+    /// `context` must be a globally unique literal. Anything variable goes into `info`.
     #[must_use]
     pub fn derive(&self, context: &'static str, info: &[u8]) -> Key {
         let mut derived = Slot::allocate();
@@ -64,7 +64,7 @@ impl Key {
         Key(derived)
     }
 
-    /// A hash of `bytes` that nobody without the key can compute or check (keyed BLAKE3).
+    /// Computes a MAC of `bytes` (keyed BLAKE3).
     #[must_use]
     pub fn keyed_hash(&self, bytes: &[u8]) -> [u8; 32] {
         let hash = *blake3::keyed_hash(self.expose(), bytes).as_bytes();
@@ -72,7 +72,7 @@ impl Key {
         hash
     }
 
-    /// Eight bytes that tell two keys apart and reveal nothing else of them.
+    /// An eight-byte fingerprint that identifies the key without revealing it.
     #[must_use]
     pub fn check_value(&self) -> [u8; 8] {
         let mut check = [0; 8];
@@ -81,13 +81,13 @@ impl Key {
     }
 }
 
-/// BLAKE3's `derive_key` over `parts`, one after the other.
+/// BLAKE3's `derive_key` over the concatenation of `parts`.
 pub(crate) fn derive_into(context: &'static str, parts: &[&[u8]], derived: &mut [u8]) {
     hash_into(context, parts, derived);
     clear_stack();
 }
 
-/// The hasher, which buffers what it was given, is zeroed. What was copied when it moved is left to [`clear_stack`].
+/// Zeroes the hasher, which buffers its input. Copies that moves leave on the stack are erased by [`clear_stack`].
 #[inline(never)]
 fn hash_into(context: &'static str, parts: &[&[u8]], derived: &mut [u8]) {
     let mut hasher = Zeroizing::new(blake3::Hasher::new_derive_key(context));
@@ -105,7 +105,7 @@ fn clear_stack() {
 }
 
 impl PartialEq for Key {
-    /// Takes the same time wherever two keys differ.
+    /// Compares in constant time.
     fn eq(&self, other: &Self) -> bool {
         self.expose().ct_eq(other.expose()).into()
     }

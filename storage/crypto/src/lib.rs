@@ -1,11 +1,12 @@
-//! Sealing, key derivation and secret memory: the one crate that calls a cipher.
+//! Encryption, key derivation and protected memory.
 //!
-//! Every ciphertext of Holdfast, whether a secret value, a frame of the log or a wrapped key, is the same [`sealed`] blob: AES-256-GCM-SIV
-//! with a key commitment, bound to what it is and where it belongs by a [`Binding`]. Keys are [`Key`]s and plaintexts of secrets
-//! are [`SecretBytes`]; both are zeroed when dropped, keys lie in locked pages (see [`arena`]), and neither can be printed, cloned or serialized by accident.
+//! Secret values, log frames and wrapped keys all use the same [`sealed`] blob: AES-256-GCM-SIV with a key commitment, and a
+//! [`Binding`] (associated data) to its purpose and location. Keys are [`Key`]s, kept in locked pages (see [`arena`]), and
+//! plaintext secrets are [`SecretBytes`]. Both are zeroed when dropped, and neither can be printed, cloned or serialized by
+//! accident.
 //!
 //! # This crate never
-//! touches a disk or a socket, reads a clock, or takes chance from anywhere but an [`Entropy`] that it was handed.
+//! touches a disk or a socket, reads a clock, or uses randomness other than the caller's [`Entropy`].
 
 #![forbid(unsafe_code)]
 

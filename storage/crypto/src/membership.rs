@@ -1,11 +1,11 @@
-//! How a node shows another one that it holds the ring of their cluster, without showing anything of it.
+//! A challenge-response proof that a node holds the cluster's keyring, which reveals none of its keys.
 //!
 //! ```text
 //! proof = count × (version u32 | mac 32), versions of the root key ascending
-//! mac   = keyed BLAKE3 of the challenge, by a key of this use from the identity key and that version of the root key
+//! mac   = keyed BLAKE3 of the challenge, with a key derived from the identity key and that version of the root key
 //! ```
-//! Numbers are big endian. The challenge names one connection, one direction and both nodes: whoever makes it sees to that. The newest
-//! version that both hold decides, so a ring whose versions of the root key were all dropped proves nothing any more.
+//! Numbers are big endian. The caller must bind the challenge to one connection, one direction and both nodes. The newest version
+//! that both hold is verified, so an old keyring proves nothing once all its root key versions have been dropped.
 
 use subtle::ConstantTimeEq as _;
 
@@ -16,32 +16,32 @@ use crate::{
 
 /// Bytes of a challenge.
 pub const CHALLENGE_BYTES: usize = 32;
-/// Bytes of the longest proof: that of a full ring.
+/// The size of a proof for a full keyring.
 pub const PROOF_BYTES_MAX: usize = ROOTS_MAX * ENTRY_BYTES;
 
 const CONTEXT: &str = "holdfast/v1/membership";
 const VERSION_BYTES: usize = 4;
 const ENTRY_BYTES: usize = VERSION_BYTES + 32;
 
-/// Why what was shown does not prove that its sender holds the ring.
+/// Why a membership proof was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidProof {
-    /// No proof at all.
+    /// The proof cannot be parsed.
     #[error("its proof of membership is malformed")]
     Malformed,
-    /// One of both held the ring once, or holds another.
+    /// One of the two nodes has an outdated keyring, or another cluster's.
     #[error(
         "it shares no version of the root key with this node, whose newest is {0}: one of the two has an outdated seal file, or \
          another cluster's; copy the cluster's newest seal file there"
     )]
     NoCommonVersion(u32),
-    /// It says that it holds a version, and does not.
+    /// The MAC for this version is wrong.
     #[error("it does not hold version {0} of the root key")]
     WrongKey(u32),
 }
 
 impl Keyring {
-    /// What shows another node of `cluster` that this ring is held.
+    /// Builds the proof, for another node of `cluster`, that this node holds the keyring.
     #[must_use]
     pub fn prove_membership(&self, cluster: &[u8; 16], challenge: &[u8; CHALLENGE_BYTES]) -> Vec<u8> {
         let mut proof = Vec::with_capacity(PROOF_BYTES_MAX);
@@ -52,10 +52,11 @@ impl Keyring {
         proof
     }
 
-    /// Makes sure that whoever shows `proof` holds the newest version of the root key that both hold, and the identity key; that version.
+    /// Verifies that the sender holds the identity key and the newest root key version that both have. Returns that version. The
+    /// MAC is compared in constant time.
     ///
     /// # Errors
-    /// When it does not. It takes the same time wherever a proof differs from a true one.
+    /// If the proof is malformed, has no version in common with this keyring, or has a wrong MAC.
     pub fn check_membership(
         &self,
         cluster: &[u8; 16],

@@ -1,34 +1,34 @@
-//! Passwords of people: Argon2id, so that whoever has the hashes pays for each guess.
+//! Hashes user passwords with Argon2id, which makes offline guessing expensive.
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use subtle::ConstantTimeEq as _;
 
-/// What one guess costs.
+/// Argon2id cost parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PasswordCosts {
     /// Memory, in KiB.
     pub memory_kib: u32,
-    /// Passes over it.
+    /// The number of passes over the memory.
     pub passes: u32,
-    /// Lanes that could be filled at once.
+    /// The degree of parallelism.
     pub lanes: u32,
 }
 
-/// Costs that Argon2 cannot take.
+/// Cost parameters that Argon2 rejects.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid password hashing costs ({} KiB, {} passes, {} lanes): {cause}", .costs.memory_kib, .costs.passes, .costs.lanes)]
 pub struct BadCosts {
-    /// Which.
+    /// The rejected parameters.
     pub costs: PasswordCosts,
     /// What is wrong with them.
     pub cause: String,
 }
 
 impl PasswordCosts {
-    /// Whether Argon2 takes them.
+    /// Validates the parameters.
     ///
     /// # Errors
-    /// When it does not.
+    /// If Argon2 rejects them.
     pub fn check(self) -> Result<(), BadCosts> {
         self.params().map(drop)
     }
@@ -39,10 +39,10 @@ impl PasswordCosts {
     }
 }
 
-/// The hash of `password`. It takes the memory and the time that the costs say.
+/// Hashes `password`. `costs` determines how much memory and time that takes.
 ///
 /// # Errors
-/// When the costs are none that Argon2 takes.
+/// If Argon2 rejects the costs.
 pub fn hash(password: &[u8], salt: &[u8; 16], costs: PasswordCosts) -> Result<[u8; 32], BadCosts> {
     let mut hash = [0; 32];
     Argon2::new(Algorithm::Argon2id, Version::V0x13, costs.params()?)
@@ -51,7 +51,7 @@ pub fn hash(password: &[u8], salt: &[u8; 16], costs: PasswordCosts) -> Result<[u
     Ok(hash)
 }
 
-/// Whether two hashes are the same, in a time that does not tell where they differ.
+/// Compares two hashes in constant time.
 #[must_use]
 pub fn hashes_equal(left: &[u8; 32], right: &[u8; 32]) -> bool {
     left.ct_eq(right).into()

@@ -1,4 +1,4 @@
-//! The ring: everything that a seal protects.
+//! The cluster's keyring: all the keys that the seal protects.
 //!
 //! ```text
 //! format u8 = 1 | identity key 32 | lookup key 32 | current u32 | count u32 | count × (version u32 | root key 32), versions ascending
@@ -15,7 +15,7 @@ use crate::{
     signing::Signer,
 };
 
-/// Most versions of the root key that a ring holds. Old ones are dropped once nothing is wrapped by them.
+/// Maximum number of root key versions in a keyring. Old ones are dropped once nothing is wrapped by them.
 pub const ROOTS_MAX: usize = 64;
 
 const FORMAT: u8 = 1;
@@ -24,7 +24,7 @@ const ROOT_BYTES: usize = 4 + KEY_BYTES;
 const FIRST_VERSION: u32 = 1;
 const CHECK_CONTEXT: &str = "holdfast/v1/ring check value";
 
-/// Why a ring was not changed.
+/// Why a keyring could not be changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyringError {
     /// Another key has this version.
@@ -41,7 +41,7 @@ pub enum KeyringError {
     Full,
 }
 
-/// The keys above all others of one cluster.
+/// A cluster's top-level keys.
 ///
 /// Invariant: the current version of the root key is held.
 pub struct Keyring {
@@ -52,7 +52,7 @@ pub struct Keyring {
 }
 
 impl Keyring {
-    /// The ring of a new cluster, with version 1 of the root key.
+    /// Generates the keyring of a new cluster, with version 1 of the root key.
     #[must_use]
     pub fn generate(entropy: &dyn Entropy) -> Keyring {
         Keyring {
@@ -63,7 +63,7 @@ impl Keyring {
         }
     }
 
-    /// A second owner of the same keys. Explicit, so that a copy is a decision.
+    /// Copies the keys. There is no `Clone`, so that every copy is deliberate.
     #[must_use]
     pub fn duplicate(&self) -> Keyring {
         Keyring {
@@ -74,13 +74,15 @@ impl Keyring {
         }
     }
 
-    /// Wraps what belongs to one node, its storage key first of all. Never rotates, so that a change of the seal touches one file only.
+    /// The key that wraps per-node data, such as the storage key. It never rotates, so that a change of the seal touches only one
+    /// file.
     #[must_use]
     pub fn identity(&self) -> &Key {
         &self.identity
     }
 
-    /// Hashes tokens, requests and values for comparison. It protects the confidentiality of no value and outlives every root key.
+    /// The key that hashes tokens, requests and values for comparison. It encrypts nothing, and does not rotate with the root
+    /// key.
     #[must_use]
     pub fn lookup(&self) -> &Key {
         &self.lookup
@@ -92,20 +94,20 @@ impl Keyring {
         (self.current, self.roots.get(&self.current).expect("the current version is held"))
     }
 
-    /// The key of snapshots under a version of the root key, which every node of the cluster opens.
+    /// Derives the snapshot encryption key from a root key version. It is the same on every node.
     #[must_use]
     pub fn snapshot_key(&self, version: u32, cluster: &[u8; 16]) -> Option<Key> {
         self.root(version).map(|root| root.derive("holdfast/v1/snapshot", cluster))
     }
 
-    /// What the cluster signs its snapshots with. It hangs on the identity key, so that it stays when the root key rotates.
+    /// Derives the snapshot signing key from the identity key, so that it is unchanged by root key rotation.
     #[must_use]
     pub fn snapshot_signer(&self, cluster: &[u8; 16]) -> Signer {
         Signer::derive(&self.identity, "holdfast/v1/snapshot signing", cluster)
     }
 
-    /// A key that nodes use among themselves: it takes the identity key *and* this version of the root key, so that whoever held the ring
-    /// once has it no more when that version is dropped.
+    /// Derives a key for use between members from the identity key *and* this root key version, so that an old copy of the
+    /// keyring becomes useless once its versions are dropped.
     pub(crate) fn peer_key(&self, context: &'static str, version: u32, cluster: &[u8; 16]) -> Option<Key> {
         let root = self.root(version)?.derive(context, cluster);
         Some(self.identity.derive(context, root.expose()))
@@ -125,7 +127,7 @@ impl Keyring {
     /// Adds a version of the root key; the current one stays current. Adding the same key again changes nothing.
     ///
     /// # Errors
-    /// When the version is 0 or has another key, or the ring is full.
+    /// If the version is 0 or already has a different key, or the keyring is full.
     pub fn add_root(&mut self, version: u32, key: Key) -> Result<(), KeyringError> {
         match self.roots.get(&version) {
             Some(existing) if *existing == key => return Ok(()),
@@ -150,12 +152,12 @@ impl Keyring {
         Ok(())
     }
 
-    /// Forgets an old version of the root key; the current one stays. Says whether there was one to forget.
+    /// Removes a root key version, unless it is the current one. Returns whether it was removed.
     pub fn drop_root(&mut self, version: u32) -> bool {
         version != self.current && self.roots.remove(&version).is_some()
     }
 
-    /// Eight bytes that tell two rings apart and reveal nothing else of them: equal on all nodes that hold the same keys.
+    /// An eight-byte fingerprint that identifies the keyring without revealing its keys.
     #[must_use]
     pub fn check_value(&self) -> [u8; 8] {
         let mut check = [0; 8];
@@ -163,7 +165,7 @@ impl Keyring {
         check
     }
 
-    /// The bytes, in a buffer that never grows and is zeroed when dropped.
+    /// Encodes the keyring into a buffer that never reallocates and is zeroed when dropped.
     pub(crate) fn encode(&self) -> Zeroizing<Vec<u8>> {
         let mut bytes = Zeroizing::new(Vec::with_capacity(HEADER_BYTES + self.roots.len() * ROOT_BYTES));
         bytes.push(FORMAT);
@@ -179,7 +181,7 @@ impl Keyring {
         bytes
     }
 
-    /// The ring in `bytes`, unless they are anything but what [`Ring::encode`] gives.
+    /// Decodes the output of [`Keyring::encode`]. Returns `None` for any other input.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Keyring> {
         let (header, rest) = bytes.split_at_checked(HEADER_BYTES)?;
         let (format, header) = header.split_first()?;
@@ -193,7 +195,7 @@ impl Keyring {
         let mut roots = BTreeMap::new();
         for entry in rest.chunks_exact(ROOT_BYTES) {
             let version = read_u32(&entry[..4])?;
-            // One ring has one form: ascending, from 1, each version once.
+            // The encoding is canonical: versions are positive and strictly ascending.
             let is_next = version > roots.last_key_value().map_or(0, |(last, _)| *last);
             roots.insert(version, Key::from_slice(&entry[4..]).filter(|_| is_next)?);
         }

@@ -1,4 +1,4 @@
-//! Why a seal key or a seal file was refused, and the format that a file must have.
+//! Errors of seal keys and seal files, and the file's format versions.
 
 use crate::{seal_kind::SealKind, share::ShareError};
 
@@ -13,7 +13,7 @@ pub enum SealFileError {
     /// The key file is not 64 hexadecimal digits.
     #[error("the seal key has {0}: a key file holds exactly 64 hexadecimal digits (`openssl rand -hex 32` makes one)")]
     KeyFile(String),
-    /// The passphrase has no character.
+    /// The passphrase is empty.
     #[error("the passphrase is empty")]
     EmptyPassphrase,
     /// Key-derivation parameters that are too weak, or dangerously large.
@@ -21,40 +21,40 @@ pub enum SealFileError {
     KdfBounds {
         /// Which parameter.
         what: &'static str,
-        /// What was found.
+        /// Its value.
         found: u64,
-        /// The least that is safe.
+        /// The minimum that is safe.
         min: u64,
-        /// The most that is accepted.
+        /// The maximum that is accepted.
         max: u64,
     },
     /// The shares, or the set that the file names, cannot be used.
     #[error(transparent)]
     Share(#[from] ShareError),
-    /// The file is not the JSON it should be.
+    /// The file is malformed.
     #[error("the seal file does not parse: {0}")]
     Parse(String),
-    /// The form of the first release.
+    /// The file has the format of release 0.1, which is no longer supported.
     #[error(
         "the seal file has format {0}, which holdfast 0.1 wrote; this release needs format {FORMAT} or later: create a new kit, and \
          move the secrets by export and import"
     )]
     Older(u64),
-    /// A release that does not exist yet for this one.
+    /// The file has the format of a newer release.
     #[error("the seal file was written by a newer holdfast (format {0}, this one reads up to format {EXTENDED_FORMAT})")]
     Newer(u64),
-    /// Another kind of seal key was given than the file needs.
+    /// The seal key is of the wrong kind for this file.
     #[error("the seal file was made with a {made} seal, but a {given} seal key was given")]
     Kind {
-        /// What the file says.
+        /// The file's kind.
         made: SealKind,
-        /// What was given.
+        /// The key's kind.
         given: SealKind,
     },
-    /// The seal key is not the one that sealed the ring.
+    /// The seal key is not the one that encrypted the keyring.
     #[error("wrong seal key: it does not match this seal file ({0})")]
     WrongKey(SealKind),
-    /// The seal key is right, the contents are not.
+    /// The seal key is correct, but the contents fail authentication.
     #[error("the seal file is damaged or was changed: restore it from another node or from a backup")]
     Damaged,
 }

@@ -1,10 +1,9 @@
-//! `seal.json`: the ring of keys, sealed by the seal key. It lies beside the data and is never in the log or in a snapshot.
+//! `seal.json`: the keyring, encrypted with the seal key. It is stored beside the data, and never in the log or in a snapshot.
 //!
-//! The seal key comes from a key file, a passphrase, shares in several hands, or a key management service. Everything in the file but
-//! the ring itself is bound to it: a changed cluster id, generation or key-derivation cost makes the file refuse to open, rather than
-//! weaken it.
+//! The seal key comes from a key file, a passphrase, Shamir shares or a KMS. All other fields are authenticated as associated
+//! data, so changing the cluster id, generation or KDF cost makes the file fail to open, rather than weakening it.
 //!
-//! Additional seals are copies of the same seal key, each encrypted by a key management service. Any one seal opens the file.
+//! Additional seals are copies of the same seal key, each encrypted by a KMS. Any one seal opens the file.
 
 use serde::{Deserialize, Serialize};
 
@@ -26,7 +25,7 @@ pub use crate::{
     sealed_with::{KMS_CIPHERTEXT_BYTES_MAX, KMS_SEALS_MAX, KMS_TEXT_BYTES_MAX, KmsReference, KmsSeal, SealedWith},
 };
 
-/// Largest seal file that is read, in bytes: a full ring in hexadecimal and the longest reference to a service are a third of it.
+/// Maximum size of a seal file, in bytes. It allows for a full keyring in hexadecimal and the longest KMS reference.
 pub const SEAL_FILE_BYTES_MAX: usize = 64 * 1024;
 
 const KEYRING_KEY_VERSION: u32 = 1;
@@ -42,7 +41,7 @@ pub struct SealFile {
     keyring_check: [u8; 8],
 }
 
-/// The JSON, field by field.
+/// The JSON representation of a [`SealFile`].
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SealFileJson {
@@ -66,10 +65,10 @@ struct SealFileJson {
 }
 
 impl SealFile {
-    /// Seals `ring` of `cluster` with `seal_key`. `generation` counts from 1.
+    /// Encrypts the keyring of `cluster` with `seal_key`. `generation` starts at 1.
     ///
     /// # Errors
-    /// When the seal key is too weak for a new seal: a passphrase stretched by the costs of an old file.
+    /// If the seal key is too weak for a new seal, as when it was derived with the KDF costs of an old file.
     pub fn create(
         seal_key: &SealKey,
         cluster: &[u8; 16],
@@ -81,11 +80,11 @@ impl SealFile {
         Ok(SealFile::seal(seal_key, *cluster, keyring, generation, entropy))
     }
 
-    /// The next generation of this file: another ring under the same seal, the same ring under another seal, or both. The additional seals
-    /// stay for as long as the seal key does.
+    /// Builds the next generation of this file, with a new keyring, a new seal, or both. The additional seals are kept if the
+    /// seal key is unchanged.
     ///
     /// # Errors
-    /// When `seal_key` makes another seal and is too weak for a new one.
+    /// If the seal changes, and `seal_key` is too weak for a new one.
     pub fn reseal(&self, seal_key: &SealKey, keyring: &Keyring, entropy: &dyn Entropy) -> Result<SealFile, SealFileError> {
         if *seal_key.sealed_with() != self.method {
             seal_key.sealed_with().check_for_new_seal()?;
@@ -111,7 +110,7 @@ impl SealFile {
         file
     }
 
-    /// Reads the JSON of a seal file. The format is looked at first, so that a newer file is named as such.
+    /// Parses a seal file. The format is checked first, so that a file from a newer release is reported as such.
     ///
     /// # Errors
     /// When it is not a seal file of the format that this release knows, or its parameters are out of bounds.
@@ -156,7 +155,7 @@ impl SealFile {
         Ok(file)
     }
 
-    /// The JSON, for people to read.
+    /// Serializes the file as pretty-printed JSON.
     #[must_use]
     pub fn to_json(&self) -> Vec<u8> {
         let fields = SealFileJson {
@@ -176,7 +175,7 @@ impl SealFile {
         json
     }
 
-    /// The cluster that the file belongs to, as it says; proven once it has been opened.
+    /// The cluster id. It is not authenticated until the file has been opened.
     #[must_use]
     pub fn cluster(&self) -> [u8; 16] {
         self.cluster
@@ -188,43 +187,43 @@ impl SealFile {
         self.method.kind()
     }
 
-    /// What is needed to come by the seal key.
+    /// The parameters needed to obtain the seal key.
     #[must_use]
     pub fn sealed_with(&self) -> &SealedWith {
         &self.method
     }
 
-    /// How often the file's contents have changed: by each new root key and each new seal. From 1.
+    /// The file's version, which starts at 1 and increases with each change of the keyring or the seal.
     #[must_use]
     pub fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// Equal in two files that hold the same ring, whatever their seals; says nothing else of it.
+    /// The keyring's fingerprint. It is equal in two files with the same keyring, whatever their seals.
     #[must_use]
     pub fn keyring_check(&self) -> [u8; 8] {
         self.keyring_check
     }
 
-    /// How a passphrase becomes the seal key, where it comes from one.
+    /// The KDF parameters, if this is a passphrase seal.
     #[must_use]
     pub fn kdf(&self) -> Option<&Kdf> {
         if let SealedWith::Passphrase(kdf) = &self.method { Some(kdf) } else { None }
     }
 
-    /// Whose shares give the seal key, where there are shares.
+    /// The share set, if this is a Shamir seal.
     #[must_use]
     pub fn shamir(&self) -> Option<&ShareSet> {
         if let SealedWith::Shamir(set) = &self.method { Some(set) } else { None }
     }
 
-    /// Which service decrypts the seal key, where one does.
+    /// The KMS key, if the first seal is a KMS seal.
     #[must_use]
     pub fn kms(&self) -> Option<&KmsReference> {
         self.method.kms()
     }
 
-    /// The seals after the first, which [`sealed_with`](SealFile::sealed_with) describes.
+    /// The additional KMS seals. [`sealed_with`](SealFile::sealed_with) describes the first seal.
     #[must_use]
     pub fn additional(&self) -> &[KmsSeal] {
         &self.additional
@@ -248,16 +247,16 @@ impl SealFile {
         std::iter::once(self.kind()).chain(self.additional.iter().map(|seal| seal.kind))
     }
 
-    /// The seal key, from what any of the key management services decrypted. [`open`](SealFile::open) tells whether it is right.
+    /// Builds the seal key from a key that a KMS decrypted. [`open`](SealFile::open) verifies it.
     #[must_use]
     pub fn seal_key(&self, decrypted: Key) -> SealKey {
         SealKey::new(decrypted, self.method.clone())
     }
 
-    /// The ring.
+    /// Decrypts the keyring.
     ///
     /// # Errors
-    /// Says apart: another kind of seal key, the wrong seal key, and a damaged or changed file.
+    /// If the seal key is of another kind or is wrong, or the file is damaged or was modified. Each case has its own error.
     pub fn open(&self, seal_key: &SealKey) -> Result<Keyring, SealFileError> {
         if self.kind() != seal_key.kind() {
             return Err(SealFileError::Kind { made: self.kind(), given: seal_key.kind() });

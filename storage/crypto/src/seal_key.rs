@@ -1,4 +1,4 @@
-//! The seal key: what unseals a node, wherever it comes from.
+//! The seal key, which unseals a node, and its sources.
 
 use zeroize::Zeroizing;
 
@@ -17,15 +17,16 @@ use crate::{
     share::{Share, ShareError},
 };
 
-/// Between members: one sealed blob for each version of the root key that the giver holds, so that the taker opens the newest that both do.
+/// A handover to another member has one encrypted blob for each of the sender's root key versions. The receiver opens the newest
+/// that it can.
 const HANDOVER_CONTEXT: &str = "holdfast/v2/seal handover";
-/// Up to feature level 1: one blob, for whoever holds the identity key.
+/// Up to feature level 1, a handover is one blob, which needs only the identity key.
 const LEGACY_HANDOVER_CONTEXT: &str = "holdfast/v1/seal handover";
 const LEGACY_HANDOVER_VERSION: u32 = 1;
-/// Bytes of one such blob.
+/// The size of one handover blob.
 const BLOB_BYTES: usize = KEY_BYTES + sealed::OVERHEAD_BYTES;
 
-/// The key that seals the ring, and how it is come by. It is never written as it is.
+/// The key that encrypts the keyring, with a description of its source. The seal file never contains it in plaintext.
 pub struct SealKey {
     key: Key,
     method: SealedWith,
@@ -40,10 +41,10 @@ impl std::fmt::Debug for SealKey {
 }
 
 impl SealKey {
-    /// The key in a key file: 64 hexadecimal digits, white space around them ignored.
+    /// Parses a key file: 64 hexadecimal digits, with optional surrounding whitespace.
     ///
     /// # Errors
-    /// When the text is anything else; the message says what and where, never what the text is.
+    /// If the text is anything else. The message never quotes it.
     pub fn from_key_file(text: &str) -> Result<SealKey, SealFileError> {
         let digits = text.trim();
         let length = digits.chars().count();
@@ -72,7 +73,7 @@ impl SealKey {
         text
     }
 
-    /// The key that `passphrase` gives under `kdf`. Takes about half a second and 64 MiB with the default costs.
+    /// Derives the key from `passphrase`. Takes about half a second and 64 MiB with the default costs.
     ///
     /// # Errors
     /// When the passphrase is empty or the costs are out of bounds.
@@ -80,17 +81,17 @@ impl SealKey {
         Ok(SealKey::new(kdf.stretch(passphrase)?, SealedWith::Passphrase(kdf.clone())))
     }
 
-    /// A fresh key in `shares` parts, any `threshold` of which give it back.
+    /// Generates a key and splits it into `shares` shares, any `threshold` of which reconstruct it.
     ///
     /// # Errors
-    /// When the numbers cannot be.
+    /// If the threshold or the number of shares is invalid.
     pub fn split(threshold: u8, shares: u8, entropy: &dyn Entropy) -> Result<(SealKey, Vec<Share>), ShareError> {
         let key = Key::generate(entropy);
         let (set, parts) = shamir::split(&key, threshold, shares, entropy)?;
         Ok((SealKey::new(key, SealedWith::Shamir(set)), parts))
     }
 
-    /// The key that gathered shares give.
+    /// Reconstructs the key from shares.
     ///
     /// # Errors
     /// When there are too few, or one of them was changed.
@@ -98,18 +99,19 @@ impl SealKey {
         Ok(SealKey::new(shares.combine()?, SealedWith::Shamir(shares.set().clone())))
     }
 
-    /// A key that a key management service keeps: `key` is fresh where the seal is made, and decrypted by the service where it is opened.
+    /// Builds a seal key that AWS KMS protects. `key` is newly generated for a new seal, or decrypted by the KMS for an existing
+    /// one.
     ///
     /// # Errors
-    /// When the reference cannot be one.
+    /// If the reference is invalid.
     pub fn from_kms(key: Key, reference: KmsReference) -> Result<SealKey, SealFileError> {
         SealKey::from_service(key, SealedWith::Kms(KmsSeal { kind: SealKind::AwsKms, kms: reference }))
     }
 
-    /// The same for any key management service.
+    /// Like [`from_kms`](SealKey::from_kms), for any key management service.
     ///
     /// # Errors
-    /// When `with` names no service, or its reference is invalid.
+    /// If `method` is not a KMS seal, or its reference is invalid.
     pub fn from_service(key: Key, method: SealedWith) -> Result<SealKey, SealFileError> {
         let no_service = || SealFileError::Parse(format!("a seal of kind {} has no key management service", method.kind()));
         method.kms().ok_or_else(no_service)?;
@@ -126,9 +128,9 @@ impl SealKey {
         Ok(SealKey { additional, ..self })
     }
 
-    /// The key in a form for another member: sealed by the identity key and a version of the root key together, for each version that
-    /// `ring` holds, and bound to the generation of the seal file that it opens. Whoever held the ring once does not open it any more
-    /// when the versions that he has are dropped.
+    /// Encrypts the key for another member, once for each root key version in the keyring, and binds it to the seal file's
+    /// generation. Each copy needs both the identity key and that version, so an old keyring opens none once its versions have
+    /// been dropped.
     #[must_use]
     pub fn wrap_for_peer(&self, keyring: &Keyring, cluster: &[u8; 16], generation: u64, entropy: &dyn Entropy) -> Vec<u8> {
         let mut blobs = Vec::new();
@@ -141,18 +143,18 @@ impl SealKey {
         blobs
     }
 
-    /// As [`hand_over`](SealKey::hand_over), in the only form that releases of feature level 1 read: whoever ever held the ring opens it.
+    /// Like [`wrap_for_peer`](SealKey::wrap_for_peer), in the only format that feature level 1 reads. Any past copy of the
+    /// keyring opens it.
     #[must_use]
     pub fn wrap_for_legacy_peer(&self, keyring: &Keyring, cluster: &[u8; 16], generation: u64, entropy: &dyn Entropy) -> Vec<u8> {
         let wrapping_key = keyring.identity().derive(LEGACY_HANDOVER_CONTEXT, cluster);
         sealed::seal(&wrapping_key, LEGACY_HANDOVER_VERSION, &handover_binding(cluster, generation), self.key.expose(), entropy)
     }
 
-    /// The key that another node handed over in either form, for the seal that `with` describes.
+    /// Decrypts a key that another node wrapped in either format, for the seal that `method` describes.
     ///
     /// # Errors
-    /// When it comes from another cluster, belongs to another generation, was changed, or was handed over to members that hold a newer
-    /// root key than any in `ring`.
+    /// If it belongs to another cluster or generation, was modified, or needs a root key version that the keyring lacks.
     pub fn unwrap_from_peer(
         blobs: &[u8],
         keyring: &Keyring,
@@ -175,19 +177,19 @@ impl SealKey {
         Ok(SealKey::new(key, method.clone()))
     }
 
-    /// A second owner of the same key. Explicit, so that a copy is a decision.
+    /// Copies the key. There is no `Clone`, so that every copy is deliberate.
     #[must_use]
     pub fn duplicate(&self) -> SealKey {
         SealKey { key: self.key.duplicate(), method: self.method.clone(), additional: self.additional.clone() }
     }
 
-    /// Where the key comes from.
+    /// The kind of seal that the key belongs to.
     #[must_use]
     pub fn kind(&self) -> SealKind {
         self.method.kind()
     }
 
-    /// Where the key comes from, in full; what the seal file says of it.
+    /// The key's source and its parameters, as the seal file records them.
     #[must_use]
     pub fn sealed_with(&self) -> &SealedWith {
         &self.method

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SealKind {
-    /// 64 hexadecimal digits in a file that the server may read: for restarts that nobody attends.
+    /// 64 hexadecimal digits in a file that the server can read, for unattended restarts.
     KeyFile,
     /// A passphrase that one person knows.
     Passphrase,
-    /// Shares in several hands.
+    /// Shamir shares, distributed among key holders.
     Shamir,
     /// A seal key that AWS KMS encrypted.
     AwsKms,
@@ -55,7 +55,7 @@ impl SealKind {
         }
     }
 
-    /// The kind of this name.
+    /// Parses the result of [`name`](SealKind::name).
     #[must_use]
     pub fn parse(name: &str) -> Option<SealKind> {
         let offline = [SealKind::KeyFile, SealKind::Passphrase, SealKind::Shamir];

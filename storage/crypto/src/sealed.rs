@@ -1,13 +1,13 @@
-//! The one sealed blob.
+//! The authenticated encryption format ("sealed blob") for data at rest.
 //!
 //! ```text
 //! version u8 = 1 | algorithm u8 = 1 | key version u32 | nonce 12 | commitment 32 | ciphertext | tag 16
 //! (encryption key 32 | commitment 32) = HKDF-Expand-SHA256(key, "holdfast/v1/" | purpose u8 | nonce)
 //! ```
-//! AES-256-GCM-SIV (RFC 8452) does not commit to its key: a ciphertext can be made that opens under two. The commitment closes
-//! that, and lets a wrong key be told from a damaged blob before anything is decrypted. Nonces are random; a nonce that
-//! repeats reveals only whether two plaintexts are equal. The associated data, a [`Binding`], holds the algorithm, the purpose, the key
-//! version and the blob's place, so that a ciphertext moved anywhere else does not open. Numbers are big endian.
+//! AES-256-GCM-SIV (RFC 8452) is not key-committing: a ciphertext can be crafted that decrypts under two keys. The commitment
+//! prevents that, and distinguishes a wrong key from a damaged blob before decryption. Nonces are random; a repeated nonce
+//! reveals only whether two plaintexts are equal. The associated data, a [`Binding`], covers the algorithm, the purpose, the key
+//! version and the blob's location, so a moved ciphertext does not decrypt. Numbers are big endian.
 
 use aes_gcm_siv::{AeadInOut as _, Aes256GcmSiv, KeyInit as _, Nonce, Tag};
 use hkdf::Hkdf;
@@ -47,7 +47,7 @@ pub enum Purpose {
     DataKey = 2,
     /// An environment's key wrapped by the root key.
     EnvironmentKey = 3,
-    /// The ring, root keys and all, sealed by the seal key.
+    /// The keyring, encrypted with the seal key.
     RootKey = 4,
     /// A frame of the write-ahead log.
     LogFrame = 5,
@@ -59,19 +59,19 @@ pub enum Purpose {
     SnapshotChunk = 8,
     /// A node's storage key in its identity file.
     Identity = 9,
-    /// What a new cluster starts from.
+    /// The initial state of a new cluster.
     Bootstrap = 10,
-    /// The system's own key wrapped by the root key.
+    /// The system key, wrapped by the root key.
     SystemKey = 11,
-    /// Something small that the system keeps for itself, sealed by its own key.
+    /// A small internal secret, encrypted with the system key.
     SystemSecret = 12,
-    /// A new seal key on its way from one node to another.
+    /// A seal key in transit between nodes.
     SealHandover = 13,
 }
 
-/// What a blob is bound to: its associated data, as parts that each carry their length.
+/// A blob's associated data (AAD), as length-prefixed parts.
 ///
-/// The same parts in the same order have to be given to open the blob. No two lists of parts give the same bytes.
+/// Decryption needs the same parts in the same order. The encoding is unambiguous.
 #[derive(Clone, Debug)]
 pub struct Binding {
     purpose: Purpose,
@@ -124,7 +124,7 @@ pub enum OpenError {
         "sealed blob names algorithm {0}, this release knows {AES_256_GCM_SIV}: it is damaged or was written by a newer holdfast"
     )]
     UnknownAlgorithm(u8),
-    /// The commitment does not fit the key.
+    /// The commitment does not match the key.
     #[error("wrong key: the data was encrypted with another key or for another purpose")]
     WrongKey,
     /// The key is right, but the ciphertext or its binding is not.
@@ -167,7 +167,7 @@ pub fn open(key: &Key, binding: &Binding, blob: &[u8]) -> Result<SecretBytes, Op
     open_bulk(key, binding, blob).map(SecretBytes::from)
 }
 
-/// Opens a blob whose contents are no secret by themselves (log frames, rows): the plaintext is not zeroed when dropped.
+/// Decrypts a blob that holds no plaintext secrets, such as a log frame or a row. The result is not zeroed when dropped.
 ///
 /// # Errors
 /// See [`OpenError`]; nothing is returned unless every byte is authentic.

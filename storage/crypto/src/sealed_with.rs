@@ -1,4 +1,4 @@
-//! Where a seal key comes from: what the seal file says of it, none of it secret.
+//! The source of a seal key, as the seal file describes it. None of this is secret.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,17 +8,17 @@ use crate::{hex_field, kdf::Kdf, seal_error::SealFileError, seal_kind::SealKind,
 pub const KMS_TEXT_BYTES_MAX: usize = 2048;
 /// Longest ciphertext of a key management service, in bytes (AWS KMS: 6144).
 pub const KMS_CIPHERTEXT_BYTES_MAX: usize = 8192;
-/// Most keys of key management services in one seal file.
+/// Maximum number of KMS keys in one seal file.
 pub const KMS_SEALS_MAX: usize = 4;
 /// Largest JSON of all additional seals, in bytes. It keeps a file with a full keyring below the size that is read.
 const ADDITIONAL_BYTES_MAX: usize = 16 * 1024;
 
-/// Where a seal key comes from, with what is needed to come by it again.
+/// The source of a seal key, with the parameters needed to obtain it again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SealedWith {
     /// The key file holds the key itself.
     KeyFile,
-    /// How the passphrase becomes the key.
+    /// The key is derived from a passphrase with this KDF.
     Passphrase(Kdf),
     /// The set of shares.
     Shamir(ShareSet),
@@ -27,7 +27,7 @@ pub enum SealedWith {
 }
 
 impl SealedWith {
-    /// The kind alone.
+    /// The kind of seal, without its parameters.
     #[must_use]
     pub fn kind(&self) -> SealKind {
         match self {
@@ -38,7 +38,7 @@ impl SealedWith {
         }
     }
 
-    /// The key of the key management service, if one keeps the seal key.
+    /// The KMS key, if this is a KMS seal.
     #[must_use]
     pub fn kms(&self) -> Option<&KmsReference> {
         match self {
@@ -56,7 +56,7 @@ impl SealedWith {
         }
     }
 
-    /// Old costs may open an old seal, not make a new one.
+    /// Stricter than `check`: old KDF costs may open an existing seal, but not create a new one.
     pub(crate) fn check_for_new_seal(&self) -> Result<(), SealFileError> {
         match self {
             SealedWith::Passphrase(kdf) => kdf.check_for_new_seal(),
@@ -113,25 +113,25 @@ impl KmsSeal {
     }
 }
 
-/// A key of a key management service, and the seal key as it encrypted it.
+/// A reference to a KMS key, and the seal key encrypted with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KmsReference {
     /// Id, ARN or alias of the service's key.
     pub key_id: String,
-    /// The service's region, where the environment does not say it.
+    /// The service's region, unless it comes from the environment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// Another address than the region's own (a private endpoint).
+    /// Overrides the region's default endpoint, as for a private endpoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
-    /// What the service gave for the seal key.
+    /// The ciphertext that the service returned for the seal key.
     #[serde(with = "hex_field")]
     pub encrypted_seal_key: Vec<u8>,
 }
 
 impl KmsReference {
-    /// Whether the fields can be used at all; whether the service knows the key is asked there.
+    /// Validates the lengths of the fields, without contacting the service.
     ///
     /// # Errors
     /// Names the field that is empty or too long.

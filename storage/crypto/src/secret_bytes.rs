@@ -1,4 +1,4 @@
-//! Bytes that must not be printed, copied without notice, or left in memory.
+//! Bytes that must not be printed, copied implicitly, or left in memory.
 
 use std::fmt;
 
@@ -11,19 +11,19 @@ use zeroize::Zeroizing;
 pub struct SecretBytes(Zeroizing<Vec<u8>>);
 
 impl SecretBytes {
-    /// The bytes themselves; every call is a place where a secret is read.
+    /// Returns the plaintext.
     #[must_use]
     pub fn expose(&self) -> &[u8] {
         &self.0
     }
 
-    /// How many bytes there are.
+    /// The length in bytes.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether the length is zero.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -43,7 +43,7 @@ impl From<String> for SecretBytes {
 }
 
 impl PartialEq for SecretBytes {
-    /// Takes the same time wherever two secrets of one length differ; the length itself is not hidden.
+    /// Compares in constant time. The length is not hidden.
     fn eq(&self, other: &Self) -> bool {
         self.expose().ct_eq(other.expose()).into()
     }

@@ -1,7 +1,7 @@
-//! A seal key in several hands: split into shares, of which a threshold gives it back (Shamir's scheme over GF(256), by `vsss-rs`).
+//! Shamir's secret sharing for the seal key, over GF(256), using `vsss-rs`.
 //!
-//! Combining too few or foreign shares gives a wrong key without a word. A share therefore names its set, and the set, which lies in
-//! `seal.json`, holds a check value of the key.
+//! Combining too few or unrelated shares silently yields a wrong key. So each share names its set, and the set, which is stored
+//! in `seal.json`, has a check value of the key.
 
 use std::convert::Infallible;
 
@@ -16,15 +16,16 @@ use crate::{
     share::{Share, ShareError, ShareSet, check_params},
 };
 
-/// Splits `key` into `shares` parts, any `threshold` of which give it back.
+/// Splits `key` into `shares` shares, any `threshold` of which reconstruct it.
 ///
 /// # Errors
-/// When the numbers cannot be: 1 to [`SHARES_MAX`](crate::share::SHARES_MAX) shares, and one alone is enough only where there is only one.
+/// Unless there are 1 to [`SHARES_MAX`](crate::share::SHARES_MAX) shares, and the threshold is 2 to `shares`, or 1 for a single
+/// share.
 pub fn split(key: &Key, threshold: u8, shares: u8, entropy: &dyn Entropy) -> Result<(ShareSet, Vec<Share>), ShareError> {
     check_params(threshold, shares)?;
     let set = ShareSet { set_id: entropy::random(entropy), threshold, shares, key_check: key.check_value() };
     if threshold == 1 {
-        // A polynomial of degree nought: the share is the key. The library starts at two.
+        // With a polynomial of degree zero, the share is the key. The library needs a threshold of at least two.
         let only = Share::new(&set, 1, key.duplicate());
         return Ok((set, vec![only]));
     }
@@ -38,7 +39,7 @@ pub fn split(key: &Key, threshold: u8, shares: u8, entropy: &dyn Entropy) -> Res
     Ok((set, parts))
 }
 
-/// How far the gathering of shares is.
+/// Progress towards the threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
     /// How many different shares there are.
@@ -48,33 +49,33 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Whether there are enough.
+    /// Whether the threshold is reached.
     #[must_use]
     pub fn is_enough(self) -> bool {
         self.have >= self.need
     }
 }
 
-/// Gathers shares of one set until there are enough. Dropping it zeroes them.
+/// Collects the shares of one set. Dropping it zeroes them.
 pub struct Shares {
     set: ShareSet,
     collected: Vec<Share>,
 }
 
 impl Shares {
-    /// Nothing gathered yet.
+    /// Creates an empty collection for `set`.
     #[must_use]
     pub fn new(set: &ShareSet) -> Shares {
         Shares { set: set.clone(), collected: Vec::with_capacity(set.shares.into()) }
     }
 
-    /// The set that is being gathered.
+    /// The set that the shares must belong to.
     #[must_use]
     pub fn set(&self) -> &ShareSet {
         &self.set
     }
 
-    /// How far it is.
+    /// Returns the progress towards the threshold.
     #[must_use]
     pub fn progress(&self) -> Progress {
         // At most one for each index, of which there are at most SHARES_MAX.
@@ -82,10 +83,10 @@ impl Shares {
         Progress { have, need: self.set.threshold }
     }
 
-    /// Takes one more share, as a person typed it.
+    /// Parses and adds a share.
     ///
     /// # Errors
-    /// When it is mistyped, another set's, or given already; what was gathered before stays.
+    /// If it is mistyped, belongs to another set, or is a duplicate. Earlier shares are kept.
     pub fn add(&mut self, text: &str) -> Result<Progress, ShareError> {
         let share = Share::parse(text)?;
         let index = share.index();
@@ -104,7 +105,7 @@ impl Shares {
         Ok(self.progress())
     }
 
-    /// The key, once there are enough shares.
+    /// Reconstructs the key, and verifies it against the set's check value.
     ///
     /// # Errors
     /// When there are too few, or one of them was changed.
@@ -140,7 +141,7 @@ impl std::fmt::Debug for Shares {
     }
 }
 
-/// Our source of chance, in the shape that the library asks for.
+/// Adapts [`Entropy`] to the RNG traits that the library needs.
 struct EntropyRng<'a>(&'a dyn Entropy);
 
 impl TryRng for EntropyRng<'_> {

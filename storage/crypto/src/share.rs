@@ -1,4 +1,4 @@
-//! One share of a seal key, and its text.
+//! One Shamir share of a seal key, and its text encoding.
 //!
 //! ```text
 //! "hfs1-" | 80 characters of Crockford's base32 in groups of five, joined by "-"
@@ -30,7 +30,7 @@ const SHARE_BYTES: usize = BODY_BYTES + CHECKSUM_BYTES;
 const GROUP_CHARACTERS: usize = 5;
 const CHECKSUM_CONTEXT: &str = "holdfast/v1/share checksum";
 
-/// Characters of a share behind its prefix, without separators.
+/// The number of characters after a share's prefix, without separators.
 pub const SHARE_CHARACTERS: usize = SHARE_BYTES / 5 * 8;
 
 const _: () = assert!(SHARE_BYTES.is_multiple_of(5) && SHARE_CHARACTERS.is_multiple_of(GROUP_CHARACTERS), "groups come out even");
@@ -45,9 +45,9 @@ static CROCKFORD: LazyLock<Encoding> = LazyLock::new(|| {
     specification.encoding().expect("32 symbols, and each translation is to one of them")
 });
 
-/// One holder's part of a seal key. Fewer than the threshold of them say nothing about it.
+/// One holder's share of a seal key. Fewer shares than the threshold reveal nothing about the key.
 ///
-/// It is neither printable nor clonable; [`Share::text`] is the one way out.
+/// It cannot be printed or cloned; only [`Share::text`] exports it.
 pub struct Share {
     set_id: [u8; 8],
     index: u8,
@@ -57,15 +57,15 @@ pub struct Share {
 }
 
 impl Share {
-    /// One part of a set: the y of Shamir's polynomials at x = `index`, for each byte of the key. As secret as a key, and kept like one.
+    /// `part` holds the value of each key byte's polynomial at x = `index`. It is as secret as a key, and is stored like one.
     pub(crate) fn new(set: &ShareSet, index: u8, part: Key) -> Share {
         Share { set_id: set.set_id, index, threshold: set.threshold, shares: set.shares, part }
     }
 
-    /// Reads a share as a person typed it.
+    /// Parses a share as a user typed it.
     ///
     /// # Errors
-    /// Says what is wrong with the text, never what the text is.
+    /// If the text is not a valid share. The message never quotes it.
     pub fn parse(text: &str) -> Result<Share, ShareError> {
         let characters = strip_format(text)?;
         let mut bytes = Zeroizing::new([0; SHARE_BYTES]);
@@ -90,7 +90,7 @@ impl Share {
         Ok(share)
     }
 
-    /// The text to give to its holder.
+    /// Encodes the share for its holder.
     #[must_use]
     pub fn text(&self) -> Zeroizing<String> {
         let mut bytes = Zeroizing::new([0; SHARE_BYTES]);
@@ -101,7 +101,7 @@ impl Share {
         bytes[BODY_BYTES..].copy_from_slice(&checksum);
         let mut characters = Zeroizing::new([0; SHARE_CHARACTERS]);
         CROCKFORD.encode_mut(&bytes[..], &mut characters[..]);
-        // Exactly as long as the text will be: a string that grew would leave copies behind.
+        // Allocate the exact length: a reallocation would leave copies in memory.
         let mut text =
             Zeroizing::new(String::with_capacity(PREFIX.len() + SHARE_CHARACTERS + SHARE_CHARACTERS / GROUP_CHARACTERS - 1));
         text.push_str(PREFIX);
@@ -114,7 +114,7 @@ impl Share {
         text
     }
 
-    /// Which of the shares it is, from 1.
+    /// The share's number, starting at 1.
     #[must_use]
     pub fn index(&self) -> u8 {
         self.index
@@ -126,7 +126,7 @@ impl Share {
         self.set_id
     }
 
-    /// How many shares of its set give the key, and how many there are.
+    /// The threshold and the total number of shares in its set.
     #[must_use]
     pub fn params(&self) -> (u8, u8) {
         (self.threshold, self.shares)
@@ -149,7 +149,7 @@ fn compute_checksum(body: &[u8]) -> [u8; CHECKSUM_BYTES] {
     checksum
 }
 
-/// The characters behind the prefix, without what stands between them.
+/// Returns the characters after the prefix, without separators.
 fn strip_format(text: &str) -> Result<Zeroizing<[u8; SHARE_CHARACTERS]>, ShareError> {
     let text = text.trim();
     let (prefix, rest) = text.split_once('-').ok_or(ShareError::NotAShare)?;

@@ -1,4 +1,4 @@
-//! Signatures that whoever has no key can check: Ed25519, strictly verified.
+//! Ed25519 signatures, with strict verification.
 
 use ed25519_dalek::{Signature, SigningKey, VerifyingKey};
 
@@ -9,24 +9,24 @@ pub const PUBLIC_KEY_BYTES: usize = 32;
 /// Bytes of a signature.
 pub const SIGNATURE_BYTES: usize = 64;
 
-/// Signs for a cluster.
+/// A cluster's signing key.
 pub struct Signer(SigningKey);
 
 impl Signer {
-    /// The signer whose seed is derived from `key` for one use: the same key, context and info make the same signer.
+    /// Derives a signing key for one purpose. The same key, context and info always give the same signer.
     #[must_use]
     pub fn derive(key: &Key, context: &'static str, info: &[u8]) -> Signer {
         let seed = key.derive(context, info);
         Signer(SigningKey::from_bytes(seed.expose()))
     }
 
-    /// What its signatures are checked with.
+    /// The public key that verifies its signatures.
     #[must_use]
     pub fn public(&self) -> PublicKey {
         PublicKey(self.0.verifying_key().to_bytes())
     }
 
-    /// Signs `message`, which names its own purpose.
+    /// Signs `message`, which must include its own domain separator.
     #[must_use]
     pub fn sign(&self, message: &[u8]) -> [u8; SIGNATURE_BYTES] {
         use ed25519_dalek::Signer as _;
@@ -40,7 +40,7 @@ impl std::fmt::Debug for Signer {
     }
 }
 
-/// What signatures are checked with. Printed and read as 64 hexadecimal digits.
+/// An Ed25519 public key. Its text form is 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct PublicKey(pub [u8; PUBLIC_KEY_BYTES]);
 
@@ -51,7 +51,7 @@ impl PublicKey {
         Some(PublicKey(hex::decode(text.trim()).ok()?.try_into().ok()?))
     }
 
-    /// Whether `signature` is this key's on `message`. Keys and signatures of small order count for nothing.
+    /// Verifies `signature` over `message`. Keys and signatures of small order are rejected.
     #[must_use]
     pub fn verify(&self, message: &[u8], signature: &[u8; SIGNATURE_BYTES]) -> bool {
         let Ok(key) = VerifyingKey::from_bytes(&self.0) else { return false };

@@ -27,7 +27,7 @@ impl ValueScope {
     }
 }
 
-/// A secret value as the log, the disk and the wire see it.
+/// An encrypted secret value, as it is stored and replicated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedValue {
     /// The version of the environment's key that wraps the data key.
@@ -60,10 +60,10 @@ impl SealedValue {
         }
     }
 
-    /// The plaintext.
+    /// Decrypts the value.
     ///
     /// # Errors
-    /// When the key is another, or any part was damaged or comes from another value, environment or cluster.
+    /// If the key is wrong, or any part is damaged or comes from another value, environment or cluster.
     pub fn open(&self, kek: &Key, scope: &ValueScope) -> Result<SecretBytes, OpenError> {
         let data_key = self.unwrap(kek, scope)?;
         sealed::open(&data_key, &value_binding(scope, &self.value_id), &self.ciphertext)
@@ -86,7 +86,7 @@ impl SealedValue {
         Ok(SealedValue { key_version: new_version, wrapped_key, value_id: self.value_id, ciphertext: self.ciphertext.clone() })
     }
 
-    /// Stands for every byte of this value, sealed: equal only when all fields are. BLAKE3 over length-prefixed fields.
+    /// A digest of the encrypted value: BLAKE3 over all fields, each prefixed with its length.
     #[must_use]
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new_derive_key(DIGEST_CONTEXT);

@@ -1,4 +1,4 @@
-//! A disk in memory for tests and simulations: it forgets what was not synced when the power is cut, and fails on demand.
+//! An in-memory disk for tests and simulations. It loses unsynced data in a power cut, and can inject faults.
 
 use std::{
     collections::BTreeMap,
@@ -14,13 +14,13 @@ use storage_crypto::entropy::{self, Entropy};
 
 use super::{Disk, DiskFile, EIO};
 
-/// What the twin treats as one unit that reaches the platter whole or not at all.
+/// The unit that a simulated power cut keeps or loses atomically.
 const SECTOR_BYTES: usize = 512;
-/// How often a sync that hangs looks whether it still does.
+/// How often a hanging sync checks whether the fault was cleared.
 const HANG_POLL_INTERVAL: Duration = Duration::from_millis(1);
 const ENOSPC: i32 = 28;
 
-/// A disk that lives in memory. Clones are the same disk, as the same process sees it.
+/// An in-memory disk. Clones share its contents, and belong to the same simulated process.
 #[derive(Clone, Default)]
 pub struct MemoryDisk(Arc<Mutex<State>>, Option<u64>);
 
@@ -34,17 +34,17 @@ struct State {
     pending_cut: Option<PendingCut>,
 }
 
-/// A power cut that comes at an operation of the disk.
+/// A power cut that is scheduled after a number of disk operations.
 struct PendingCut {
     operations_left: u64,
     rng: Arc<dyn Entropy>,
 }
 
-/// What is to go wrong.
+/// The faults to inject.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Faults {
-    /// The sync with this number, counted from 1 over the disk's life, and every later one fail with EIO. What a failed sync was to
-    /// make durable is never made so by a later one: the system takes it for written.
+    /// The sync with this number, counted from 1, and all later ones fail with EIO. A failed sync marks its data as clean, so no
+    /// later sync makes that data durable.
     pub fail_sync_from: Option<u64>,
     /// Bytes that all files together may hold; beyond that writes fail with ENOSPC.
     pub capacity: Option<u64>,
@@ -68,14 +68,14 @@ impl MemoryDisk {
         MemoryDisk::default()
     }
 
-    /// The disk as a process started now sees it: after the next power cut whatever is left of that process can do nothing more.
+    /// Returns a handle for a newly started process. It stops working at the next power cut or kill.
     #[must_use]
     pub fn boot(&self) -> MemoryDisk {
         let generation = self.0.lock().generation;
         MemoryDisk(self.0.clone(), Some(generation))
     }
 
-    /// The state, for a process that still has power.
+    /// Locks the state. Fails with EIO if this handle's process was killed or lost power.
     fn lock_state(&self) -> io::Result<parking_lot::MutexGuard<'_, State>> {
         let state = self.0.lock();
         if self.1.is_none_or(|generation| generation == state.generation) {
@@ -85,50 +85,50 @@ impl MemoryDisk {
         }
     }
 
-    /// Replaces the faults to inject; a power cut that was still to come is off.
+    /// Replaces the faults to inject, and cancels any scheduled power cut.
     pub fn set_faults(&self, faults: Faults) {
         let mut state = self.0.lock();
         (state.faults, state.pending_cut) = (faults, None);
     }
 
-    /// How many syncs of files there were.
+    /// The number of file syncs so far.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.0.lock().syncs
     }
 
-    /// Ends whatever process uses the disk, and keeps all that it wrote: its system lives on.
+    /// Simulates a process crash. Unsynced writes survive, because the operating system keeps running.
     pub fn kill(&self) {
         let mut state = self.0.lock();
         state.generation += 1;
         state.pending_cut = None;
     }
 
-    /// Cuts the power: names and bytes that were not synced are lost, or kept, by chance, sector by sector. Files that are still
-    /// open belong to the time before the cut: using them fails.
+    /// Simulates a power cut. Unsynced directory changes and each unsynced sector are kept or lost at random. Writes and syncs on
+    /// files that were opened earlier then fail.
     pub fn cut_power(&self, rng: &dyn Entropy) {
         self.0.lock().lose_power(rng);
     }
 
-    /// Cuts the power within the operation after `operations` more that change bytes or names: at a place between two lines of whoever
-    /// uses the disk. A write at that place may arrive in part.
+    /// Lets `operations` more mutating operations succeed, and cuts the power during the next. If that is a write, it may be
+    /// torn.
     pub fn cut_power_within(&self, operations: u64, rng: Arc<dyn Entropy>) {
         self.0.lock().pending_cut = Some(PendingCut { operations_left: operations, rng });
     }
 
-    /// Whether the process that the disk was [booted](MemoryDisk::booted) for can use it still.
+    /// Whether a handle from [`boot`](MemoryDisk::boot) still works.
     #[must_use]
     pub fn has_power(&self) -> bool {
         self.lock_state().is_ok()
     }
 
-    /// Bytes in all files.
+    /// The total size of all files.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         Self::used_bytes(&self.0.lock())
     }
 
-    /// Changes the stored bytes of a file behind everybody's back.
+    /// Modifies a file's stored bytes directly, to simulate corruption.
     ///
     /// # Panics
     /// When there is no file at `path`.
@@ -140,7 +140,7 @@ impl MemoryDisk {
         contents.dirty.clear();
     }
 
-    /// As [`powered`](MemoryDisk::powered), for an operation that changes something.
+    /// Like [`lock_state`](MemoryDisk::lock_state), and counts a mutating operation.
     fn lock_for_write(&self) -> io::Result<parking_lot::MutexGuard<'_, State>> {
         let mut state = self.lock_state()?;
         state.count_operation()?;
@@ -157,7 +157,7 @@ impl MemoryDisk {
 }
 
 impl State {
-    /// One more operation: the one at the end of the fuse finds no power.
+    /// Counts an operation towards the scheduled power cut, and fails it when the cut is due.
     fn count_operation(&mut self) -> io::Result<()> {
         let Some(cut) = &mut self.pending_cut else { return Ok(()) };
         if cut.operations_left > 0 {
@@ -173,7 +173,7 @@ impl State {
         self.generation += 1;
         self.pending_cut = None;
         let coin_flip = || entropy::random::<1>(rng)[0] & 1 == 1;
-        // One transaction of names reached the disk, or none did: a journaling file system keeps their order.
+        // Unsynced directory changes all survive or are all lost: a journaling file system keeps their order.
         let survivors = if coin_flip() { self.names.clone() } else { self.durable_names.clone() };
         let mut names = BTreeMap::new();
         for (path, inode) in survivors {

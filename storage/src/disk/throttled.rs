@@ -1,4 +1,4 @@
-//! A disk that is read slowly: for whoever reads everything and is in no hurry, beside those who are.
+//! A disk wrapper that limits read bandwidth, so that background scans do not slow down other I/O.
 
 use std::{
     io,
@@ -11,12 +11,12 @@ use parking_lot::{Condvar, Mutex};
 
 use super::{Disk, DiskFile};
 
-/// Read at once, before it is looked whether that was too much.
+/// Bytes read between two checks of the rate limit.
 const CHUNK_BYTES: usize = 256 * 1024;
-/// Reading that was not done is not made up for beyond this.
+/// The most idle time that is credited towards later reads.
 const BURST_MAX: Duration = Duration::from_millis(100);
 
-/// So many bytes in one second, at most, over all that is read by it.
+/// A limit on bytes per second, shared by all its readers.
 pub struct ReadThrottle {
     bytes_per_second: u64,
     state: Mutex<ThrottleState>,
@@ -24,25 +24,25 @@ pub struct ReadThrottle {
 }
 
 struct ThrottleState {
-    /// Counted in all.
+    /// The total read so far.
     bytes: u64,
-    /// When as much will have been read as was read already.
+    /// When the reads so far would have finished at the allowed rate.
     due: Instant,
     cancelled: bool,
 }
 
 impl ReadThrottle {
-    /// A pace of `bytes_per_second`, 1 or more.
+    /// Creates a throttle. A rate of 0 is treated as 1.
     #[must_use]
     pub fn new(bytes_per_second: u64) -> ReadThrottle {
         let state = Mutex::new(ThrottleState { bytes: 0, due: Instant::now(), cancelled: false });
         ReadThrottle { bytes_per_second: bytes_per_second.max(1), state, on_cancel: Condvar::new() }
     }
 
-    /// Counts bytes that were read, and waits until so many may have been.
+    /// Accounts for bytes that were read, and blocks until the rate allows them.
     ///
     /// # Errors
-    /// `Interrupted` once the pace has ended.
+    /// `Interrupted` once the throttle is cancelled.
     pub fn consume(&self, bytes: u64) -> io::Result<()> {
         let mut state = self.state.lock();
         state.bytes += bytes;
@@ -60,7 +60,7 @@ impl ReadThrottle {
         self.state.lock().bytes
     }
 
-    /// Waits as long, or until the pace has ended; whether it has.
+    /// Sleeps for `time`, or until the throttle is cancelled. Returns whether it is cancelled.
     pub fn sleep(&self, time: Duration) -> bool {
         let until = Instant::now() + time;
         let mut state = self.state.lock();
@@ -68,21 +68,21 @@ impl ReadThrottle {
         state.cancelled
     }
 
-    /// Nobody reads by this pace any more: whoever does, or waits, is told so.
+    /// Wakes all waiters, and makes current and future reads fail.
     pub fn cancel(&self) {
         self.state.lock().cancelled = true;
         self.on_cancel.notify_all();
     }
 }
 
-/// Another disk, from which whole files are read at a pace. What is not reading is done as it is there.
+/// Throttles the reads of another disk. All other operations pass through unchanged.
 pub struct ThrottledDisk {
     disk: Arc<dyn Disk>,
     throttle: Arc<ReadThrottle>,
 }
 
 impl ThrottledDisk {
-    /// `disk`, read at `pace`.
+    /// Wraps `disk`, and limits its reads with `throttle`.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, throttle: Arc<ReadThrottle>) -> ThrottledDisk {
         ThrottledDisk { disk, throttle }

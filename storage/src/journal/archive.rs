@@ -1,9 +1,9 @@
-//! Segments that leave the node: copied out, opened elsewhere, and let go of here.
+//! Archiving of segments: exports a copy, opens a copy on any node, and removes the local original.
 //!
 //! ```text
 //! segment file as it is | identity.json of its node | number of the segment u64 | length of identity.json u32 | "HFJA"
 //! ```
-//! The identity holds the key that sealed the frames, wrapped by the cluster's identity key: every member can open the copy.
+//! The identity file has the node's storage key, wrapped by the cluster's identity key, so every member can decrypt the copy.
 
 use super::{
     Journal, JournalError, StoredRecord,
@@ -26,14 +26,14 @@ const MAGIC: &[u8; 4] = b"HFJA";
 /// The number of the segment, the length of the identity, and the magic.
 const TRAILER_BYTES: usize = 16;
 
-/// A segment that was copied out.
+/// Describes the exported copy of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CopiedSegment {
     /// Its first record.
     pub first_seq: u64,
     /// The record after its last.
     pub next_seq: u64,
-    /// The link after its last record.
+    /// The chain hash after its last record.
     pub chain: [u8; 32],
     /// BLAKE3 of the copy.
     pub digest: [u8; 32],
@@ -41,19 +41,19 @@ pub struct CopiedSegment {
     pub bytes: u64,
 }
 
-/// Why a copy is not what was copied out.
+/// Why the copy of a segment could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// Another file, or a changed one.
+    /// The file was replaced or modified.
     #[error("its digest does not match")]
     Digest,
-    /// The digest is right, and it was no copy already.
+    /// The contents are invalid. If a digest was checked, they already were when the copy was made.
     #[error("it was damaged when it was made: {0}")]
     Damaged(String),
-    /// The node that made it is not of this cluster.
+    /// The embedded identity cannot be opened, as when it is from another cluster.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The disk refused.
+    /// An I/O operation failed.
     #[error("cannot read the copy: {0}")]
     Io(#[from] std::io::Error),
 }
@@ -69,10 +69,10 @@ impl From<SegmentError> for CopyError {
 }
 
 impl Journal {
-    /// Writes a copy of an older segment to a new file. `identity` is what [`Identity::sealed`] gives for this node.
+    /// Writes a copy of a closed segment to a new file. `identity` is this node's [`Identity::read_raw`].
     ///
     /// # Errors
-    /// When the segment is not one of the older ones or is damaged, or the disk refuses.
+    /// If the segment is unknown, active or corrupt, or on an I/O error.
     pub fn copy_to_file(&self, segment: u64, identity: &[u8], to: &Path) -> Result<CopiedSegment, JournalError> {
         let (copied, copy) = self.copy_to_memory(segment, identity)?;
         let written = self.0.shared().disk.create_new(to).and_then(|file| file.write_all_at(&copy, 0));
@@ -80,10 +80,10 @@ impl Journal {
         Ok(copied)
     }
 
-    /// As [`copy_out`](Journal::copy_out), but returns the copy. This works on a full disk.
+    /// Like [`copy_to_file`](Journal::copy_to_file), but returns the copy. This works on a full disk.
     ///
     /// # Errors
-    /// The same.
+    /// If the segment is unknown, active or corrupt, or on an I/O error.
     pub fn copy_to_memory(&self, segment: u64, identity: &[u8]) -> Result<(CopiedSegment, Vec<u8>), JournalError> {
         self.check(segment)?;
         let spans = self.spans();
@@ -104,11 +104,11 @@ impl Journal {
         Ok((CopiedSegment { first_seq, next_seq, chain, digest, bytes: copy.len() as u64 }, copy))
     }
 
-    /// Removes the oldest segment, if it ends before record `seq` and is not the one being written; whether it did. Whoever asks for it has
-    /// its records elsewhere. Durable on return.
+    /// Removes the oldest segment if it is closed and ends before record `seq`, and returns whether it did. The caller must have
+    /// another copy of its records. Durable on return.
     ///
     /// # Errors
-    /// When the disk refuses. The segment may still be there then.
+    /// On an I/O error. The segment may then still exist.
     pub fn remove_oldest_before(&self, seq: u64) -> Result<bool, JournalError> {
         let shared = self.0.shared();
         let _guard = shared.segments_lock.lock();
@@ -122,7 +122,7 @@ impl Journal {
             (removed, state.resets)
         };
         if let Err(source) = shared.disk.remove(&removed.path) {
-            // It must not stay behind a newer one that goes: a journal with a gap does not open.
+            // Put it back in the index, or a newer segment could be removed first. A journal with a gap does not open.
             let mut state = shared.state.lock();
             if state.resets == resets {
                 state.head.first_seq = removed.start.next_seq;
@@ -130,12 +130,12 @@ impl Journal {
             }
             return Err(SegmentError::io("removing", &removed.path)(source).into());
         }
-        // One at a time: after a power cut the newer ones are there whenever an older one is.
+        // Sync each removal, so that a power cut cannot leave a gap.
         Ok(shared.disk.sync_dir(&shared.dir).map(|()| true).map_err(SegmentError::io("removing segments from", &shared.dir))?)
     }
 }
 
-/// A copy, opened: all of it was read, and its records lead from link to link.
+/// Reads the copy of a segment. Opening it verifies the hash chain of its records.
 pub struct CopyReader {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -151,15 +151,15 @@ impl CopyReader {
     /// Opens the copy at `path`, which must have this digest.
     ///
     /// # Errors
-    /// When it is another file, does not open or is damaged, or the disk refuses.
+    /// If the digest differs, the copy is corrupt or cannot be decrypted, or on an I/O error.
     pub fn open(disk: Arc<dyn Disk>, path: &Path, digest: &[u8; 32], identity_key: &Key) -> Result<CopyReader, CopyError> {
         CopyReader::open_any(disk, path, Some(digest), identity_key)
     }
 
-    /// As [`open`](OpenCopy::open). Without a digest the copy may be truncated, so the caller must compare a chain hash.
+    /// Like [`open`](CopyReader::open). Without a digest the copy may be truncated, so the caller must compare a chain hash.
     ///
     /// # Errors
-    /// The same.
+    /// As for [`open`](CopyReader::open).
     pub fn open_any(
         disk: Arc<dyn Disk>,
         path: &Path,
@@ -193,7 +193,7 @@ impl CopyReader {
         })
     }
 
-    /// The link before its first record.
+    /// The chain hash before its first record.
     #[must_use]
     pub fn chain_before(&self) -> [u8; 32] {
         self.chain_before
@@ -211,13 +211,13 @@ impl CopyReader {
         self.blocks.last().map_or(self.first_seq, BlockPosition::next_seq)
     }
 
-    /// The link after its last record.
+    /// The chain hash after its last record.
     #[must_use]
     pub fn chain(&self) -> [u8; 32] {
         self.chain
     }
 
-    /// All records of the block that holds record `seq`; none where no block does.
+    /// Returns all records of the block that contains record `seq`, or none if there is no such block.
     ///
     /// # Errors
     /// When the copy was changed since it was opened.
@@ -230,7 +230,7 @@ impl CopyReader {
     }
 }
 
-/// The identity at the end of a copy, and the number of its segment.
+/// Returns the identity file and the segment id from the end of a copy.
 fn parse_trailer(copy: &[u8]) -> Option<(&[u8], u64)> {
     let (rest, trailer) = copy.split_at_checked(copy.len().checked_sub(TRAILER_BYTES)?)?;
     let (segment, trailer) = trailer.split_first_chunk()?;

@@ -1,46 +1,46 @@
-//! A block: the leaves of one batch, or of several that follow one another, with the links of the chain before and after them.
+//! A block: the leaves (encoded records) of one or more consecutive batches, with the chain hashes before and after them.
 //!
 //! ```text
 //! LZ4( chain before 32 | chain after 32 | (length u32 | leaf)* ), preceded by its length before compression, u32 little endian
 //! ```
-//! How many leaves there are, and the number of the first, stand in the frame's header.
+//! The number of leaves and the first sequence number are in the frame's header.
 
 use bytes::{Buf, Bytes};
 use proto_record::chain::{self, Link};
 
 use crate::segment::NUMBER_MAX;
 
-/// No block decompresses to more: a damaged length must not ask for the machine's memory.
+/// Maximum decompressed size, so that a corrupt length cannot exhaust memory.
 const BLOCK_BYTES_MAX: usize = 512 * 1024 * 1024;
-/// LZ4 makes at most so many bytes of one: what claims more is damaged, and must not ask for the memory either.
+/// LZ4's maximum compression ratio. A block that claims more is corrupt, and is rejected before allocating.
 const EXPANSION_MAX: usize = 255;
 const LINKS_BYTES: usize = 64;
 
-/// Records that follow one another.
+/// A run of consecutive records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
     /// The number of the first leaf; the others follow without a gap.
     pub first_seq: u64,
     /// The records' canonical bytes.
     pub leaves: Vec<Bytes>,
-    /// The link before the first leaf.
+    /// The chain hash before the first leaf.
     pub chain_before: Link,
-    /// The link after the last leaf.
+    /// The chain hash after the last leaf.
     pub chain_after: Link,
 }
 
-/// A record as it was stored, with the link that stands for it and everything before it.
+/// A stored record, with the chain hash that commits to it and to all earlier records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredRecord {
     /// Its number.
     pub seq: u64,
     /// Its canonical bytes.
     pub leaf: Bytes,
-    /// The link after it.
+    /// The chain hash after it.
     pub chain: Link,
 }
 
-/// A block is not what it says it is.
+/// A block is malformed, or does not match its chain hashes.
 #[derive(Debug)]
 pub(crate) struct ChainError {
     pub(crate) seq: u64,
@@ -48,7 +48,7 @@ pub(crate) struct ChainError {
 }
 
 impl Block {
-    /// A block of `leaves` that follows the link `chain_before`.
+    /// Builds a block, and computes `chain_after` from `chain_before` and the leaves.
     #[must_use]
     pub fn new(first_seq: u64, chain_before: Link, leaves: Vec<Bytes>) -> Block {
         let chain_after = leaves.iter().fold(chain_before, |link, leaf| chain::next(&link, leaf));
@@ -61,7 +61,7 @@ impl Block {
         self.first_seq + self.leaves.len() as u64
     }
 
-    /// Every record with its link, if the links lead to the block's last one.
+    /// Returns each record with its recomputed chain hash. Fails if the last one differs from `chain_after`.
     pub(crate) fn records(&self) -> Result<Vec<StoredRecord>, ChainError> {
         let mut link = self.chain_before;
         let mut records = Vec::with_capacity(self.leaves.len());
@@ -79,15 +79,15 @@ impl Block {
         }
     }
 
-    /// Reads what [`encode`](Block::encode) wrote. The links are not checked.
+    /// Decodes the output of [`encode`](Block::encode), without verifying the chain hashes.
     ///
     /// # Errors
-    /// Why the bytes are not a block of `count` records.
+    /// If the bytes are not a block of `count` records.
     pub fn from_encoded(first_seq: u64, count: u32, body: &[u8]) -> Result<Block, String> {
         Block::decode(first_seq, count, body).map_err(|error| error.why)
     }
 
-    /// The stored form: links and leaves, compressed.
+    /// Encodes and compresses the chain hashes and leaves.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut plain = Vec::with_capacity(LINKS_BYTES + super::leaf_bytes(&self.leaves) + 4 * self.leaves.len());
@@ -133,7 +133,7 @@ impl Block {
     }
 }
 
-/// Whether a block may be appended: bounds what [`Block::encode`] takes for granted.
+/// Whether a block is within the size limit that [`Block::encode`] relies on.
 pub(crate) fn is_within_limit(block: &Block) -> bool {
     super::leaf_bytes(&block.leaves) + 4 * block.leaves.len() + LINKS_BYTES <= BLOCK_BYTES_MAX
 }

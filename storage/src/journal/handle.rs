@@ -1,4 +1,4 @@
-//! What a [`super::Journal`] does: checks, queues, reads.
+//! The implementation of [`super::Journal`]: validates and queues writes, and serves reads.
 
 use std::{
     io,
@@ -23,7 +23,7 @@ use crate::{
     workers::{self, Wake},
 };
 
-/// The handle's insides: dropped with its last handle, which ends the writer.
+/// Shared by all handles. Dropping the last one stops the writer.
 pub(crate) struct Inner {
     shared: Arc<Shared>,
     writer: Mutex<Option<JoinHandle<()>>>,
@@ -31,7 +31,7 @@ pub(crate) struct Inner {
     queue_bytes_max: usize,
 }
 
-/// A writer that is no thread: the simulation of this one takes its steps, and whoever would wait for it.
+/// A writer without a thread. The simulation steps it, and so does any caller that would otherwise wait for it.
 struct SimulatedWriter {
     writer: Arc<Mutex<Writer>>,
     wake: Wake,
@@ -146,7 +146,7 @@ impl Inner {
         wait_for_writer(&receiver)
     }
 
-    /// Begins a new segment; the one that was written is an older one then.
+    /// Closes the active segment and starts a new one.
     pub(crate) fn rotate(&self) -> Result<(), JournalError> {
         let (done, receiver) = Completion::channel();
         {
@@ -203,7 +203,7 @@ impl Inner {
     pub(crate) fn verify(&self) -> Result<JournalHead, JournalError> {
         let head = self.head();
         let first_seq = head.first_seq;
-        // A journal that starts behind a leader's snapshot ends at the link that it was given, as long as it holds nothing.
+        // An empty journal that starts after a leader's snapshot has the chain hash that it was reset with.
         let chain = if head.is_empty() { head.chain } else { [0; 32] };
         let mut verified = JournalHead { first_seq, next_seq: first_seq, chain };
         let mut last: Vec<StoredRecord> = Vec::new();
@@ -216,7 +216,7 @@ impl Inner {
             verified.chain = block.chain_after;
             newest = Some(path);
         }
-        // The newest segment carries the link of the record before it, and may hold no record that vouches for it.
+        // The newest segment stores the previous chain hash, and may have no record through which the loop has verified it.
         let head = self.head();
         if let Some(path) = newest.filter(|_| head.next_seq == verified.next_seq && head.chain != verified.chain) {
             let why = "its final chain hash does not match the start of the next segment".to_owned();
@@ -232,7 +232,7 @@ impl Inner {
         if let Some(writer) = writer
             && writer.thread().id() != thread::current().id()
         {
-            // A panic of the writer has been printed and latched.
+            // A panic of the writer has already been printed and recorded as the journal's failure.
             let _ = writer.join();
         }
         if let Some(simulated) = &self.simulated {

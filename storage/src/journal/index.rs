@@ -1,4 +1,5 @@
-//! Where each block stands: known for the segment being written, read again from the frame headers for an older one.
+//! Maps records to block positions. The active segment's are always in memory; a closed segment's are loaded from its frame
+//! headers.
 
 use std::{collections::VecDeque, path::PathBuf};
 
@@ -11,10 +12,10 @@ use crate::{
     },
 };
 
-/// Indexes of older segments that are kept in memory.
+/// The number of closed segments for which block positions are cached.
 const CACHED_SEGMENTS_MAX: usize = 8;
 
-/// A block within its segment.
+/// A block's position within its segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BlockPosition {
     pub(crate) first_seq: u64,
@@ -28,16 +29,16 @@ impl BlockPosition {
     }
 }
 
-/// What the first frame of a journal's segment carries over.
+/// The journal's metadata in the first frame of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentMeta {
-    /// Everything in earlier segments was discarded, but for those that were put back since.
+    /// All earlier segments were discarded, except those that have been restored since.
     pub(crate) reset: bool,
-    /// It was put back, from another node's records or from what was set aside, before a segment that was there already.
+    /// This segment was prepended to the journal, with records from another node or from quarantine.
     pub(crate) restored: bool,
     /// The number of the first record in this segment.
     pub(crate) next_seq: u64,
-    /// The link before it.
+    /// The chain hash before that record.
     pub(crate) chain: [u8; 32],
 }
 
@@ -80,17 +81,17 @@ impl JournalSegment {
     }
 }
 
-/// Where a block is to be read.
+/// The file and position of a block.
 pub(crate) struct BlockLocation {
     pub(crate) segment: u64,
     pub(crate) path: PathBuf,
     pub(crate) block: BlockPosition,
 }
 
-/// What the index knows of a record.
+/// The result of looking up a record.
 pub(crate) enum Lookup {
     Found(BlockLocation),
-    /// The headers of this segment, which the second one follows, have to be read first.
+    /// The headers of the first segment must be loaded. The second one is its successor.
     NotLoaded(JournalSegment, JournalSegment),
     NotFound,
 }
@@ -104,12 +105,12 @@ pub(crate) struct Index {
 }
 
 impl Index {
-    /// What recovery found: the segments, and the blocks of the last one.
+    /// Builds the index from the recovered segments, and the blocks of the last one.
     pub(crate) fn new(segments: Vec<JournalSegment>, tail: Vec<BlockPosition>) -> Index {
         Index { segments, tail, cache: VecDeque::new() }
     }
 
-    /// The segment that was being written is now an older one.
+    /// Closes the active segment, and makes `segment` the active one.
     pub(crate) fn start_segment(&mut self, segment: JournalSegment) {
         if let Some(written) = self.segments.last() {
             let id = written.id;
@@ -124,22 +125,21 @@ impl Index {
         self.segments.push(segment);
     }
 
-    /// A segment comes before all others.
     pub(crate) fn prepend(&mut self, segment: JournalSegment) {
         self.segments.insert(0, segment);
     }
 
-    /// What is remembered of a segment is not so any more.
+    /// Drops the cached block positions of a segment.
     pub(crate) fn invalidate(&mut self, id: u64) {
         self.cache.retain(|(cached, _)| *cached != id);
     }
 
-    /// Whether it is remembered where the blocks of an older segment stand.
+    /// Whether the block positions of a closed segment are cached.
     pub(crate) fn is_cached(&self, id: u64) -> bool {
         self.cache.iter().any(|(cached, _)| *cached == id)
     }
 
-    /// Remembers where the blocks of an older segment stand.
+    /// Caches the block positions of a closed segment.
     pub(crate) fn cache_blocks(&mut self, id: u64, blocks: Vec<BlockPosition>) {
         self.cache.push_back((id, blocks));
         if self.cache.len() > CACHED_SEGMENTS_MAX {
@@ -170,7 +170,7 @@ fn find(blocks: &[BlockPosition], seq: u64) -> Option<BlockPosition> {
     blocks.get(at).filter(|block| block.first_seq <= seq).copied()
 }
 
-/// Reads the headers of an older segment, and checks that they lead to the next.
+/// Reads the block positions of a closed segment, and checks that its records end where `next` starts.
 pub(crate) fn read_blocks(
     disk: &dyn Disk,
     codec: &FrameCodec,
@@ -179,7 +179,7 @@ pub(crate) fn read_blocks(
 ) -> Result<Vec<BlockPosition>, SegmentError> {
     let mut blocks = Blocks::starting_at(segment.start.next_seq);
     let opened = Segment { id: segment.id, path: segment.path.clone(), start: segment.first_frame, carryover: Vec::new() };
-    // A header is only believed if its body opens: the body is bound to it.
+    // Decrypting the body authenticates the header, which is bound to it.
     recovery::read_closed(disk, &opened, next.first_frame.number, &mut |at, frame| {
         recovery::open_frame(codec, at.id, &at.path, frame)?;
         blocks.add(at, frame)

@@ -1,4 +1,4 @@
-//! Single records from anywhere in the journal, and whole blocks for who follows it.
+//! Random access to single records, and to whole blocks for readers that tail the journal.
 
 use super::{
     Block, Journal, JournalError, JournalHead,
@@ -9,10 +9,11 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// A block has a landmark unless it starts within so many bytes of the last one. On a busy node each block has.
+/// Minimum distance between two seek points, in bytes. On a busy node, every block is large enough to have one.
 const SPACING_BYTES: u64 = 4 * 1024;
 
-/// Where a block stands. Records near it are found without reading their whole segment. A landmark that is wrong costs time, and no more.
+/// A block's position, with which nearby records are found without scanning their segment. It is a hint: a wrong one only costs
+/// time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeekPoint {
     /// The first record of the block.
@@ -24,32 +25,32 @@ pub struct SeekPoint {
 }
 
 impl Journal {
-    /// How often the journal was started anew since it was opened, and where it ends.
+    /// Returns the number of resets since the journal was opened, and its head, read under one lock.
     #[must_use]
     pub fn resets_and_head(&self) -> (u64, JournalHead) {
         let state = self.0.shared().state.lock();
         (state.resets, state.head)
     }
 
-    /// The block that holds this record, as it was appended or written; nothing at the head. Its links are not computed again.
+    /// Returns the block that contains record `seq`, or `None` at the head. Chain hashes are not recomputed.
     ///
     /// # Errors
-    /// When the record is older than what is kept, or what is stored is not what was written.
+    /// If the record is no longer retained, or the data is corrupt.
     pub fn block(&self, seq: u64) -> Result<Option<Arc<Block>>, JournalError> {
         self.seek_block(seq, &[])
     }
 
-    /// As [`block`](Journal::block), found by way of landmarks that are in the order of their records.
+    /// Like [`block`](Journal::block), using seek points that are sorted by record.
     pub(crate) fn seek_block(&self, seq: u64, seek_points: &[SeekPoint]) -> Result<Option<Arc<Block>>, JournalError> {
         let before = seek_points.partition_point(|point| point.seq <= seq);
         Ok(self.0.shared().block_near(seq, seek_points[..before].last())?.map(|(_, block)| block))
     }
 
-    /// The leaves of these records, in this order. Records that stand in one block should follow each other: it is read once then. Seals are
-    /// checked, links are not computed again. `landmarks` are in the order of their records.
+    /// Reads the leaves of these records, in the given order. Adjacent entries from one block share a read. Frames are
+    /// authenticated, but chain hashes are not recomputed. `seek_points` must be sorted by record.
     ///
     /// # Errors
-    /// When a record is not kept, or what is stored is not what was written.
+    /// If a record is not retained, or the data is corrupt.
     pub fn read_leaves(&self, seqs: &[u64], seek_points: &[SeekPoint]) -> Result<Vec<(u64, Bytes)>, JournalError> {
         let mut last_block: Option<Arc<Block>> = None;
         let mut leaves = Vec::with_capacity(seqs.len());
@@ -61,17 +62,17 @@ impl Journal {
                     .ok_or_else(|| JournalError::NotKept { seq, first_seq: self.first_seq() })?,
             };
             let at = usize::try_from(seq - block.first_seq).expect("a block in memory has leaves that can be counted");
-            // A copy: a leaf that is kept would keep its whole block.
+            // Copy the leaf, because a slice would keep its whole block in memory.
             leaves.push((seq, Bytes::copy_from_slice(&block.leaves[at])));
             last_block = Some(block);
         }
         Ok(leaves)
     }
 
-    /// Landmarks for the records from `from` to before `to`, as far as those are written.
+    /// Returns seek points for those of the records `from..to` that have been written.
     ///
     /// # Errors
-    /// When a segment does not read.
+    /// If a segment cannot be read.
     pub fn seek_points(&self, from: u64, to: u64) -> Result<Vec<SeekPoint>, JournalError> {
         let mut seek_points: Vec<SeekPoint> = Vec::new();
         let mut next = from;
@@ -88,7 +89,7 @@ impl Journal {
 }
 
 impl Shared {
-    /// Where a record stands; nothing for one that is not written yet.
+    /// Finds the block that contains record `seq`; `None` if it is not on disk.
     fn locate(&self, seq: u64) -> Result<Option<BlockLocation>, JournalError> {
         loop {
             let lookup = self.state.lock().index.lookup(seq);

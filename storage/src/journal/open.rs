@@ -1,4 +1,4 @@
-//! Opens the journal: finds where it ends, and sets aside what a reset has superseded.
+//! Opens the journal: recovers its head, and quarantines the segments that a reset has superseded.
 
 use std::{
     path::{Path, PathBuf},
@@ -39,7 +39,7 @@ pub(crate) fn open(
     let codec = Arc::new(FrameCodec::new(key, owner, Stream::Journal));
     let mut scan = scan_dir(&*disk, dir, &codec)?;
     let mut segments = scan.segments.iter().map(JournalSegment::from_segment).collect::<Result<Vec<_>, _>>()?;
-    // What was put back in front of a reset stays with it.
+    // Segments that were prepended after a reset are kept.
     let restored = |at: usize| segments[..at].iter().rev().take_while(|segment| segment.start.restored).count();
     let reset = segments.iter().rposition(|segment| segment.start.reset).map(|at| at - restored(at));
     if let (Some(gap), None) = (scan.stale.last(), reset) {
@@ -70,7 +70,8 @@ pub(crate) fn open(
     }
 
     let allocator = start_allocator(&disk, dir, options.segment_bytes, &scan.surplus(), spare)?;
-    // An empty journal is reset before it is used, and its first segment gets another number then.
+    // Prepare a segment only if the journal has one already. An empty journal is reset before it is used, which gives its first
+    // segment a different number.
     if resume.tail.is_some() {
         allocator.prepare(resume.next_segment);
     }
@@ -92,7 +93,7 @@ pub(crate) fn open(
     Inner::start(shared, appender, &options).map_err(|source| SegmentError::io("starting the writer of", dir)(source).into())
 }
 
-/// A segment never starts before the one that it follows, whatever is or is not in that one.
+/// Checks that no segment starts at an earlier record than its predecessor.
 fn check_order(segments: &[JournalSegment]) -> Result<(), SegmentError> {
     let first_seq = |segment: &JournalSegment| segment.start.next_seq;
     match segments.windows(2).find(|pair| first_seq(&pair[0]) > first_seq(&pair[1])) {
@@ -104,7 +105,7 @@ fn check_order(segments: &[JournalSegment]) -> Result<(), SegmentError> {
     }
 }
 
-/// Who makes the next segments: it takes the spare one, and removes those that are too many.
+/// Starts the segment allocator, which reuses the spare segment and removes the surplus ones.
 fn start_allocator(
     disk: &Arc<dyn Disk>,
     dir: &Path,
@@ -118,8 +119,8 @@ fn start_allocator(
     Ok(Arc::new(allocator))
 }
 
-/// What the directory holds. A crash in the middle of a reset leaves a newest segment in which nothing can be read, behind a gap or
-/// all alone: it was never used, and goes.
+/// Scans the directory. A crash during a reset can leave a blank newest segment, either after a gap or as the only one. It was
+/// never used, and is deleted.
 fn scan_dir(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> Result<SegmentList, SegmentError> {
     let scan = recovery::list_segments(disk, dir, codec)?;
     let is_first_reset = scan.unused().eq([&segment_path(dir, FIRST_SEGMENT + GAP_SEGMENTS)]);

@@ -1,7 +1,8 @@
-//! Records beside the journal: what a reset or damage took out of it is kept under another name, and can be put back.
+//! Quarantined segments: those removed from the journal by a reset or by corruption. They are only renamed, so their records can
+//! be restored.
 //!
-//! A node that takes over a leader's snapshot begins its journal behind it. Until it has the records between, those that it had itself
-//! may be the only ones of their kind: other members may have left with theirs.
+//! A node that installs the leader's snapshot restarts its journal after it. Until it has filled the gap, its old records may be
+//! the only copies, because other members may have left the cluster.
 
 use super::{
     Block, Journal, JournalError,
@@ -20,21 +21,21 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Taken out by a reset.
+/// The suffix of segments that a reset removed.
 const SUPERSEDED: &str = ".superseded";
-/// Taken out with a segment that does not read.
+/// The suffix of a corrupt segment and of those before it.
 const DAMAGED: &str = ".damaged";
 
-/// Gives segments that a reset has discarded another name: kept, but no part of the journal any more.
+/// Quarantines the segments that a reset has discarded.
 pub(super) fn supersede(disk: &dyn Disk, dir: &Path, segments: &[PathBuf]) -> io::Result<()> {
     if segments.is_empty() { Ok(()) } else { rename_all(disk, dir, segments, SUPERSEDED) }
 }
 
-/// Takes a damaged segment and all older ones out of a journal that is not open, and keeps them beside the others. What is left can be
-/// opened; what is missing is put back from there as far as it reads, and other nodes have the rest.
+/// Quarantines a corrupt segment and all older ones, so that the rest can be opened. The journal must be closed. Readable records
+/// are later restored from quarantine, and the others from other nodes.
 ///
 /// # Errors
-/// As the operating system says.
+/// On an I/O error.
 pub fn quarantine_damaged(disk: &dyn Disk, dir: &Path, damaged: &Path) -> io::Result<()> {
     let last = damaged.file_name().and_then(|name| segment_id(&name.to_string_lossy()));
     let names = disk.list(dir)?.into_iter();
@@ -49,7 +50,7 @@ fn rename_all(disk: &dyn Disk, dir: &Path, segments: &[PathBuf], suffix: &str) -
     disk.sync_dir(dir)
 }
 
-/// A segment of the same number may have been set aside before: its records are others.
+/// Finds an unused name. A segment with the same id, but other records, may have been quarantined before.
 fn free_name(disk: &dyn Disk, path: &Path, suffix: &str) -> io::Result<PathBuf> {
     let candidate = |counter: u64| {
         let mut name = path.as_os_str().to_owned();
@@ -63,28 +64,28 @@ fn free_name(disk: &dyn Disk, path: &Path, suffix: &str) -> io::Result<PathBuf> 
     Ok(candidate(counter))
 }
 
-/// The number of the segment that was set aside under this name.
+/// Parses the segment id from the name of a quarantined file.
 fn quarantined_id(name: &str) -> Option<u64> {
     let name = name.strip_suffix(SUPERSEDED).or_else(|| name.strip_suffix(DAMAGED))?;
     let counter = |(_, counter): &(&str, &str)| !counter.is_empty() && counter.bytes().all(|byte| byte.is_ascii_digit());
     segment_id(name.rsplit_once('.').filter(counter).map_or(name, |(name, _)| name))
 }
 
-/// A segment that was set aside, as far as it reads.
+/// The readable part of a quarantined segment.
 #[derive(Clone)]
 pub(super) struct Quarantined {
     id: u64,
     first_frame: Header,
     start: SegmentMeta,
-    /// The record after the last that reads.
+    /// The record after the last readable one.
     next_seq: u64,
 }
 
 impl Journal {
-    /// The oldest record that is set aside and comes before the first that is kept; 0 where there is none.
+    /// The oldest quarantined record that precedes the journal's first; 0 if there is none.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     pub fn oldest_quarantined(&self) -> Result<u64, JournalError> {
         let quarantined = self.list_quarantined()?;
         let first = self.first_seq();
@@ -92,14 +93,14 @@ impl Journal {
         Ok(starts.filter(|start| *start < first).min().unwrap_or(0))
     }
 
-    /// Removes what was set aside and is in the journal again.
+    /// Deletes quarantined segments once their records are back in the journal.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// On an I/O error.
     pub fn prune_quarantine(&self) -> Result<(), JournalError> {
         let shared = self.0.shared();
         let quarantined = self.list_quarantined()?;
-        // After the listing: a reset says so here before it sets anything aside, and takes no name that exists.
+        // Read after the listing: a reset updates the head before it quarantines anything, and never reuses an existing name.
         let head = self.head();
         let is_restored = |quarantined: &Option<Quarantined>| match quarantined {
             Some(quarantined) => head.first_seq <= quarantined.start.next_seq && quarantined.next_seq <= head.next_seq,
@@ -118,11 +119,11 @@ impl Journal {
         Ok(shared.disk.sync_dir(&shared.dir).map_err(SegmentError::io("removing segments from", &shared.dir))?)
     }
 
-    /// Puts up to `most` records that were set aside back in front of the first that is kept; how many. 0 where none of them lead to it.
-    /// Durable on return. What does not read is passed over.
+    /// Prepends up to `limit` quarantined records to the journal, skipping unreadable segments. Returns their number, which is 0
+    /// if none chain to the journal's first record. Durable on return.
     ///
     /// # Errors
-    /// When the disk refuses, or the journal is started anew meanwhile.
+    /// On an I/O error, or if the journal is reset concurrently.
     pub fn restore_quarantined(&self, limit: u64) -> Result<u64, JournalError> {
         let first = {
             let state = self.0.shared().state.lock();
@@ -148,7 +149,8 @@ impl Journal {
         Ok(0)
     }
 
-    /// What is set aside; nothing is known of a file whose first frame does not read. Each is read once while the journal is open.
+    /// Lists the quarantined segments, with `None` if the first frame is unreadable. Each file is scanned once, and the result
+    /// cached.
     fn list_quarantined(&self) -> Result<BTreeMap<PathBuf, Option<Quarantined>>, JournalError> {
         let shared = self.0.shared();
         let mut cache = shared.quarantined.lock();
@@ -163,7 +165,7 @@ impl Journal {
         Ok(current)
     }
 
-    /// Those of the records `from..to` that a segment holds, as far as it reads.
+    /// Reads the records `from..to` from the readable part of a quarantined segment.
     fn read_quarantined(&self, path: &Path, quarantined: &Quarantined, from: u64, to: u64) -> Result<Block, JournalError> {
         let shared = self.0.shared();
         let from = from.max(quarantined.start.next_seq);
@@ -198,7 +200,7 @@ fn scan_segment(shared: &Shared, id: u64, path: &Path) -> Option<Quarantined> {
     let segment = recovery::load_segment(&*shared.disk, &shared.codec, id, path).ok().flatten()?;
     let start = SegmentMeta::parse(&segment.carryover)?;
     let mut blocks = Blocks::starting_at(start.next_seq);
-    // What does not read any more ends it: the rest is as good as not there.
+    // Everything from the first unreadable frame on is treated as missing.
     let _ = recovery::read_valid_prefix(&*shared.disk, &segment, &mut |at, frame| blocks.add(at, frame));
     Some(Quarantined { id, first_frame: segment.start, start, next_seq: blocks.next_seq })
 }

@@ -1,7 +1,7 @@
-//! Putting records back: older segments in front of the first, and whole segments in the place of damaged ones.
+//! Checks and repairs the journal: prepends missing older records, and replaces corrupt segments.
 //!
-//! What is put back was proven first: its leaves lead from link to link to a link that this journal has. A segment is written beside the
-//! others, synced, and then takes its place by a rename, so that a crash leaves the old or the new one.
+//! Records are accepted only if their hash chain leads to a hash that this journal already has. A segment is written to a
+//! temporary file, synced and renamed, so a crash leaves either the old or the new one.
 
 use super::{
     Block, Journal, JournalError, JournalHead, corrupt,
@@ -19,7 +19,7 @@ use crate::segment::{
 use bytes::Bytes;
 use std::path::PathBuf;
 
-/// A block is cut at the leaf that takes it to this length.
+/// Target size of a rewritten block. It ends with the leaf that reaches this size.
 const BLOCK_BYTES: usize = 1024 * 1024;
 
 /// One segment of the journal and the records in it.
@@ -27,17 +27,17 @@ const BLOCK_BYTES: usize = 1024 * 1024;
 pub struct JournalSpan {
     /// The number of the segment.
     pub segment: u64,
-    /// Where it lies.
+    /// The segment's file.
     pub path: PathBuf,
-    /// Its first record, and the link before it.
+    /// Its first record.
     pub first_seq: u64,
-    /// The link before its first record.
+    /// The chain hash before its first record.
     pub chain_before: [u8; 32],
-    /// The record after its last; nothing for the segment that is being written.
+    /// The record after its last; `None` for the active segment.
     pub next_seq: Option<u64>,
 }
 
-/// What was read of a segment, all of it as it was written.
+/// The result of successfully verifying a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckedSegment {
     /// Bytes of its frames.
@@ -63,10 +63,10 @@ impl Journal {
         segments.iter().zip(nexts).map(span).collect()
     }
 
-    /// The link before record `seq`, which must be kept here or be the next.
+    /// Returns the chain hash before record `seq`, which must be retained or be the next one.
     ///
     /// # Errors
-    /// When the record is not kept, or what is stored is not what was written.
+    /// If the record is not retained, or the data is corrupt.
     pub fn chain_before(&self, seq: u64) -> Result<[u8; 32], JournalError> {
         let head = self.head();
         if seq == head.next_seq {
@@ -83,17 +83,17 @@ impl Journal {
         Ok(before.map_or(block.chain_before, |record| record.chain))
     }
 
-    /// How many times records can be [put in front](Journal::put_before): each time takes the number of a segment.
+    /// How many more times [`prepend`](Journal::prepend) can be called. Each call uses up one lower segment id.
     #[must_use]
     pub fn prepends_left(&self) -> u64 {
         let first = self.0.shared().state.lock().index.segments.first().map(|segment| segment.id);
         first.map_or(0, |id| id.saturating_sub(1))
     }
 
-    /// Puts records in front of the first that is kept. Durable on return.
+    /// Inserts records before the journal's first. Durable on return.
     ///
     /// # Errors
-    /// When they do not lead to the link that the first record stands behind, or the disk refuses.
+    /// If they do not chain to the first record, no segment id is left, the journal is reset concurrently, or on an I/O error.
     pub fn prepend(&self, block: &Block) -> Result<(), JournalError> {
         let shared = self.0.shared();
         let _guard = shared.segments_lock.lock();
@@ -117,7 +117,7 @@ impl Journal {
         let start = SegmentMeta { reset: false, restored: true, next_seq: block.first_seq, chain: block.chain_before };
         let written = shared.write_closed(id, number, start, &bodies, 0)?;
         let mut state = shared.state.lock();
-        // A reset may have come in between: then the file is left over, before a gap, and is set aside at the next start.
+        // After a concurrent reset, the file is left before a gap, and the next start quarantines it.
         if state.resets != resets || state.index.segments.first().is_none_or(|current| current.id != first.id) {
             return refuse("the journal was reset in the meantime");
         }
@@ -127,15 +127,15 @@ impl Journal {
         Ok(())
     }
 
-    /// Reads a whole segment and checks every frame, leaf and link of it against the links on both sides.
+    /// Verifies every frame and record of a segment, and that its hash chain connects at both ends.
     ///
     /// # Errors
-    /// At the first thing in it that is not what was written.
+    /// At the first corruption.
     pub fn check(&self, segment: u64) -> Result<CheckedSegment, JournalError> {
         self.check_with(segment, &*self.0.shared().disk)
     }
 
-    /// As [`check`](Journal::check), by another way to the same disk, such as a slow one.
+    /// Like [`check`](Journal::check), through another handle to the same disk, such as a throttled one.
     ///
     /// # Errors
     /// As [`check`](Journal::check).
@@ -144,7 +144,7 @@ impl Journal {
         let (found, next, tail, head) = {
             let state = shared.state.lock();
             let at = state.index.segments.iter().position(|entry| entry.id == segment);
-            // Gone since it was listed.
+            // It was removed after the caller listed it.
             let Some(at) = at else { return Ok(CheckedSegment { bytes: 0, next_seq: 0 }) };
             let next = state.index.segments.get(at + 1).cloned();
             (state.index.segments[at].clone(), next, state.index.tail.clone(), state.head)
@@ -163,10 +163,10 @@ impl Journal {
         self.0.rotate()
     }
 
-    /// Replaces a damaged segment, which must not be the one being written, by these records. Durable on return.
+    /// Rewrites a corrupt, closed segment from these records. Durable on return.
     ///
     /// # Errors
-    /// When they are not exactly the records of the segment, proven by the links on both sides of it, or the disk refuses.
+    /// If the chain hashes at both ends show that they are not exactly the segment's records, or on an I/O error.
     pub fn replace(&self, segment: u64, leaves: Vec<Bytes>) -> Result<(), JournalError> {
         let shared = self.0.shared();
         let _guard = shared.segments_lock.lock();
@@ -183,7 +183,7 @@ impl Journal {
             let why = "its final chain hash does not match the next segment";
             return Err(JournalError::NotNext { first_seq: block.first_seq, next_seq: next.start.next_seq, why });
         }
-        // Frames are numbered without a gap: as many as there were, empty ones at the end.
+        // Frame numbers must be consecutive across segments, so pad with empty frames to the original count.
         let frames = next.first_frame.number - old.first_frame.number - 1;
         let bodies = split_block(&block, usize::try_from(frames).unwrap_or(usize::MAX));
         let empty = frames - bodies.len() as u64;
@@ -193,10 +193,10 @@ impl Journal {
     }
 }
 
-/// What was read of a segment so far, every record of which goes on from the one before.
+/// Verifies the sequence numbers and the hash chain of a segment, frame by frame.
 pub(super) struct SegmentVerifier {
     pub(super) blocks: Blocks,
-    /// The link after the last record.
+    /// The chain hash after the last verified record.
     pub(super) chain: [u8; 32],
     /// Bytes of the frames.
     bytes: u64,
@@ -207,7 +207,7 @@ impl SegmentVerifier {
         SegmentVerifier { blocks: Blocks::starting_at(start.next_seq), chain: start.chain, bytes: 0 }
     }
 
-    /// Goes on with the next frame, if its records do.
+    /// Verifies that the next frame continues the chain, and advances past it.
     pub(super) fn advance(&mut self, codec: &FrameCodec, segment: &Segment, frame: &Frame<'_>) -> Result<(), SegmentError> {
         let body = recovery::open_frame(codec, segment.id, &segment.path, frame)?;
         self.bytes += frame.header.frame_bytes() as u64;
@@ -226,14 +226,14 @@ impl SegmentVerifier {
     }
 }
 
-/// A body with the number of its first leaf and how many it holds.
+/// An encoded block, with its first sequence number and its record count.
 struct Body {
     first_seq: u64,
     count: u32,
     bytes: Vec<u8>,
 }
 
-/// The block in pieces, at most `most` of them.
+/// Splits a block into at most `count_max` smaller ones, and encodes them.
 fn split_block(block: &Block, count_max: usize) -> Vec<Body> {
     let chunk_bytes = BLOCK_BYTES.max(leaf_bytes(&block.leaves) / count_max.max(1) + 1);
     let mut bodies = Vec::new();
@@ -255,7 +255,7 @@ fn split_block(block: &Block, count_max: usize) -> Vec<Body> {
 }
 
 impl Shared {
-    /// Writes a segment that is whole from the start, and puts it in its place.
+    /// Atomically writes a complete, closed segment.
     fn write_closed(
         &self,
         id: u64,
@@ -297,7 +297,7 @@ impl Shared {
             self.disk.sync_dir(&self.dir)
         };
         if let Err(source) = write() {
-            // On a full disk it would stay in the way of whatever makes room. What cannot be removed is removed at the next start.
+            // Free the space, since the disk may be full. If this fails, the next start removes the file.
             let _ = self.disk.remove(&temp);
             return Err(SegmentError::io("putting back", &path)(source).into());
         }
@@ -320,7 +320,7 @@ impl Shared {
         Err(SegmentError::corrupt(&segment.path, 0, "its records do not connect to the next segment").into())
     }
 
-    /// What is written of the segment that is being written; what comes after is in memory still.
+    /// Verifies the blocks of the active segment that have been written so far.
     fn check_tail(
         &self,
         disk: &dyn Disk,
@@ -343,7 +343,7 @@ impl Shared {
         Ok(CheckedSegment { bytes: read, next_seq: blocks.last().map_or(segment.start.next_seq, BlockPosition::next_seq) })
     }
 
-    /// The first frame is looked at only when the journal is opened: until then nobody would know.
+    /// Verifies the first frame. Otherwise its corruption would go unnoticed until the journal is next opened.
     fn check_start(&self, disk: &dyn Disk, segment: &JournalSegment) -> Result<u64, JournalError> {
         let damaged = || SegmentError::corrupt(&segment.path, 0, "its first frame cannot be read");
         let file = disk.open(&segment.path).map_err(SegmentError::io("opening", &segment.path))?;

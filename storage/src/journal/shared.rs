@@ -1,4 +1,4 @@
-//! What callers and the writer share, and how a block is found: in memory, or where the index says.
+//! The state that callers share with the writer thread, and block lookup in the cache or on disk.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -25,17 +25,17 @@ use crate::{
     wal::Completion,
 };
 
-/// What callers and the writer share.
+/// The state that callers share with the writer thread.
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: PathBuf,
     pub(crate) codec: Arc<FrameCodec>,
     pub(crate) entropy: Arc<dyn Entropy>,
-    /// Segments are put back, replaced, let go of or set aside by one thread at a time.
+    /// Serializes prepending, replacing, removing and quarantining segments.
     pub(crate) segments_lock: Mutex<()>,
     /// Held while the headers of a segment are read: threads that need the same one read it once.
     pub(crate) load_lock: Mutex<()>,
-    /// What is known of the segments that were set aside.
+    /// Cached scans of the quarantined segments.
     pub(crate) quarantined: Mutex<BTreeMap<PathBuf, Option<Quarantined>>>,
     pub(crate) cache_bytes_max: usize,
     pub(crate) state: Mutex<State>,
@@ -43,10 +43,10 @@ pub(crate) struct Shared {
     pub(crate) queue_space: Condvar,
 }
 
-/// Everything behind the one lock.
+/// The journal's mutable state, under one lock.
 pub(crate) struct State {
     pub(crate) head: JournalHead,
-    /// How often the journal was started anew since it was opened: what was put back meanwhile is no part of it.
+    /// The number of resets since the journal was opened. A repair uses it to detect a concurrent reset.
     pub(crate) resets: u64,
     pub(crate) index: Index,
     /// Invariant: holds the newest blocks without a gap, and every block that is not in the index yet.
@@ -59,7 +59,7 @@ pub(crate) struct State {
     pub(crate) next_op: u64,
     pub(crate) failure: Option<String>,
     pub(crate) closing: bool,
-    /// The writer is waiting for more blocks to write as one: another block need not wake it.
+    /// The writer is waiting for more blocks to batch, so an append need not wake it.
     pub(crate) is_batching: bool,
     pub(crate) stats: JournalStats,
 }
@@ -70,20 +70,19 @@ pub(crate) struct Cached {
     pub(crate) op: u64,
 }
 
-/// What the writer is asked to do, in order.
+/// A request in the writer's queue.
 pub(crate) enum Task {
     Append(Arc<Block>, u64),
     Sync(Completion),
     Reset(SegmentMeta, Completion),
-    /// The rest goes into a new segment.
+    /// Starts a new segment.
     Rotate(SegmentMeta, Completion),
 }
 
-/// Leaves that are worth a frame of their own: the writer waits no longer for more.
+/// The writer stops waiting for more blocks once this many leaf bytes are queued.
 const BATCH_BYTES: usize = 256 * 1024;
 
 impl State {
-    /// Of a journal that was just opened.
     pub(crate) fn new(head: JournalHead, index: Index) -> State {
         let stats = JournalStats { segments: index.segments.len() as u64, ..JournalStats::default() };
         State {
@@ -103,7 +102,7 @@ impl State {
         }
     }
 
-    /// Whether the writer may wait for more blocks: nobody waits for those that are there, and they are few.
+    /// Whether the writer may wait for more blocks: the queue is small, and no caller is waiting for it.
     pub(crate) fn may_batch(&self) -> bool {
         let only_blocks = self.queue.iter().all(|task| matches!(task, Task::Append(..)));
         !self.closing && only_blocks && self.queued_bytes < BATCH_BYTES
@@ -120,7 +119,7 @@ impl State {
     }
 }
 
-/// Whether requests are still taken.
+/// Fails if the journal has failed or is closing.
 pub(crate) fn check_usable(state: &State) -> Result<(), JournalError> {
     match &state.failure {
         Some(failure) => Err(JournalError::Failed(failure.clone())),
@@ -130,12 +129,12 @@ pub(crate) fn check_usable(state: &State) -> Result<(), JournalError> {
 }
 
 impl Shared {
-    /// The block that holds record `seq` and where it comes from, nothing at the head.
+    /// Returns the block that contains record `seq`, with its path. Returns `None` at the head.
     pub(crate) fn block_containing(&self, seq: u64) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
         self.block_near(seq, None)
     }
 
-    /// As [`block_with`](Shared::block_with). A landmark in the same segment spares reading all of that.
+    /// Like [`block_containing`](Shared::block_containing). A seek point in the same segment avoids scanning it.
     pub(crate) fn block_near(&self, seq: u64, hint: Option<&SeekPoint>) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
         self.find_block(seq, hint).map_err(|error| {
             // A segment that was removed after the lookup is not damaged.
@@ -181,7 +180,7 @@ impl Shared {
         }
     }
 
-    /// Learns where the blocks of an older segment stand. Outside the lock: the apply path must not wait for it to be read.
+    /// Loads the block positions of a closed segment. It reads without the state lock, so that the apply path does not wait.
     pub(crate) fn load(&self, segment: &JournalSegment, next: &JournalSegment) -> Result<(), JournalError> {
         let _guard = self.load_lock.lock();
         if self.state.lock().index.is_cached(segment.id) {
@@ -192,7 +191,7 @@ impl Shared {
         Ok(())
     }
 
-    /// The block with record `seq`, by going on from a landmark; nothing where that does not lead there.
+    /// Scans forward from a seek point to the block with record `seq`. Returns `None` if that fails.
     fn seek_from(&self, segment: &JournalSegment, hint: &SeekPoint, seq: u64) -> Option<Block> {
         let file = self.disk.open(&segment.path).ok().filter(|_| hint.segment == segment.id)?;
         let (Header { first, count, offset, .. }, bytes) = recovery::seek(&*file, &segment.path, hint.offset, seq)?;
@@ -200,8 +199,8 @@ impl Shared {
         decode_frame(&bytes, &self.codec, &BlockLocation { segment: segment.id, path: segment.path.clone(), block }).ok()
     }
 
-    /// A block goes on from the link of the record before. It may start earlier than that record: blocks that were appended by
-    /// themselves, and read from memory, are written as one.
+    /// Checks that a block continues the hash chain of the records `before`. It may overlap them, because blocks that were read
+    /// separately from the cache are merged when they are written.
     pub(crate) fn check_chain(
         &self,
         before: &[StoredRecord],
@@ -231,14 +230,14 @@ impl Shared {
     }
 }
 
-/// Reads one block from where the index says it stands.
+/// Reads and decrypts the block at `location`.
 pub(crate) fn read_block(disk: &dyn Disk, codec: &FrameCodec, location: &BlockLocation) -> Result<Block, JournalError> {
     let file = disk.open(&location.path).map_err(SegmentError::io("opening", &location.path))?;
     let bytes = recovery::read_frame(&*file, &location.path, location.block.offset)?;
     decode_frame(&bytes.unwrap_or_default(), codec, location)
 }
 
-/// The block in the bytes of its frame.
+/// Decrypts and decodes a block from the bytes of its frame.
 fn decode_frame(bytes: &[u8], codec: &FrameCodec, location: &BlockLocation) -> Result<Block, JournalError> {
     let BlockLocation { segment, path, block: BlockPosition { first_seq, count, offset } } = location;
     let damaged = || SegmentError::corrupt(path, *offset, format!("the block with record {first_seq} cannot be read"));

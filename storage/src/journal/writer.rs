@@ -1,4 +1,4 @@
-//! The thread that compresses, seals and writes blocks.
+//! The thread that compresses, encrypts and writes blocks.
 
 use std::{io, path::PathBuf, sync::Arc, thread, time::Duration};
 
@@ -11,7 +11,7 @@ use super::{
 use crate::idle;
 use crate::segment::appender::Appender;
 
-/// The queue outlives the writer: whatever ends the thread, a panic included, no caller is left waiting.
+/// Drains the queue when the writer thread exits, even by a panic, so that no caller is left waiting.
 pub(crate) struct ExitGuard(pub(crate) Arc<Shared>);
 
 impl Drop for ExitGuard {
@@ -28,10 +28,10 @@ impl Drop for ExitGuard {
     }
 }
 
-/// A frame is cut at the block that takes its leaves to this length. To read one record, a search opens its whole frame.
+/// Blocks are merged until their leaves reach this size. It is small, because reading one record decrypts its whole frame.
 const FRAME_BYTES: usize = 8 * 1024;
 
-/// The same tasks, with blocks that follow one another as one: compressed, sealed and written once.
+/// Merges consecutive appends, so that they are compressed, encrypted and written together.
 fn coalesce(tasks: Vec<Task>) -> Vec<Task> {
     let mut merged = Vec::with_capacity(tasks.len());
     let mut run: Vec<(Arc<Block>, u64)> = Vec::new();
@@ -69,11 +69,11 @@ fn merge_run(run: &mut Vec<(Arc<Block>, u64)>) -> Option<Task> {
     Some(Task::Append(Arc::new(Block { first_seq, leaves, chain_before, chain_after }), *op))
 }
 
-/// Owns the end of the journal.
+/// Writes the queued blocks to the active segment.
 pub(crate) struct Writer {
     pub(crate) shared: Arc<Shared>,
     pub(crate) appender: Appender,
-    /// See [`super::JournalOptions::gathering`].
+    /// See [`super::JournalOptions::batch_delay`].
     pub(crate) batch_delay: Duration,
 }
 
@@ -96,7 +96,7 @@ impl Writer {
         }
     }
 
-    /// A clean end leaves nothing that could pass for a torn write.
+    /// Syncs the final watermark, so that after a clean shutdown no corruption can be mistaken for a torn write.
     pub(crate) fn finish(&mut self) {
         if self.shared.state.lock().failure.is_none()
             && let Err(error) = self.sync_and_mark().and_then(|()| self.appender.sync().map(drop))
@@ -110,11 +110,12 @@ impl Writer {
         for task in tasks {
             self.run_task(task);
         }
-        // Latched, if it failed: the next request is answered with it.
+        // A failure is recorded, and returned to the next request.
         let _ = self.try_io(|writer| writer.appender.flush());
     }
 
-    /// Waits for something to do, and for more blocks to write with it: until a purge asks for a sync, blocks are durable in the log.
+    /// Waits for tasks, and then for more blocks to batch. The delay is safe: blocks are durable in the log until a purge
+    /// requests a sync.
     fn wait_for_tasks(&self) -> Vec<Task> {
         let mut state = self.shared.state.lock();
         idle::wait_while(&self.shared.work_ready, &mut state, |state| state.queue.is_empty() && !state.closing);
@@ -129,7 +130,7 @@ impl Writer {
     fn run_task(&mut self, task: Task) {
         match task {
             Task::Append(block, op) => {
-                // Latched, if it failed: the next request is answered with it.
+                // A failure is recorded, and returned to the next request.
                 let _ = self.try_io(|writer| writer.append(&block, op));
                 let mut state = self.shared.state.lock();
                 state.queued_bytes -= leaf_bytes(&block.leaves);
@@ -141,7 +142,7 @@ impl Writer {
         }
     }
 
-    /// Does `work` unless something failed before; keeps the first failure.
+    /// Runs `work` unless the journal has already failed, and records the first failure.
     fn try_io(&mut self, work: impl FnOnce(&mut Writer) -> io::Result<()>) -> io::Result<()> {
         if let Some(failure) = self.shared.state.lock().failure.clone() {
             return Err(io::Error::other(failure));
@@ -150,7 +151,7 @@ impl Writer {
     }
 
     fn append(&mut self, block: &Arc<Block>, op: u64) -> io::Result<()> {
-        // Whoever made the block computed its links; a wrong one must not become durable.
+        // The caller computed the chain hashes. A wrong one must not become durable.
         if let Err(error) = block.records() {
             return Err(io::Error::other(format!(
                 "block {} was appended with wrong chain hashes: {}",
@@ -187,7 +188,7 @@ impl Writer {
         Ok(())
     }
 
-    /// A frame with the watermark after each sync: without it, damage to what was just synced could pass for a torn write.
+    /// Syncs, and then writes a watermark frame. Without it, corruption of the synced data could be mistaken for a torn write.
     fn sync_and_mark(&mut self) -> io::Result<()> {
         if self.appender.sync()? {
             self.shared.state.lock().stats.syncs += 1;

@@ -1,66 +1,66 @@
-//! What records have in common when the same is done again, and what may be asked of them.
+//! The fields by which the index groups records, and the filters that select them.
 
 use proto_record::leaf::{Leaf, Outcome};
 use serde::{Deserialize, Serialize};
 
-/// Who did what to what, by which token, and how it ended. Deeds are in the order of their subjects.
+/// The fields that repetitions of an operation share: subject, actor, token and outcome. Activities sort by subject first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Activity<T> {
     /// The path, token, policy or member concerned.
     pub subject: T,
-    /// The environment concerned, empty where none.
+    /// The environment, or empty.
     pub environment: T,
-    /// The secret concerned, 0 where none.
+    /// The secret's id, or 0.
     pub secret: u64,
-    /// Its version, 0 where none.
+    /// The secret's version, or 0.
     pub version: u64,
-    /// A number from the table of operations.
+    /// The operation's code.
     pub operation: u16,
-    /// How it ended.
+    /// The operation's outcome.
     pub outcome: Outcome,
-    /// Who asked, `-` where nobody was recognised.
+    /// The caller, or `-` if unauthenticated.
     pub actor: T,
-    /// The public id of the token shown, zeros where none.
+    /// The accessor of the caller's token, or zeros.
     pub accessor: [u8; 12],
 }
 
-/// A deed, and when it was done in one chapter.
+/// An activity, with its records in one chapter.
 #[derive(Clone, Copy)]
 pub(super) struct IndexEntry<'a> {
     pub(super) activity: Activity<&'a str>,
-    /// The stamp of its last record.
+    /// The timestamp of its last record.
     pub(super) last_us: u64,
-    /// Its records, counted from the first that the chapter can have, ascending.
+    /// The offsets of its records from the start of the chapter, ascending.
     pub(super) offsets: &'a [u16],
 }
 
-/// What records are asked for. What is left out fits every record.
+/// Selects records. A field that is `None` matches every record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordFilter {
-    /// What was it done to?
+    /// The subject, or a prefix of it.
     pub subject: Option<Subject>,
-    /// In which environment?
+    /// The environment's name.
     pub environment: Option<String>,
-    /// To which secret?
+    /// The secret's id.
     pub secret: Option<u64>,
-    /// What was done?
+    /// The operation's code.
     pub operation: Option<u16>,
-    /// How did it end?
+    /// The operation's outcome.
     pub outcome: Option<Outcome>,
-    /// Who did it?
+    /// The caller.
     pub actor: Option<String>,
-    /// By which token?
+    /// The accessor of the caller's token.
     pub accessor: Option<[u8; 12]>,
-    /// In which request?
+    /// The request id.
     pub request: Option<[u8; 16]>,
 }
 
-/// One subject, or all that begin alike.
+/// A filter on the subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// Exactly this.
+    /// Matches exactly this subject.
     Exact(String),
-    /// All that begin so.
+    /// Matches every subject with this prefix.
     Prefix(String),
 }
 
@@ -74,7 +74,7 @@ impl Subject {
 }
 
 impl<T> Activity<T> {
-    /// The same with this subject, environment and actor.
+    /// Returns a copy with this subject, environment and actor.
     pub(super) fn with_texts<U>(&self, [subject, environment, actor]: [U; 3]) -> Activity<U> {
         let Activity { secret, version, operation, outcome, accessor, .. } = *self;
         Activity { subject, environment, secret, version, operation, outcome, actor, accessor }
@@ -82,20 +82,20 @@ impl<T> Activity<T> {
 }
 
 impl<'a> Activity<&'a str> {
-    /// What a record says.
+    /// Extracts the activity of a record.
     #[must_use]
     pub fn from_leaf(leaf: &Leaf<'a>) -> Activity<&'a str> {
         let Leaf { subject, environment, secret, version, operation, outcome, actor, accessor, .. } = *leaf;
         Activity { subject, environment, secret, version, operation, outcome, actor, accessor }
     }
 
-    /// The same, to keep.
+    /// Converts the borrowed strings to owned ones.
     #[must_use]
     pub fn into_owned(self) -> Activity<String> {
         self.with_texts([self.subject, self.environment, self.actor].map(str::to_owned))
     }
 
-    /// Short numbers that stand for what most deeds are looked for by. Two texts may have the same.
+    /// The index terms: 32-bit hashes of the commonly searched fields. They can collide.
     pub(super) fn terms(&self) -> [u32; 6] {
         [
             term(0, self.environment.as_bytes()),
@@ -109,13 +109,13 @@ impl<'a> Activity<&'a str> {
 }
 
 impl RecordFilter {
-    /// Whether a record is what is asked for.
+    /// Whether a record matches the filter.
     #[must_use]
     pub fn matches(&self, leaf: &Leaf<'_>) -> bool {
         self.request.is_none_or(|request| request == leaf.request) && self.matches_activity(&Activity::from_leaf(leaf))
     }
 
-    /// As [`fits`](Wanted::fits), whatever the request.
+    /// Like [`matches`](RecordFilter::matches), but ignores the request id.
     pub(super) fn matches_activity(&self, activity: &Activity<&str>) -> bool {
         self.subject.as_ref().is_none_or(|subject| subject.matches(activity.subject))
             && self.environment.as_ref().is_none_or(|environment| environment == activity.environment)
@@ -126,13 +126,13 @@ impl RecordFilter {
             && self.accessor.is_none_or(|accessor| accessor == activity.accessor)
     }
 
-    /// Whether a record has all [terms](Wanted::terms) of the question. It need not fit for that.
+    /// Whether a record has all of the filter's [terms](RecordFilter::terms). That does not imply a match.
     pub(super) fn shares_terms_with(&self, leaf: &Leaf<'_>) -> bool {
         let terms = Activity::from_leaf(leaf).terms();
         self.terms().iter().all(|term| terms.contains(term))
     }
 
-    /// The [terms](Deed::terms) that every deed has which fits.
+    /// The [terms](Activity::terms) that every matching activity has.
     pub(super) fn terms(&self) -> Vec<u32> {
         let template = Activity {
             subject: "",
@@ -163,7 +163,7 @@ fn term(kind: u8, text: &[u8]) -> u32 {
     hasher.finalize()
 }
 
-/// A short number that stands for a request. One in 16 million others has the same.
+/// A 24-bit hash of a request id. Two ids collide with a probability of one in 16 million.
 pub(super) fn request_term(request: &[u8; 16]) -> u32 {
     term(6, request) >> 8
 }

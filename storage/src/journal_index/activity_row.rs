@@ -1,17 +1,18 @@
-//! A row of deeds, each with the places of its records. It is flat, so that a question reads it without an allocation for each deed.
+//! A database row of activities, each with the offsets of its records. It is flat, so that reading it needs no allocation per
+//! activity.
 
 use super::activity::{Activity, IndexEntry};
 use super::rows::{Texts, delta_decode, delta_encode};
 use serde::{Deserialize, Serialize};
 
-/// Deeds in the order of their subjects.
+/// Activities, sorted by subject.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ActivityRow {
-    /// Subject, environment and actor of each deed in turn.
+    /// The subject, environment and actor of each activity in turn.
     texts: Texts,
-    /// The rest of each deed, the stamp of its last record, and how many records it has.
+    /// Each activity's other fields, the timestamp of its last record, and its number of records.
     activities: Vec<(Activity<()>, u64, u32)>,
-    /// The places of all deeds one after the other, those of each as steps.
+    /// The delta-encoded record offsets of each activity, concatenated.
     steps: Vec<u16>,
 }
 
@@ -26,14 +27,14 @@ impl ActivityRow {
         ActivityRow { texts, activities, steps: entries.iter().flat_map(|entry| delta_encode(entry.offsets)).collect() }
     }
 
-    /// Refuses a row whose parts do not belong together.
+    /// Checks that the lengths of the row's parts agree.
     pub(super) fn validate(self) -> Result<ActivityRow, String> {
         let offsets: usize = self.activities.iter().map(|(_, _, offsets)| *offsets as usize).sum();
         let is_consistent = offsets == self.steps.len() && self.texts.iter().count() == 3 * self.activities.len();
         if is_consistent { Ok(self) } else { Err("a row of the journal index is inconsistent".to_owned()) }
     }
 
-    /// Visits each deed that `fits`. The row has to be [checked](DeedRow::checked).
+    /// Visits each activity that satisfies `is_match`. The row must have been [validated](ActivityRow::validate).
     pub(super) fn for_each_match(&self, is_match: impl Fn(&Activity<&str>) -> bool, mut visit: impl FnMut(IndexEntry<'_>)) {
         let (mut texts, mut rest, mut offsets) = (self.texts.iter(), &self.steps[..], Vec::new());
         for (activity, last_us, count) in &self.activities {

@@ -1,4 +1,5 @@
-//! Questions that are answered without reading records: how often something was done, and when last.
+//! Aggregate queries: how often an activity occurred, and when it last did. Indexed chapters mostly answer them without reading
+//! records.
 
 use super::activity::{Activity, IndexEntry, RecordFilter};
 use super::stored_chapter::ChapterHead;
@@ -7,17 +8,17 @@ use crate::journal::{JournalError, SeekPoint};
 use proto_record::leaf::Leaf;
 use std::ops::Range;
 
-/// How often something was done, and when last.
+/// How often an activity occurred, and when it last did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Occurrences {
-    /// How often.
+    /// The number of records.
     pub count: u64,
-    /// Stamp of the last time.
+    /// The timestamp of the latest one.
     pub last_us: u64,
 }
 
 impl Occurrences {
-    /// Both together.
+    /// Adds the counts, and keeps the later timestamp.
     pub fn merge(&mut self, other: Occurrences) {
         self.count += other.count;
         self.last_us = self.last_us.max(other.last_us);
@@ -25,10 +26,10 @@ impl Occurrences {
 }
 
 impl JournalIndex {
-    /// The first record that is not older than a stamp; the next there will be, where all are.
+    /// Returns the first record at or after `stamp_us`, or the next sequence number if all are older.
     ///
     /// # Errors
-    /// When the journal does not read.
+    /// If the journal cannot be read.
     pub fn first_since(&self, stamp_us: u64) -> Result<u64, JournalError> {
         self.retry_if_pruned(|| self.bisect(stamp_us))
     }
@@ -70,7 +71,7 @@ impl JournalIndex {
         Ok(low)
     }
 
-    /// The landmarks of the chapter that holds record `seq`; none if that chapter is not stored.
+    /// The seek points of the chapter that contains record `seq`; none if that chapter is not stored.
     pub(super) fn seek_points_near(&self, seq: u64) -> Vec<SeekPoint> {
         match self.source(seq / self.chapter_records) {
             Some(Source::Stored(chapter)) => chapter.seek_points().to_vec(),
@@ -78,10 +79,10 @@ impl JournalIndex {
         }
     }
 
-    /// Visits what was done since a record: each deed that fits, with how often and when last. A deed may come several times.
+    /// Visits each matching activity since record `from`, with its occurrences. An activity may be visited several times.
     ///
     /// # Errors
-    /// When the journal does not read.
+    /// If the journal cannot be read.
     pub fn count(
         &self,
         filter: &RecordFilter,
@@ -119,7 +120,8 @@ impl JournalIndex {
         if seq < first_seq.min(records.end) { Err(JournalError::NotKept { seq, first_seq }) } else { Ok(()) }
     }
 
-    /// The index counts to the end of a chapter. If a later record matches too, the records themselves are read.
+    /// Counts a range that ends inside a chapter. The index can only count to the end of a chapter, so if a record after the
+    /// range matches too, the journal is scanned instead.
     fn count_partial(
         &self,
         filter: &RecordFilter,
@@ -147,10 +149,10 @@ impl JournalIndex {
         Ok(())
     }
 
-    /// When something that fits was done last, for each of several; `None` where it was not since a record.
+    /// Returns the time of the latest match for each filter; `None` if there is none since record `from`.
     ///
     /// # Errors
-    /// When the journal does not read.
+    /// If the journal cannot be read.
     pub fn last(&self, filters: &[RecordFilter], from: u64) -> Result<Vec<Option<u64>>, JournalError> {
         self.retry_if_pruned(|| self.find_last(filters, from))
     }
@@ -216,7 +218,7 @@ impl JournalIndex {
             drop(source);
             match counted {
                 Ok(()) => return Ok(()),
-                // Nothing was counted of it.
+                // Nothing was visited, so the scan below counts no record twice.
                 Err(why) => self.mark_corrupt(number, &why),
             }
         }
@@ -241,7 +243,7 @@ impl JournalIndex {
     }
 }
 
-/// How often a deed was done from a place on.
+/// Counts an entry's records from offset `first` on.
 fn count_since(entry: IndexEntry<'_>, first: u16) -> Option<Occurrences> {
     let count = entry.offsets.len() - entry.offsets.partition_point(|offset| *offset < first);
     (count > 0).then_some(Occurrences { count: count as u64, last_us: entry.last_us })

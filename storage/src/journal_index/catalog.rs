@@ -1,4 +1,4 @@
-//! Which chapters there are: those that wait to be written, and those in the database.
+//! Tracks the index's chapters (fixed ranges of journal records): those waiting to be written, and those in the database.
 
 use super::memory_chapter::MemoryChapter;
 use super::stored_chapter::{ChapterHead, Contents};
@@ -10,9 +10,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use storage_crypto::Key;
 
-/// Chapters that may wait in memory. When the disk takes none, the oldest is let go of, and built from the journal later.
+/// Maximum unwritten chapters in memory. Beyond it the oldest is dropped, and rebuilt from the journal later.
 const PENDING_MAX: usize = 4;
-/// The newest chapters whose contents stay in memory, at some 20 KiB each. A search needs those of each chapter that it looks through.
+/// Number of newest chapters with a cached table of contents, about 20 KiB each. A search needs the table of every chapter that
+/// it looks up.
 const CONTENTS_MAX: usize = 512;
 
 pub(super) struct Catalog {
@@ -20,18 +21,18 @@ pub(super) struct Catalog {
     pub(super) key: Key,
     pub(super) owner: Owner,
     pub(super) database: Option<Arc<Database>>,
-    /// How often the journal had been started anew when all below was found to be about it.
+    /// The journal's reset count for which the chapters below are valid.
     resets: u64,
     pending: BTreeMap<u64, Arc<MemoryChapter>>,
     written: BTreeMap<u64, ChapterHead>,
-    /// Invariant: where a chapter is among the `written`, these are its contents or there are none.
+    /// Cached tables of contents. Invariant: the entry for a chapter in `written` is current or absent.
     contents: BTreeMap<u64, Arc<Contents>>,
-    /// Chapters whose rows were found to be wrong: they are built again, whatever their first row says.
+    /// Chapters with corrupt rows. They are rebuilt even if their first row looks valid.
     pub(super) corrupt: BTreeSet<u64>,
     pub(super) corruptions: u64,
 }
 
-/// A chapter that the index has.
+/// An indexed chapter, in memory or in the database.
 pub(super) enum CatalogEntry {
     Pending(Arc<MemoryChapter>),
     Stored(Arc<Database>, ChapterHead, Option<Arc<Contents>>),
@@ -43,7 +44,7 @@ impl Catalog {
         Catalog { directory, key, owner, database: None, resets: 0, pending, written, contents, corrupt, corruptions: 0 }
     }
 
-    /// What is known of another journal than today's counts no more.
+    /// Discards all chapters if the journal has been reset.
     fn clear_if_reset(&mut self, resets: u64) {
         if self.resets != resets {
             self.resets = resets;
@@ -53,7 +54,7 @@ impl Catalog {
         }
     }
 
-    /// The chapter, if it has exactly these records.
+    /// Returns the chapter if it covers exactly `span`.
     pub(super) fn find(&self, number: u64, resets: u64, span: &Range<u64>) -> Option<CatalogEntry> {
         if self.resets != resets {
             return None;
@@ -65,7 +66,7 @@ impl Catalog {
         Some(CatalogEntry::Stored(self.database.clone()?, head.clone(), self.contents.get(&number).cloned()))
     }
 
-    /// What is known of a chapter that was written.
+    /// The header of a written chapter.
     pub(super) fn head(&self, number: u64) -> Option<&ChapterHead> {
         self.written.get(&number)
     }
@@ -75,7 +76,7 @@ impl Catalog {
         self.written.values().filter(move |_| self.resets == resets)
     }
 
-    /// A chapter was gathered whole.
+    /// Queues a complete chapter for writing.
     pub(super) fn enqueue(&mut self, chapter: MemoryChapter, resets: u64) {
         self.clear_if_reset(resets);
         self.pending.insert(chapter.number, Arc::new(chapter));
@@ -84,14 +85,13 @@ impl Catalog {
         }
     }
 
-    /// The chapter that is to be written first. One that has lost records before `first_seq` must be built again instead.
+    /// Returns the next chapter to write. Drops chapters that start before `first_seq`, which must be rebuilt.
     pub(super) fn next_pending(&mut self, resets: u64, first_seq: u64) -> Option<Arc<MemoryChapter>> {
         self.clear_if_reset(resets);
         self.pending.retain(|_, chapter| chapter.span.start >= first_seq);
         self.pending.first_key_value().map(|(_, chapter)| chapter.clone())
     }
 
-    /// A chapter is in the database.
     pub(super) fn mark_written(&mut self, head: ChapterHead, contents: Contents, resets: u64) {
         self.clear_if_reset(resets);
         self.pending.remove(&head.number);
@@ -103,19 +103,18 @@ impl Catalog {
         self.written.insert(head.number, head);
     }
 
-    /// A chapter is in the database no more.
+    /// Records that a chapter was deleted from the database.
     pub(super) fn remove(&mut self, number: u64) {
         self.written.remove(&number);
     }
 
-    /// Rows of a chapter are not what they should be.
     pub(super) fn mark_corrupt(&mut self, number: u64) {
         self.corruptions += 1;
         self.written.remove(&number);
         self.corrupt.insert(number);
     }
 
-    /// The database is lost, with all that was written.
+    /// Drops the database and forgets all written chapters.
     pub(super) fn drop_database(&mut self) {
         self.database = None;
         self.written.clear();

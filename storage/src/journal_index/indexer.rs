@@ -1,4 +1,4 @@
-//! The work behind the index: follows the journal, writes chapters, and builds those that are missing.
+//! The background indexer: tails the journal, writes full chapters (partitions of the index), and builds missing ones.
 
 use super::memory_chapter::MemoryChapter;
 use super::stored_chapter::{ChapterHead, StoredChapter, encode_chapter, head_key, read_head};
@@ -12,29 +12,29 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-/// Bound into every row: rows of another format do not open, and the index is built anew.
+/// Bound to every row's encryption, so that rows of another format fail to decrypt and the index is rebuilt.
 const NAME: &str = "journal index 2";
-/// Blocks that are followed, and records of an older chapter that are gathered, before it is looked whether the node stops.
+/// New blocks, and records of an older chapter, that are indexed between two checks for shutdown.
 const BLOCKS_PER_STEP: usize = 64;
 const RECORDS_PER_STEP: u64 = 4096;
-/// How often it is looked whether the journal has grown.
+/// How often the idle indexer polls the journal for new records.
 const TICK: Duration = Duration::from_millis(200);
-/// Looks before something is tried again that failed: a minute.
+/// The delay before a retry after a failure: one minute.
 const RETRY_TICKS: u64 = 300;
-/// Looks before what was written is made durable: ten minutes. What a power cut takes is built again.
+/// The delay before written chapters are synced: ten minutes. Those lost in a power cut are rebuilt.
 const SYNC_TICKS: u64 = 3000;
 
-/// The thread that works on an index. It ends when this is dropped.
+/// Owns the thread that maintains an index, and stops it when dropped.
 pub struct Indexer {
     index: Arc<JournalIndex>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Indexer {
-    /// Starts it.
+    /// Starts the thread, except in a simulation.
     ///
     /// # Errors
-    /// When there is no thread to be had.
+    /// If the thread cannot be spawned.
     pub fn start(index: Arc<JournalIndex>) -> io::Result<Indexer> {
         if workers::are_simulated() {
             return Ok(Indexer { index, thread: None });
@@ -44,7 +44,7 @@ impl Indexer {
         Ok(Indexer { index, thread: Some(thread) })
     }
 
-    /// What it keeps.
+    /// The index that it maintains.
     #[must_use]
     pub fn index(&self) -> &Arc<JournalIndex> {
         &self.index
@@ -60,17 +60,17 @@ impl Drop for Indexer {
     }
 }
 
-/// The older chapter that is being built, and what has to wait.
+/// The indexer's timers, and the older chapter that it is building, with the journal's reset count.
 #[derive(Default)]
 pub(super) struct BuildState {
     partial: Option<(u64, MemoryChapter)>,
-    /// Counts times that there was nothing to do.
+    /// The number of idle steps so far, which serves as the clock.
     ticks: u64,
-    /// Chapters that the journal did not give, and until when they are left alone.
+    /// Chapters that could not be read from the journal, each with the tick of its next retry.
     retry_at: BTreeMap<u64, u64>,
-    /// Until when the database is left alone.
+    /// The tick at which building resumes after a failure.
     paused_until: u64,
-    /// Since when something is written that is not durable yet.
+    /// The tick of the oldest write that has not been synced.
     dirty_since: Option<u64>,
 }
 
@@ -86,7 +86,7 @@ pub enum IndexError {
 }
 
 impl JournalIndex {
-    /// Works until the index is to end.
+    /// The thread's main loop, which runs until the index is stopped.
     fn run(&self) {
         workers::lower_priority(workers::BACKGROUND_NICE);
         loop {
@@ -107,14 +107,14 @@ impl JournalIndex {
         }
     }
 
-    /// In a simulation there is no other thread: whoever asks does the work.
+    /// A simulation has no indexer thread, so queries do the pending work themselves.
     pub(super) fn run_if_simulated(&self) {
         if workers::are_simulated() {
             while self.step() {}
         }
     }
 
-    /// Makes what was written durable, and lets go of the database.
+    /// Syncs and releases the database.
     fn close(&self) {
         let database = self.catalog.lock().database.take();
         if let Some(Err(error)) = database.map(|database| database.make_durable()) {
@@ -122,7 +122,7 @@ impl JournalIndex {
         }
     }
 
-    /// Does a little of what there is to do; whether there is more.
+    /// Does a bounded amount of indexing. Returns whether there may be more.
     pub fn step(&self) -> bool {
         let is_behind = self.index_new_blocks().unwrap_or_else(|error| {
             tracing::debug!(%error, "the newest records are not indexed");
@@ -149,7 +149,7 @@ impl JournalIndex {
         Ok(true)
     }
 
-    /// Writes a chapter that waits, or goes on with one that is missing; whether there was one.
+    /// Writes a pending chapter, or continues building a missing one. Returns false if there is neither.
     fn build(&self, state: &mut BuildState) -> Result<bool, IndexError> {
         let database = self.database()?;
         let (resets, head) = self.journal.resets_and_head();
@@ -173,7 +173,7 @@ impl JournalIndex {
         built.map(|()| true)
     }
 
-    /// The newest chapter that the index lacks, besides the one that follows the journal.
+    /// The newest missing chapter, other than the one that tails the journal and those that wait for a retry.
     fn next_missing(&self, state: &BuildState, resets: u64) -> Option<u64> {
         let (_, head) = self.journal.resets_and_head();
         let older = self.chapters(&head).rev().skip(1);
@@ -183,7 +183,7 @@ impl JournalIndex {
         missing.find(|number| !is_deferred(number))
     }
 
-    /// Takes a chapter that is in the database already, if it was built from what the journal holds.
+    /// Adopts a chapter that is already in the database, if it was built from the journal's current records.
     fn adopt(&self, database: &Arc<Database>, number: u64, resets: u64) -> Result<bool, IndexError> {
         let span = self.span(number, &self.journal.head());
         let after = {
@@ -191,7 +191,7 @@ impl JournalIndex {
             if catalog.corrupt.contains(&number) {
                 return Ok(false);
             }
-            // A link stands for all that is before it: where the next chapter belongs to the journal, this one does.
+            // A chain hash commits to all earlier records, so the next chapter's first hash can replace a journal read.
             catalog.head(number + 1).filter(|next| next.span.start == span.end).map(|next| next.links[0])
         };
         let Some(Ok((head, contents))) = database.get(&head_key(number))?.map(|row| read_head(&row)) else { return Ok(false) };
@@ -206,7 +206,7 @@ impl JournalIndex {
         Ok(matches)
     }
 
-    /// Gathers more of a chapter, and writes it when it is whole.
+    /// Indexes more records of a chapter, and writes it once it is complete.
     fn continue_chapter(
         &self,
         state: &mut BuildState,
@@ -243,7 +243,7 @@ impl JournalIndex {
         let mut rows = encoded.rows;
         rows.extend(self.stale_rows(database, &encoded.head, &rows));
         database.apply(rows, chapter.span.end)?;
-        // Built from what a reset has taken away meanwhile, it is not looked for again.
+        // After a concurrent reset, the chapter describes discarded records and is not registered.
         if self.journal.resets_and_head().0 == resets {
             self.catalog.lock().mark_written(encoded.head, encoded.contents, resets);
         }
@@ -251,14 +251,14 @@ impl JournalIndex {
         Ok(())
     }
 
-    /// A chapter with the links that stand for its records.
+    /// Encodes a chapter, with its chain hashes and seek points from the journal.
     pub(super) fn encode(&self, chapter: &MemoryChapter) -> Result<super::stored_chapter::EncodedChapter, JournalError> {
         let span = &chapter.span;
         let links = [self.journal.chain_before(span.start)?, self.journal.chain_before(span.end)?];
         Ok(encode_chapter(chapter, links, self.journal.seek_points(span.start, span.end)?))
     }
 
-    /// Takes away the rows of the same chapter that were built from other records.
+    /// Returns deletions for the rows of an earlier build of this chapter from different records.
     fn stale_rows(&self, database: &Arc<Database>, head: &ChapterHead, rows: &[RowOp]) -> Vec<RowOp> {
         let existing = database.get(&head_key(head.number)).ok().flatten().and_then(|row| read_head(&row).ok());
         let Some((old, _)) = existing.filter(|(old, _)| old != head) else { return Vec::new() };
@@ -275,7 +275,7 @@ impl JournalIndex {
         Ok(())
     }
 
-    /// The database; opened, and where it does not open, begun anew.
+    /// Returns the database, opening it on first use. If that fails, it is deleted and recreated.
     pub(super) fn database(&self) -> Result<Arc<Database>, MaterializedError> {
         let (directory, key, owner) = {
             let catalog = self.catalog.lock();
@@ -299,7 +299,7 @@ impl JournalIndex {
         Ok(database)
     }
 
-    /// What fails now may work later. A database that is lost is begun anew.
+    /// Pauses building after a failure. An unusable or corrupt database is deleted, to be rebuilt.
     fn back_off(&self, state: &mut BuildState, error: &IndexError) {
         tracing::warn!(%error, "the journal index cannot be updated: queries read newer records from the journal itself");
         state.paused_until = state.ticks + RETRY_TICKS;
@@ -311,7 +311,7 @@ impl JournalIndex {
         }
     }
 
-    /// Builds a chapter again and holds it against what is stored; whether that is what it should be. What is not is built anew.
+    /// Rebuilds a chapter in memory and compares it with the stored one. On a mismatch it schedules a rebuild and returns false.
     ///
     /// # Errors
     /// When the journal cannot be read, or the database cannot be reopened.

@@ -1,4 +1,4 @@
-//! A chapter in memory: its deeds, each with the places of its records.
+//! A chapter (one partition of the index) in memory: its activities, each with the offsets of its records.
 
 use super::activity::{Activity, IndexEntry, RecordFilter, request_term};
 use bytes::Bytes;
@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 use std::ops::Range;
 
-/// A deed and when it was done. Each write is a new deed, so an entry with one record needs no allocation of its own.
+/// An activity and its records. Every write is a distinct activity, so entries with one record are common, and do not allocate.
 struct Entry {
-    /// Its texts are ranges of `Gathered::texts`.
+    /// Its strings are ranges of `MemoryChapter::texts`.
     activity: Activity<[u32; 2]>,
-    /// The stamp of its last record.
+    /// The timestamp of its last record.
     last_us: u64,
-    /// Its records, counted from the first that the chapter can have, ascending.
+    /// The offsets of its records from the start of the chapter, ascending.
     offsets: SmallList,
 }
 
@@ -53,29 +53,29 @@ impl SmallList {
     }
 }
 
-/// The records of a chapter as far as they were gathered.
+/// The index of the records that have been added to a chapter so far.
 pub(super) struct MemoryChapter {
     pub(super) number: u64,
-    /// The first record that the chapter can have.
+    /// The sequence number at offset 0.
     base: u64,
-    /// The records that were gathered.
+    /// The records added so far.
     pub(super) span: Range<u64>,
-    /// Stamps of the first and the last of them.
+    /// The timestamps of the first and the last of them.
     pub(super) stamps_us: [u64; 2],
     entries: Vec<Entry>,
     /// The texts of all entries.
     texts: String,
-    /// Of each record in turn, what stands for its request.
+    /// The hashed request id of each record, in order.
     pub(super) requests: Vec<u32>,
-    /// Entries by the hash of their deed, or the next free number after it.
+    /// Entries by the hash of their activity, with linear probing on collisions.
     slots: HashMap<u32, u16>,
-    /// Entries by the terms of their deed.
+    /// Entries by the terms of their activity.
     terms: HashMap<u32, SmallList>,
     hasher: RandomState,
 }
 
 impl MemoryChapter {
-    /// A chapter that begins with record `base`, and of which the records from `start` on will be gathered.
+    /// Creates an empty chapter with offsets relative to record `base`. The first record added must be `start`.
     pub(super) fn new(number: u64, base: u64, start: u64) -> MemoryChapter {
         MemoryChapter {
             number,
@@ -91,7 +91,7 @@ impl MemoryChapter {
         }
     }
 
-    /// Where the first record stands that was gathered.
+    /// The offset of the first record added.
     pub(super) fn first_offset(&self) -> u16 {
         self.offset(self.span.start)
     }
@@ -117,7 +117,7 @@ impl MemoryChapter {
         Ok(())
     }
 
-    /// The entry of a deed, a new one where it was not done before.
+    /// Returns the index of an activity's entry, which is created if necessary.
     fn entry(&mut self, activity: &Activity<&str>) -> u16 {
         let mut hash = self.hasher.hash_one(activity) as u32;
         loop {
@@ -138,32 +138,32 @@ impl MemoryChapter {
         }
     }
 
-    /// Places of the records that may be of this request.
+    /// Returns the offsets of the records that may belong to this request.
     pub(super) fn find_by_request(&self, request: &[u8; 16]) -> Vec<u16> {
         let hash = request_term(request);
         let offsets = (self.first_offset()..=u16::MAX).zip(&self.requests);
         offsets.filter(|(_, term)| **term == hash).map(|(offset, _)| offset).collect()
     }
 
-    /// The places of the records with each term, ascending.
+    /// The ascending record offsets for each term.
     pub(super) fn offsets_by_term(&self) -> BTreeMap<u32, Vec<u16>> {
         let offsets = |entries: &[u16]| {
             let mut offsets: Vec<u16> =
                 entries.iter().flat_map(|at| self.entries[usize::from(*at)].offsets.as_slice()).copied().collect();
             offsets.sort_unstable();
-            // Two fields of a deed may have the same term.
+            // Two fields of an activity may hash to the same term.
             offsets.dedup();
             offsets
         };
         self.terms.iter().map(|(term, entries)| (*term, offsets(entries.as_slice()))).collect()
     }
 
-    /// All deeds, in the order of their first records.
+    /// All activities, in the order of their first records.
     pub(super) fn activities(&self) -> Vec<IndexEntry<'_>> {
         self.entries.iter().map(|entry| entry.resolve(&self.texts)).collect()
     }
 
-    /// Visits each deed that fits.
+    /// Visits each matching activity.
     pub(super) fn for_each_match(&self, filter: &RecordFilter, mut visit: impl FnMut(IndexEntry<'_>)) {
         let mut visit_match = |entry: &Entry| {
             let resolved = entry.resolve(&self.texts);

@@ -5,7 +5,7 @@
 use super::rows::{delta_decode, delta_encode, split_rows};
 use serde::{Deserialize, Serialize};
 
-/// Terms and numbers of one row together. A longer list has the end of a row to itself.
+/// Target count of terms plus numbers in a row. A list is never split, so the last one may exceed it.
 const ITEMS_PER_ROW: usize = 2048;
 
 /// One row of posting lists.
@@ -13,12 +13,12 @@ const ITEMS_PER_ROW: usize = 2048;
 pub(super) struct Postings {
     /// Terms, ascending, each with the length of its list.
     terms: Vec<(u32, u32)>,
-    /// All lists one after the other, each as steps.
+    /// All lists, each delta-encoded, concatenated.
     steps: Vec<u16>,
 }
 
 impl Postings {
-    /// Lays lists out in rows. Terms ascend, and so do the numbers of each.
+    /// Packs lists into rows. The terms, and the numbers in each list, must be ascending.
     pub(super) fn rows(lists: impl IntoIterator<Item = (u32, Vec<u16>)>) -> Vec<Postings> {
         let row = |lists: Vec<(u32, Vec<u16>)>| Postings {
             terms: lists.iter().map(|(term, list)| (*term, list.len() as u32)).collect(),
@@ -32,10 +32,10 @@ impl Postings {
         self.terms.first().map_or(0, |(term, _)| *term)
     }
 
-    /// The list of a term; an empty one where the row does not have it.
+    /// Returns a term's list, which is empty if the row lacks the term.
     ///
     /// # Errors
-    /// When the row is shorter than its terms say.
+    /// If the row is truncated.
     pub(super) fn list(&self, wanted: u32) -> Result<Vec<u16>, String> {
         let Ok(at) = self.terms.binary_search_by_key(&wanted, |(term, _)| *term) else { return Ok(Vec::new()) };
         let start: usize = self.terms[..at].iter().map(|(_, length)| *length as usize).sum();

@@ -1,22 +1,23 @@
-//! Rows of records that the journal has let go of for good.
+//! Deletes the index rows of records that were permanently removed from the journal.
 
 use super::JournalIndex;
 use super::stored_chapter::{StoredChapter, head_key, read_head};
 use crate::materialized::{MaterializedError, RowOp};
 
 impl JournalIndex {
-    /// Removes the chapters that end before record `seq`. Only for records that never come back: those of a journal that was started anew may.
+    /// Deletes the chapters that end before record `seq`. Use it only for permanently removed records: those that a reset
+    /// discarded may return.
     ///
     /// # Errors
-    /// When the database fails. What is left is removed the next time.
+    /// If the database fails. The next call deletes the rest.
     pub fn prune_before(&self, seq: u64) -> Result<(), MaterializedError> {
-        // Nobody else writes meanwhile.
+        // Excludes other writers.
         let _guard = self.build_state.lock();
         let database = self.database()?;
         let first = seq / self.chapter_records;
         let exists = |number: &u64| database.get(&head_key(*number)).is_ok_and(|row| row.is_some());
         let expired: Vec<u64> = (0..first).rev().take_while(exists).collect();
-        // The oldest first: the newest leads to whatever a crash leaves.
+        // Oldest first, so that after a crash the backward scan above still finds the rest.
         for number in expired.into_iter().rev() {
             let head = database.get(&head_key(number))?.and_then(|row| read_head(&row).ok());
             let chapter = head.and_then(|(head, _)| StoredChapter::open(database.clone(), &head).ok());

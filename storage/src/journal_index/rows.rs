@@ -1,4 +1,4 @@
-//! Rows of a chapter: sorted lists that are cut into pieces, so that a question reads only those that it needs.
+//! Row encoding for the index. Sorted lists are split into rows, so that a query reads only those that it needs.
 
 use lz4_flex::block::{compress_prepend_size, decompress_size_prepended, uncompressed_size};
 use proto_record::codec::{self, Kind};
@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use std::num::Wrapping;
 use std::ops::{AddAssign, Range, Sub};
 
-/// No row decompresses to more: a chapter has no more to say.
+/// Maximum decompressed size of a row. No valid row is larger.
 const ROW_BYTES_MAX: usize = 64 << 20;
 
-/// A row before it is compressed.
+/// Serializes a row, without compression.
 pub(super) fn encode<T: Serialize>(row: &T) -> Vec<u8> {
     codec::encode(Kind::Row, row)
 }
@@ -31,7 +31,7 @@ pub(super) fn decompress(row: &[u8]) -> Result<Vec<u8>, String> {
     decompress_size_prepended(row).map_err(|error| error.to_string())
 }
 
-/// Cuts a list into rows: behind the entry that takes a row to this weight, another begins.
+/// Splits a list into rows. Each row ends with the entry that brings its weight to `weight_max` or more.
 pub(super) fn split_rows<T>(entries: impl IntoIterator<Item = T>, weight_max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut rows: Vec<Vec<T>> = Vec::new();
     let mut weight = weight_max;
@@ -46,14 +46,14 @@ pub(super) fn split_rows<T>(entries: impl IntoIterator<Item = T>, weight_max: us
     rows
 }
 
-/// The rows of a sorted list that may hold what is looked for. `firsts` are the first entries of the rows. What is looked for comes behind all
-/// entries that are `before` it, and in front of all that are `behind` it.
+/// Returns the rows of a sorted list that may contain a target. `firsts` has the first entry of each row. The predicates say
+/// whether an entry sorts before or after the target.
 pub(super) fn candidate_rows<T>(firsts: &[T], is_before: impl Fn(&T) -> bool, is_after: impl Fn(&T) -> bool) -> Range<usize> {
     let start = firsts.partition_point(is_before).saturating_sub(1);
     start..firsts.partition_point(|first| !is_after(first)).max(start)
 }
 
-/// Ascending numbers as the steps between them, which are shorter.
+/// Encodes ascending numbers as their differences, which serialize to fewer bytes.
 pub(super) fn delta_encode<N: Copy + Default>(numbers: &[N]) -> impl Iterator<Item = N>
 where
     Wrapping<N>: Sub<Output = Wrapping<N>>,
@@ -61,7 +61,7 @@ where
     numbers.iter().scan(N::default(), |last, number| Some((Wrapping(*number) - Wrapping(std::mem::replace(last, *number))).0))
 }
 
-/// The numbers that [`steps`] were made of.
+/// The inverse of [`delta_encode`].
 pub(super) fn delta_decode<N: Copy + Default>(deltas: &[N]) -> impl Iterator<Item = N>
 where
     Wrapping<N>: AddAssign<N>,
@@ -80,7 +80,7 @@ pub(super) struct Texts {
 }
 
 impl Texts {
-    /// The texts in their order. It ends early at a length that does not fit.
+    /// Iterates over the texts in order. Stops early at an invalid length.
     pub(super) fn iter(&self) -> impl Iterator<Item = &str> {
         self.lengths.iter().scan(self.joined.as_str(), |rest, length| {
             let text;

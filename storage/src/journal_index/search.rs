@@ -1,4 +1,6 @@
-//! Records that fit, in their order: found by the index where it reaches, and by walking the journal elsewhere.
+//! Finds matching journal records in order: through the index where it covers them, otherwise by scanning the journal.
+//!
+//! The index is divided into chapters, which each cover a fixed range of sequence numbers.
 
 use super::activity::RecordFilter;
 use super::{JournalIndex, Source};
@@ -10,15 +12,15 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Chapters that are looked through at once, and records that are walked, before it is looked whether anybody still waits.
+/// Maximum chapters looked up and records scanned in one step. The caller can cancel between steps.
 const CHAPTERS_PER_STEP: usize = 64;
 const RECORDS_PER_STEP: u64 = 4096;
-/// By how many times a search may look through more chapters than the last time: the next ones may be full of hits.
+/// Maximum factor by which the stride grows per step, because the next chapters may be full of hits.
 const GROWTH_MAX: usize = 8;
-/// Records that one thread reads in one go.
+/// Records per parallel read job.
 const RECORDS_PER_JOB: usize = 16;
 
-/// A record's number and its leaf.
+/// A record's sequence number and its encoded bytes (the leaf).
 pub(super) type Match = (u64, Bytes);
 
 /// The result of one step of a search.
@@ -29,49 +31,48 @@ pub enum Page {
     Removed(Range<u64>),
 }
 
-/// A search that goes on where it was left.
+/// A resumable search.
 pub struct Search {
     index: Arc<JournalIndex>,
-    /// A record must fit one of these.
+    /// A record must match at least one of these.
     filters: Vec<RecordFilter>,
     oldest_first: bool,
-    /// What was not looked at yet.
+    /// The records that have not been searched yet.
     rest: Range<u64>,
     retained_from: u64,
-    /// What was found in the first chapters of the rest, and is not read yet.
+    /// Hits in the first chapters of `rest` that have not been read yet.
     pending: VecDeque<Hits>,
-    /// Chapters to look through next: as many as fill a page, if they are like the last ones.
+    /// Number of chapters to look up next: enough to fill a page at the last hit rate.
     stride: usize,
 }
 
-/// Records of one chapter that are to be read, in the order asked for.
+/// The records to read from one chapter, in the requested order.
 struct Hits {
-    /// The records that were looked through.
+    /// The range that was looked up.
     part: Range<u64>,
     seqs: Vec<u64>,
-    /// What they were found by.
     found_by: FoundBy,
     seek_points: Vec<SeekPoint>,
 }
 
-/// What the index knew of the records that it names. Other texts may have the same term, and other requests the same short number.
+/// How the index found a record, most precise first. Terms and shortened request ids can collide.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum FoundBy {
-    /// Their whole deeds: each record fits.
+    /// By its complete indexed activity, so the record must match.
     Activity,
-    /// Their terms: each record has those of the question.
+    /// By its terms, so the record must have the filter's terms.
     Terms,
     Request,
 }
 
 impl Search {
-    /// A search among the records of `range`, as far as the journal holds them.
+    /// Starts a search over the records in `range` that the journal still retains.
     #[must_use]
     pub fn new(index: Arc<JournalIndex>, filter: RecordFilter, range: Range<u64>, oldest_first: bool) -> Search {
         Search::any_of(index, vec![filter], range, oldest_first)
     }
 
-    /// As [`new`](Search::new), for the records that fit any of several questions. Each record is found once.
+    /// Like [`new`](Search::new), for records that match any of several filters. Each record is returned once.
     #[must_use]
     pub fn any_of(index: Arc<JournalIndex>, filters: Vec<RecordFilter>, range: Range<u64>, oldest_first: bool) -> Search {
         index.run_if_simulated();
@@ -80,7 +81,7 @@ impl Search {
         Search { index, filters, oldest_first, rest, retained_from: head.first_seq, pending: VecDeque::new(), stride: 1 }
     }
 
-    /// Records before this one had left the journal before they could be searched.
+    /// Records before this one were removed from the journal before they could be searched.
     #[must_use]
     pub fn retained_from(&self) -> u64 {
         self.retained_from
@@ -92,10 +93,10 @@ impl Search {
         self.rest.end.saturating_sub(self.rest.start)
     }
 
-    /// The next records that fit, at most so many; perhaps none yet. `None` at the end.
+    /// Returns up to `limit` more matches, possibly none yet. Returns `None` at the end.
     ///
     /// # Errors
-    /// When the journal cannot be read, or records were removed from it before they were searched.
+    /// If the journal cannot be read, or records were removed from it before they were searched.
     pub fn next(&mut self, limit: usize) -> Result<Option<Vec<Match>>, JournalError> {
         match self.next_page(limit)? {
             Some(Page::Removed(records)) => {
@@ -106,7 +107,7 @@ impl Search {
         }
     }
 
-    /// As [`next`](Search::next), for a caller who can search removed records elsewhere.
+    /// Like [`next`](Search::next), for a caller that has another source for removed records.
     ///
     /// # Errors
     /// When the journal cannot be read.
@@ -136,7 +137,7 @@ impl Search {
         self.take_matches(limit).map(Some)
     }
 
-    /// What is left of each chapter, in the order asked for.
+    /// The unsearched range of each chapter, in the requested order.
     fn chapters(&self) -> impl Iterator<Item = Range<u64>> + use<> {
         let (records, oldest_first, mut rest) = (self.index.chapter_records, self.oldest_first, self.rest.clone());
         std::iter::from_fn(move || {
@@ -148,7 +149,7 @@ impl Search {
         })
     }
 
-    /// Looks through the next chapters, up to the first that the index does not have.
+    /// Looks up the next chapters, stopping at the first that is not indexed.
     fn look_ahead(&mut self, limit: usize) {
         let parts: Vec<_> = self.chapters().take(self.stride).collect();
         let lookups = parallel_map(&parts, |part| self.index.hits(&self.filters, part));
@@ -159,7 +160,7 @@ impl Search {
             }
             found += hits.seqs.len();
             self.pending.push_back(hits);
-            // A slow reader would keep the rest in memory.
+            // Discard the remaining lookups, so that a slow client does not keep them in memory. They are repeated later.
             if found >= limit {
                 break;
             }
@@ -169,7 +170,6 @@ impl Search {
         self.stride = enough.clamp(1, CHAPTERS_PER_STEP.min(self.stride * GROWTH_MAX));
     }
 
-    /// These records are done with.
     fn mark_searched(&mut self, done: &Range<u64>) {
         if self.oldest_first {
             self.rest.start = done.end;
@@ -178,7 +178,7 @@ impl Search {
         }
     }
 
-    /// Reads what was found, as far as it is what the index says.
+    /// Reads pending hits and returns the matches. Stops at a record that contradicts the index.
     fn take_matches(&mut self, limit: usize) -> Result<Vec<Match>, JournalError> {
         let mut read = self.read(limit)?.into_iter();
         let mut found = Vec::new();
@@ -187,7 +187,7 @@ impl Search {
             hits.seqs.drain(..records.len());
             for (seq, leaf) in records {
                 let Some(is_match) = self.verify_hit(&leaf, hits.found_by) else {
-                    // The chapter is read once more, from here on, without the index.
+                    // The rest of the chapter will be scanned without the index.
                     self.index.mark_corrupt(
                         hits.part.start / self.index.chapter_records,
                         "a journal record does not match its index entry",
@@ -207,7 +207,7 @@ impl Search {
         Ok(found)
     }
 
-    /// The first records that were found. Each may stand in a block of its own, which has to be fetched and opened.
+    /// Reads the first `limit` hits in parallel, since each may be in a different block that must be read and decrypted.
     fn read(&self, limit: usize) -> Result<Vec<Match>, JournalError> {
         let (mut jobs, mut left) = (Vec::new(), limit);
         for hits in &self.pending {
@@ -223,7 +223,7 @@ impl Search {
         self.filters.iter().any(|filter| filter.matches(leaf))
     }
 
-    /// Whether a record fits; `None` where the index cannot have been right to name it.
+    /// Returns whether a hit matches, or `None` if a correct index could not have returned it.
     fn verify_hit(&self, leaf: &Bytes, found_by: FoundBy) -> Option<bool> {
         let leaf = Leaf::decode(leaf).ok();
         let is_match = leaf.as_ref().is_some_and(|leaf| self.matches(leaf));
@@ -236,7 +236,7 @@ impl Search {
         is_plausible.then_some(is_match)
     }
 
-    /// Reads the next records of a chapter, whether they fit or not.
+    /// Scans the next records of a chapter and returns the matches.
     fn scan(&mut self, chapter: &Range<u64>, limit: usize) -> Result<Vec<Match>, JournalError> {
         let span = if self.oldest_first {
             chapter.start..chapter.end.min(chapter.start + RECORDS_PER_STEP)
@@ -264,8 +264,8 @@ impl Search {
 }
 
 impl JournalIndex {
-    /// The records of a part of a chapter that may fit, ascending, and what leads to them; `None` where the index does not have the chapter,
-    /// or would be no help.
+    /// Returns the candidate records in `part` of a chapter, ascending, with hints for locating them. Returns `None` if the
+    /// chapter is not indexed or is corrupt, or if a filter matches everything.
     fn hits(&self, filters: &[RecordFilter], part: &Range<u64>) -> Option<Hits> {
         if filters.contains(&RecordFilter::default()) {
             return None;
@@ -285,7 +285,7 @@ impl JournalIndex {
         Some(Hits { part: part.clone(), seqs: seqs.filter(|seq| part.contains(seq)).collect(), found_by, seek_points })
     }
 
-    /// Visits records in their order, whatever the index knows of them.
+    /// Visits every record in `span` in order, indexed or not.
     pub(super) fn scan(
         &self,
         span: Range<u64>,
@@ -305,7 +305,7 @@ impl JournalIndex {
 }
 
 impl Source<'_> {
-    /// As `places`, for several questions, with the least that the index knew of any record.
+    /// Like `offsets`, for several filters. Also returns the least precise lookup that was used.
     fn offsets_of_any(&self, filters: &[RecordFilter]) -> Result<(Vec<u16>, FoundBy), String> {
         let (mut all, mut weakest) = (Vec::new(), FoundBy::Activity);
         for filter in filters {
@@ -316,7 +316,7 @@ impl Source<'_> {
         Ok((all, weakest))
     }
 
-    /// Places of the records that may fit, in any order.
+    /// Returns the offsets of the candidate records within the chapter, in any order.
     fn offsets(&self, filter: &RecordFilter) -> Result<(Vec<u16>, FoundBy), String> {
         if let Some(request) = &filter.request {
             let offsets = match self {

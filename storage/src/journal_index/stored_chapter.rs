@@ -1,14 +1,14 @@
-//! A chapter in the database: how it is laid out, and how a question finds the rows that it needs.
+//! The database layout of a chapter (one partition of the index), and the lookup of the rows that a query needs.
 //!
 //! ```text
-//! h | number                                  Head and Contents
-//! d | number | first | link, 8 bytes | row    deeds with the places of their records, in the order of subjects
-//! t | …                                       terms, each with the rows of deeds that it stands in
-//! p | …                                       terms, each with the places of its records
-//! r | …                                       requests, each with the place of a record
+//! h | number                                  ChapterHead and Contents
+//! d | number | first | link, 8 bytes | row    activities with the offsets of their records, sorted by subject
+//! t | …                                       terms, each with the activity rows that contain it
+//! p | …                                       terms, each with the offsets of its records
+//! r | …                                       request hashes, each with the offset of a record
 //! ```
-//! What is missing is damage: a question that finds no row never takes it for an empty one. Rows of a chapter that was built from other
-//! records have other keys.
+//! A missing row is treated as corruption, never as empty. Keys include part of the final chain hash (`link`), so a chapter that
+//! was built from different records has different keys.
 
 use super::activity::{IndexEntry, RecordFilter, Subject, request_term};
 use super::activity_row::ActivityRow;
@@ -32,7 +32,7 @@ const TERMS: u8 = b't';
 const OFFSETS: u8 = b'p';
 const REQUESTS: u8 = b'r';
 
-/// Bytes of a row of deeds, before it is compressed.
+/// Target size of an activity row, before compression.
 const ACTIVITY_ROW_BYTES: usize = 8 * 1024;
 const REQUESTS_PER_ROW: usize = 2048;
 
@@ -41,15 +41,16 @@ const REQUESTS_PER_ROW: usize = 2048;
 pub(super) struct ChapterHead {
     pub(super) number: u64,
     pub(super) span: Range<u64>,
-    /// Stamps of the first and the last record.
+    /// The timestamps of the first and the last record.
     pub(super) stamps_us: [u64; 2],
-    /// The links before the first record and after the last.
+    /// The chain hashes before the first record and after the last.
     pub(super) links: [Link; 2],
-    /// BLAKE3 over all rows: whoever builds the chapter again comes to the same.
+    /// BLAKE3 over all data rows. Rebuilding the chapter gives the same digest.
     pub(super) digest: [u8; 32],
 }
 
-/// With what the rows of each list begin.
+/// The table of contents: the first key of each row in each table (`places` is for `OFFSETS`), and the journal's seek points
+/// (`landmarks`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Contents {
     subjects: Texts,
@@ -59,14 +60,14 @@ pub(super) struct Contents {
     landmarks: Vec<SeekPoint>,
 }
 
-/// A chapter on its way into the database.
+/// A chapter that is ready to be written to the database.
 pub(super) struct EncodedChapter {
     pub(super) head: ChapterHead,
     pub(super) contents: Contents,
     pub(super) rows: Vec<RowOp>,
 }
 
-/// A row of requests: the steps between what stands for them, and the place of each.
+/// A row of requests: their delta-encoded hashes, and the record offset of each.
 type RequestRow = (Vec<u32>, Vec<u16>);
 
 impl Contents {
@@ -89,17 +90,17 @@ impl ChapterHead {
     }
 }
 
-/// The key of a chapter's first row.
+/// The key of a chapter's header row.
 pub(super) fn head_key(number: u64) -> Vec<u8> {
     [&[HEADS], &number.to_be_bytes()[..]].concat()
 }
 
-/// Reads a chapter's first row.
+/// Decodes a chapter's header row.
 pub(super) fn read_head(row: &[u8]) -> Result<(ChapterHead, Contents), String> {
     decode(&decompress(row)?)
 }
 
-/// Lays a chapter out that was gathered whole.
+/// Encodes a complete chapter as database rows.
 pub(super) fn encode_chapter(chapter: &MemoryChapter, links: [Link; 2], seek_points: Vec<SeekPoint>) -> EncodedChapter {
     let all = chapter.activities();
     let mut sorted: Vec<&IndexEntry<'_>> = all.iter().collect();
@@ -172,7 +173,7 @@ impl Encoder {
     }
 }
 
-/// A chapter to be asked. It keeps the rows that it has read.
+/// Queries a chapter in the database, and caches the rows that it reads.
 pub(super) struct StoredChapter {
     database: Arc<Database>,
     pub(super) head: ChapterHead,
@@ -181,11 +182,11 @@ pub(super) struct StoredChapter {
     postings: RowCache<Postings>,
 }
 
-/// Rows by their table and their number.
+/// Decoded rows, by table and row number.
 type RowCache<T> = RefCell<BTreeMap<(u8, usize), Rc<T>>>;
 
 impl StoredChapter {
-    /// Opens a chapter. `expected` is what is known of it.
+    /// Reads a chapter's header, and checks that it equals `expected`.
     pub(super) fn open(database: Arc<Database>, expected: &ChapterHead) -> Result<StoredChapter, String> {
         let row = database.get(&head_key(expected.number)).map_err(|error| error.to_string())?;
         let (head, contents) = read_head(&row.ok_or("its first row is missing")?)?;
@@ -195,7 +196,7 @@ impl StoredChapter {
         Ok(StoredChapter::new(database, head, Arc::new(contents)))
     }
 
-    /// A chapter whose first row is at hand.
+    /// Creates a reader from a header that is already loaded.
     pub(super) fn new(database: Arc<Database>, head: ChapterHead, contents: Arc<Contents>) -> StoredChapter {
         StoredChapter { database, head, contents, activities: RowCache::default(), postings: RowCache::default() }
     }
@@ -204,20 +205,20 @@ impl StoredChapter {
         &self.contents.landmarks
     }
 
-    /// Visits each deed that fits.
+    /// Visits each matching activity.
     pub(super) fn for_each_match(&self, filter: &RecordFilter, mut visit: impl FnMut(IndexEntry<'_>)) -> Result<(), String> {
         let mut rows: Vec<u16> = self.rows_by_subject(filter).filter_map(|row| row.try_into().ok()).collect();
         for term in filter.terms() {
             intersect(&mut rows, &self.posting_list(TERMS, &self.contents.terms, term)?);
         }
-        // All of them before the first visit: whoever counts must not count what is then read once more from the journal.
+        // Load all rows before the first visit, or a fallback to the journal after an error would count records twice.
         let rows = rows.into_iter().map(|row| self.activity_row(row.into())).collect::<Result<Vec<_>, _>>()?;
         rows.iter().for_each(|row| row.for_each_match(|activity| filter.matches_activity(activity), &mut visit));
         Ok(())
     }
 
-    /// Places of the records that have all terms of a question, ascending. `None` where its subject leads to them by reading less, or it has
-    /// no terms.
+    /// Returns the ascending offsets of the records that have all of the filter's terms. Returns `None` if it has no terms, or a
+    /// lookup by subject is cheaper.
     pub(super) fn find_by_terms(&self, filter: &RecordFilter) -> Result<Option<Vec<u16>>, String> {
         let (terms, rows) = (filter.terms(), self.rows_by_subject(filter).len());
         let has_subject = filter.subject.is_some();
@@ -228,11 +229,11 @@ impl StoredChapter {
                 intersect(&mut offsets, &self.posting_list(OFFSETS, &self.contents.places, *term)?);
             }
         }
-        // To read a record costs about as much as to read a row.
+        // Reading a record costs about as much as reading a row.
         Ok(Some(offsets).filter(|offsets| !has_subject || offsets.len() <= rows))
     }
 
-    /// Places of the records that may be of this request.
+    /// Returns the offsets of the records that may belong to this request.
     pub(super) fn find_by_request(&self, request: &[u8; 16]) -> Result<Vec<u16>, String> {
         let hash = request_term(request);
         let mut offsets = Vec::new();
@@ -272,7 +273,7 @@ impl StoredChapter {
         }
     }
 
-    /// The posting list of a term in a table whose rows begin with `firsts`.
+    /// Returns the posting list of a term. `firsts` has the first term of each row in `table`.
     fn posting_list(&self, table: u8, firsts: &[u32], term: u32) -> Result<Vec<u16>, String> {
         let Some(row) = firsts.partition_point(|first| *first <= term).checked_sub(1) else { return Ok(Vec::new()) };
         load_cached(&self.postings, (table, row), || self.row(table, row))?.list(term)

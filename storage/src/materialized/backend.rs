@@ -1,4 +1,4 @@
-//! What rows lie in: sled, or, for the nodes of a simulation, memory.
+//! The storage backend of a database: sled, or memory for simulated nodes.
 
 use super::handle::{DbResult, Handle, IVec};
 use parking_lot::Mutex;
@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// A row as it lies: its place and its sealed bytes.
+/// A sled key and the encrypted row.
 pub(super) type StoredRow = (IVec, IVec);
 
-/// Places and sealed bytes, in the order of places.
+/// An ordered map from sled keys to encrypted rows.
 pub(super) enum Backend {
     /// On a disk.
     Sled(Arc<Handle>),
-    /// Gone with its owner, as what sled has not made durable may be.
+    /// Lost on drop, as unsynced data in sled may be.
     Memory(Mutex<BTreeMap<IVec, IVec>>),
 }
 
@@ -25,7 +25,7 @@ impl Backend {
         }
     }
 
-    /// Writes or removes one of `rows` rows that are written in the order of their places.
+    /// Writes or removes one of `rows` rows that are written in key order.
     pub(super) fn set(&self, key: &[u8], blob: Option<IVec>, rows: usize) -> DbResult<()> {
         match self {
             Backend::Sled(db) => db.set(key, blob, rows),
@@ -33,7 +33,7 @@ impl Backend {
         }
     }
 
-    /// Lays rows down and takes others away, all or nothing.
+    /// Writes and removes rows atomically.
     pub(super) fn apply(&self, rows: Vec<(IVec, Option<IVec>)>) -> DbResult<()> {
         match self {
             Backend::Sled(db) => db.apply(&rows),
@@ -50,7 +50,7 @@ impl Backend {
         }
     }
 
-    /// Everything whose place begins with `prefix`, while others may lay down more.
+    /// Iterates over the rows with a key that starts with `prefix`. Concurrent writes are allowed.
     pub(super) fn scan(&self, prefix: &[u8]) -> impl Iterator<Item = DbResult<StoredRow>> + use<'_> {
         let prefix = IVec::from(prefix);
         let mut from = Bound::Included(prefix.clone());
@@ -78,7 +78,7 @@ impl Backend {
         }
     }
 
-    /// Hands everything to the operating system.
+    /// Flushes buffered writes to the operating system.
     pub(super) fn flush(&self) -> DbResult<()> {
         match self {
             Backend::Sled(db) => db.flush(),

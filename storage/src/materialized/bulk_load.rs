@@ -1,11 +1,11 @@
-//! Fills databases that are empty: rows come in any order, and are written in the one in which they lie.
+//! Bulk-loads empty databases: accepts rows in any order and writes them in sled key order.
 //!
-//! sled writes a page again for every few rows that come to it. Measured, 600,000 rows of 200 bytes: 9.8 s of CPU where 60,000 at a time are
-//! put in order, 4.0 s where all are, 2.2 s where they are inserted one by one and not in batches, which lose the order again.
+//! sled rewrites a page for every few rows added to it. Measured with 600,000 rows of 200 bytes: 9.8 s of CPU when sorted 60,000
+//! at a time, 4.0 s when fully sorted, and 2.2 s when also inserted one by one, since batches lose the order.
 //!
-//! So rows are sealed as they come and gathered; what does not fit in memory lies, sorted, in unnamed files beside the databases, and is merged
-//! at the end. Memory is bounded whatever the number of rows; disk is needed once more meanwhile. Two threads share it, each with the places that
-//! begin alike.
+//! This is an external merge sort. Rows are encrypted and buffered, spilled as sorted runs to anonymous files beside the
+//! databases, and merged at the end. Memory is bounded, but the rows temporarily take their disk space twice. Two threads each
+//! sort half of the key space.
 
 mod sorter;
 
@@ -19,22 +19,22 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
 
-/// Bytes of sealed rows that are in memory at once.
+/// Memory budget for buffered rows.
 const BUFFER_BYTES: usize = 32 << 20;
-/// Who seals and sorts.
+/// Number of threads that encrypt and sort.
 const SORTERS: usize = 2;
-/// Rows go to a thread in bunches of so many bytes, and so many bunches may wait.
+/// The size of a batch sent to a sorter, and how many batches may be queued.
 const BATCH_BYTES: usize = 64 << 10;
 const QUEUED_BATCHES: usize = 4;
 
-/// Rows on their way into databases. Dropped before it is [finished](Filling::finish), it writes none.
+/// Loads rows into empty databases. Writes none if dropped before [`finish`](BulkLoader::finish).
 pub struct BulkLoader {
     directory: PathBuf,
-    /// By the first bit of where a row lies in its table.
+    /// Indexed by the first bit of the hashed key.
     partitions: [Partition; SORTERS],
 }
 
-/// A row that has yet to be sealed.
+/// A row that is not encrypted yet.
 struct Row {
     database: Arc<Database>,
     sled_key: SledKey,
@@ -42,7 +42,7 @@ struct Row {
     value: Vec<u8>,
 }
 
-/// Some of the rows, and who sorts them.
+/// Half of the key space: its current batch and its sorter.
 struct Partition {
     batch: Vec<Row>,
     batch_bytes: usize,
@@ -50,15 +50,14 @@ struct Partition {
 }
 
 impl BulkLoader {
-    /// Begins. `directory` is where rows may lie meanwhile.
+    /// Starts a load that spills to temporary files in `directory`.
     ///
     /// # Errors
-    /// When there is no thread to be had.
+    /// If a thread cannot be spawned.
     pub fn new(directory: &Path) -> Result<BulkLoader, MaterializedError> {
         BulkLoader::with_buffer(directory, BUFFER_BYTES)
     }
 
-    /// With room in memory for so many bytes of rows.
     fn with_buffer(directory: &Path, buffer_bytes: usize) -> Result<BulkLoader, MaterializedError> {
         let partition = || {
             let sorter = Sorter::new(directory, buffer_bytes / SORTERS);
@@ -70,10 +69,10 @@ impl BulkLoader {
         Ok(BulkLoader { directory: directory.to_owned(), partitions: [first?, second?] })
     }
 
-    /// Takes a row of a database. Of two with one key the later one counts.
+    /// Adds a row for `database`. For duplicate keys, the last one wins.
     ///
     /// # Errors
-    /// When what does not fit in memory cannot be laid on the disk.
+    /// If spilling to disk fails.
     pub fn push(&mut self, database: &Arc<Database>, key: Vec<u8>, value: Vec<u8>) -> Result<(), MaterializedError> {
         let sled_key = database.keyspace.sled_key(&key);
         let partition = &mut self.partitions[usize::from(sled_key[1] >> 7)];
@@ -85,11 +84,11 @@ impl BulkLoader {
         partition.send_batch().map_err(|error| sorter_error(error, &self.directory))
     }
 
-    /// Writes everything, and leaves the databases' markers as they are: they are whole when somebody says so. Not durable before
+    /// Writes all rows but not the markers: the caller sets those to declare the databases complete. Not durable before
     /// [`Database::make_durable`].
     ///
     /// # Errors
-    /// When a database or the disk fails. Some of the rows are there then.
+    /// If a database or the disk fails. Some rows may have been written.
     pub fn finish(mut self) -> Result<(), MaterializedError> {
         let mut sorters = Vec::with_capacity(SORTERS);
         for partition in &mut self.partitions {

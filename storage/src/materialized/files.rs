@@ -1,15 +1,15 @@
-//! What sled does not do for its files: syncing them, and checking for free space.
+//! Syncs sled's files and checks for free space, which sled does not do itself.
 
 use std::{fs::File, io, path::Path};
 
 use super::{MaterializedError, is_data_loss};
 
-/// Free bytes below which sled is given nothing to write: twice its write buffer.
+/// Minimum free space for any write: twice sled's write buffer.
 const FREE_BYTES_MIN: u64 = 1 << 20;
-/// What fails before anything was synced.
+/// The action reported when a file could not be opened, so no sync was attempted.
 const OPENING: &str = "opening";
 
-/// Fails as a full disk does, before sled meets one: sled can block for ever after a failed write (see [`super::is_stuck`]).
+/// Returns `ENOSPC` before sled hits a full disk, because sled can block forever after a failed write (see [`super::is_stuck`]).
 pub(super) fn check_free_space(dir: &Path, bytes: usize) -> Result<(), MaterializedError> {
     if crate::disk::free_bytes(dir).is_none_or(|free| free >= FREE_BYTES_MIN + bytes as u64) {
         return Ok(());
@@ -17,7 +17,7 @@ pub(super) fn check_free_space(dir: &Path, bytes: usize) -> Result<(), Materiali
     Err(MaterializedError::Io { action: "writing", path: dir.to_owned(), source: rustix::io::Errno::NOSPC.into() })
 }
 
-/// Makes the files of a database durable. sled's `flush` only hands them to the operating system.
+/// Makes the files of a database durable. sled's `flush` only passes the data to the operating system.
 pub(super) fn sync(dir: &Path) -> Result<(), MaterializedError> {
     sync_all_files(dir).map_err(|error| match error {
         // If a file cannot be opened now, it was not synced, and nothing is lost.
@@ -62,7 +62,7 @@ fn sync_file(path: &Path) -> Result<(), MaterializedError> {
     }
 }
 
-/// A file or folder that was to be synced and could not be opened.
+/// The error for a file or directory that could not be opened for syncing.
 fn open_error(path: &Path, source: io::Error) -> MaterializedError {
     let action = if is_data_loss(&source) { "reading" } else { OPENING };
     MaterializedError::Io { action, path: path.to_owned(), source }

@@ -122,7 +122,7 @@ impl Handle {
     /// Makes the database durable and closes it. Returns false if it stays open: it is being written, or the disk is full.
     pub(super) fn evict(&self) -> bool {
         let writes = self.writes.load(SeqCst);
-        // Readers go on during the sync.
+        // Sync under the read lock, so that readers are not blocked.
         let synced = match self.state.try_read().as_deref() {
             Some(State::Open(db)) if !is_stuck() => self.sync(db),
             _ => return false,
@@ -167,7 +167,8 @@ impl Handle {
         })
     }
 
-    /// As [`db`](Handle::db), but makes room before it reopens. For background work, which goes through many databases between two ticks.
+    /// Like [`db`](Handle::db), but enforces the budget before reopening. For background work, which visits many databases
+    /// between two ticks.
     fn db_within_budget(&self) -> sled::Result<MappedRwLockReadGuard<'_, Db>> {
         if self.is_evicted() {
             self.cache.evict();
@@ -204,7 +205,7 @@ impl Handle {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
             _ => return Err(data_loss_error("its files were removed or replaced")),
         }
-        // Opening writes, too.
+        // sled also writes when it opens a database, so that needs free space.
         if files::check_free_space(&self.dir, 0).is_err() {
             return Err(io::Error::from(rustix::io::Errno::NOSPC).into());
         }
@@ -216,7 +217,7 @@ impl Handle {
         }
     }
 
-    /// Accounts for an access, and makes sled evict: see [`Usage::accessed`].
+    /// Accounts for an access, and makes sled evict: see [`Usage::record_access`].
     fn charge(&self, db: &Db, key: &[u8], length: Option<usize>, access: Access) -> sled::Result<()> {
         let lookups = if Keyspace::is_row(key) { self.usage().record_access(length, access) } else { 0 };
         (0..lookups).try_for_each(|_| db.get(key).map(drop))

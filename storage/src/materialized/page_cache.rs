@@ -23,7 +23,7 @@ pub struct PageCache {
     evictions: AtomicU64,
 }
 
-/// What a [`PageCache`] holds.
+/// Usage statistics of a [`PageCache`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PageCacheStats {
     /// Estimated memory that is charged to the budget.
@@ -61,7 +61,7 @@ impl PageCache {
         collect_garbage();
     }
 
-    /// What it holds now.
+    /// Returns the current statistics.
     #[must_use]
     pub fn stats(&self) -> PageCacheStats {
         let open = self.open_databases();
@@ -69,7 +69,7 @@ impl PageCache {
         PageCacheStats { bytes, open_databases: open.len(), evictions: self.evictions.load(Relaxed) }
     }
 
-    /// sled's capacity for one database. A busy one takes about twice as much, so four of them fit without being closed.
+    /// The sled cache capacity of each database. A busy database uses about twice its capacity, so four busy ones fit the budget.
     pub(super) fn capacity_bytes(&self) -> u64 {
         (self.budget_bytes / 8).max(64 << 10)
     }
@@ -86,14 +86,14 @@ impl PageCache {
         let mut open = self.open_databases();
         let mut total: u64 = open.iter().map(|database| database.bytes).sum();
         let mut idle: u64 = open.iter().filter(|database| database.idle_ticks.is_some()).map(|database| database.bytes).sum();
-        // First any that would displace most others, then the longest idle, then the largest.
+        // Eviction order: databases that use over half the budget, then the longest idle, then the largest.
         open.sort_by_key(|database| Reverse((database.bytes > half, database.idle_ticks, database.bytes)));
         for OpenDatabase { handle, bytes, idle_ticks } in open {
             let idle_bytes = idle_ticks.map_or(0, |_| bytes);
             if total <= self.budget_bytes && (idle <= half || idle_bytes == 0) {
                 continue;
             }
-            // One that cannot be closed now is tried again at the next tick. Others are not closed in its place.
+            // A database that cannot be closed now is retried at the next tick. No other database is closed instead.
             self.evictions.fetch_add(u64::from(handle.evict()), Relaxed);
             total -= bytes;
             idle -= idle_bytes;

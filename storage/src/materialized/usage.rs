@@ -34,7 +34,7 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    /// For a database that was just opened, whose files have this size.
+    /// Starts tracking a newly opened database with files of `stored_bytes` in total.
     pub(super) fn new(capacity_bytes: u64, stored_bytes: u64) -> Usage {
         Usage { capacity_bytes, stored_bytes, visited_bytes: Some(0), rows: 0, row_bytes: 0, unused_ticks: u64::MAX }
     }
@@ -83,7 +83,7 @@ impl Usage {
         (after / bytes_per_access - before / bytes_per_access).min(QUEUE_LENGTH)
     }
 
-    /// The estimate. `None` while the database is closed.
+    /// The estimated memory of the cached pages, or `None` while the database is closed.
     pub(super) fn cached_bytes(&self) -> Option<u64> {
         let (kept, queued) = (self.capacity_bytes.max(SHARDS * self.page_bytes()), self.capacity_bytes);
         Some(self.visited_bytes?.min(self.stored_bytes).min(kept + queued))

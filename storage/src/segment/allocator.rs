@@ -1,4 +1,4 @@
-//! Makes segments ahead of their use, on a thread of its own, and removes those that are done with.
+//! Preallocates segments and removes obsolete ones on a background thread.
 //!
 //! A segment is written with zeros, synced, renamed into place, and its directory synced. Appending to it later changes neither a length
 //! nor an extent, so that `fdatasync` writes nothing but the bytes.
@@ -17,10 +17,10 @@ use crate::disk::{Disk, DiskFile};
 use crate::injected_bugs;
 
 const FILL_BYTES: usize = 256 * 1024;
-/// Small enough that an append's sync is not kept waiting behind the filling of the next segment.
+/// Small enough that zero-filling the next segment does not delay an append's sync.
 const SYNC_EVERY_BYTES: u64 = 2 * 1024 * 1024;
 
-/// Makes and removes the segments of one directory.
+/// Creates and removes the segments of one directory.
 pub(crate) struct SegmentAllocator {
     shared: Arc<Shared>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -46,7 +46,7 @@ struct State {
 }
 
 impl SegmentAllocator {
-    /// With `threaded`, work is done on a helper thread; without, when it is asked for (simulations).
+    /// With `threaded`, work runs on a helper thread. Otherwise it runs inline, for simulations.
     pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf, segment_bytes: u64, threaded: bool) -> io::Result<SegmentAllocator> {
         let shared = Arc::new(Shared { disk, dir, segment_bytes, state: Mutex::default(), changed: Condvar::new() });
         let thread = if threaded {
@@ -69,7 +69,7 @@ impl SegmentAllocator {
         Ok(())
     }
 
-    /// Asks for segment `id` to be made in the background.
+    /// Requests that segment `id` be preallocated in the background.
     pub(crate) fn prepare(&self, id: u64) {
         let mut state = self.shared.state.lock();
         if self.threaded && state.ready.as_ref().is_none_or(|(ready, _)| *ready != id) {
@@ -78,14 +78,14 @@ impl SegmentAllocator {
         }
     }
 
-    /// Segment `id` with at least `capacity` bytes of zeros: the one made ahead, or one made now.
+    /// Returns segment `id` with at least `capacity` zeroed bytes, creating it if it was not preallocated.
     pub(crate) fn take(&self, id: u64, capacity: u64) -> io::Result<Arc<dyn DiskFile>> {
         let prepared = {
             let mut state = self.shared.state.lock();
             while state.in_progress == Some(id) && !state.stop {
                 self.shared.changed.wait(&mut state);
             }
-            // Whatever is still wanted is made here: the helper must not make it a second time.
+            // Cancel any pending request, so that the helper does not create the segment a second time.
             state.requested = None;
             state.ready.take_if(|(ready, _)| *ready == id)
         };
@@ -107,13 +107,13 @@ impl SegmentAllocator {
         }
     }
 
-    /// Whether the next segment is already made, and if its making failed, why.
+    /// Returns whether the next segment is preallocated, and the error if the last attempt failed.
     pub(crate) fn spare_status(&self) -> (bool, Option<String>) {
         let state = self.shared.state.lock();
         (state.ready.is_some(), state.failure.clone())
     }
 
-    /// Waits until the helper thread has done its queued work, and ends it. It changes no file in the directory after that.
+    /// Lets the helper thread finish its queued work, and joins it. It changes no file in the directory after that.
     pub(crate) fn stop(&self) {
         self.shared.state.lock().stop = true;
         self.shared.changed.notify_all();
@@ -142,7 +142,7 @@ impl Shared {
                 state.in_progress = None;
                 match result {
                     Ok(file) => (state.ready, state.failure) = (Some((id, file)), None),
-                    // Not fatal yet: whoever needs the segment tries again and gets the error.
+                    // Not fatal yet: `take` retries and returns the error.
                     Err(error) => state.failure = Some(error.to_string()),
                 }
                 self.changed.notify_all();
@@ -167,7 +167,7 @@ impl Shared {
         let file = self.disk.create_new(&temp)?;
         let filled = zero_fill(&*file, 0, capacity).and_then(|()| self.disk.rename(&temp, &path));
         if let Err(error) = filled {
-            // Gives a full disk its room back; the error that matters is the first.
+            // Frees the space in case the disk is full. Only the first error matters.
             let _ = self.disk.remove(&temp);
             return Err(error);
         }
@@ -184,10 +184,10 @@ impl Shared {
         }
     }
 
-    /// Oldest first, so that what a crash leaves is the newest part of the log without a gap.
+    /// Removes the oldest first, so that a crash leaves a contiguous suffix of the log.
     fn unlink(&self, paths: &[PathBuf]) {
         for path in paths {
-            // One that is gone already, with the whole directory, was to go.
+            // The file may already be gone, along with the whole directory.
             if let Err(error) = self.disk.remove(path)
                 && error.kind() != io::ErrorKind::NotFound
             {

@@ -1,4 +1,4 @@
-//! Appends frames: gathers them in memory, writes them with one call, and knows how far everything is durable.
+//! Appends frames: stages them in memory, writes them in one call, and tracks the durability watermark.
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::disk::DiskFile;
 
-/// Where a frame stands.
+/// The location and size of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Position {
     pub(crate) segment: u64,
@@ -25,11 +25,11 @@ pub(crate) struct Tail {
     pub(crate) id: u64,
     pub(crate) file: Arc<dyn DiskFile>,
     pub(crate) capacity: u64,
-    /// Where the next frame goes, staged frames counted.
+    /// The offset of the next frame, after any staged frames.
     pub(crate) end: u64,
 }
 
-/// How far everything was durable when appending resumes.
+/// Where appending resumes after recovery.
 pub(crate) struct ResumePoint {
     pub(crate) tail: Option<Tail>,
     pub(crate) next_segment: u64,
@@ -68,8 +68,8 @@ impl Appender {
         self.tail.as_ref().is_some_and(|tail| tail.end + frame_bytes(body_len) as u64 <= tail.capacity)
     }
 
-    /// Starts a new segment that can hold a frame with a body of `body_len` bytes, after syncing the one before. Gives the header of
-    /// its first frame.
+    /// Syncs the current segment and starts a new one with space for a body of `body_len` bytes. Returns the header of its first
+    /// frame.
     pub(crate) fn rotate(&mut self, carryover: &[u8], body_len: usize) -> io::Result<Header> {
         self.sync()?;
         let start_bytes = frame_bytes(SegmentStart { capacity: 0, carryover }.encode().len());
@@ -89,17 +89,17 @@ impl Appender {
             watermark: self.watermark,
         };
         self.stage(0, 0, &body);
-        // Durable by itself, so that the next frame's watermark vouches for it.
+        // Synced separately, so that the next frame's watermark covers it.
         self.sync()?;
         // After the sync, so that a crash leaves at most one blank segment. Recovery relies on that to tell a first reset from damage.
         self.allocator.prepare(self.next_segment);
         Ok(first)
     }
 
-    /// Leaves numbers free before the next segment, so that older segments can be put in front of it later.
+    /// Skips a range of segment and frame numbers, so that older segments can be inserted there later.
     pub(crate) fn reserve_gap(&mut self) -> io::Result<()> {
         self.sync()?;
-        // What was made ahead has a number that is skipped now.
+        // The preallocated segment's id is now skipped.
         self.allocator.remove(vec![self.path(self.next_segment)]);
         self.next_segment += GAP_SEGMENTS;
         self.next_number += GAP_FRAMES;
@@ -136,7 +136,7 @@ impl Appender {
         Ok(())
     }
 
-    /// Makes everything staged or written so far durable. Says whether there was anything to sync.
+    /// Makes all staged and written frames durable. Returns whether there was anything to sync.
     pub(crate) fn sync(&mut self) -> io::Result<bool> {
         self.flush()?;
         if self.watermark == self.next_number {
@@ -149,9 +149,9 @@ impl Appender {
         Ok(true)
     }
 
-    /// Writes a frame that says how far everything is durable, and nothing else. It is not synced: if it is lost, nothing is.
+    /// Writes a watermark-only frame, if it fits. It is not synced, since losing it loses no data.
     ///
-    /// It stands in a sector of its own: one damaged sector must not take both the last batch and the proof that there was one.
+    /// It gets its own sector, so that one bad sector cannot destroy both the last batch and the evidence that it existed.
     pub(crate) fn write_watermark(&mut self) -> io::Result<()> {
         self.flush()?;
         let Some(tail) = &mut self.tail else { return Ok(()) };
@@ -169,13 +169,13 @@ impl Appender {
         self.tail.as_ref()
     }
 
-    /// Where segment `id` lies.
+    /// The path of segment `id`.
     pub(crate) fn path(&self, id: u64) -> PathBuf {
         segment_path(&self.dir, id)
     }
 }
 
-/// Far more than a node writes in its life.
+/// The size of a reserved gap: far more than a node ever writes.
 pub(crate) const GAP_SEGMENTS: u64 = 1 << 32;
 const GAP_FRAMES: u64 = 1 << 48;
 const STAGED_CAPACITY_MAX: usize = 4 * 1024 * 1024;

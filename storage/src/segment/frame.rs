@@ -1,4 +1,4 @@
-//! One frame: a header in the clear, covered by a checksum, and a sealed body that is bound to the header and its place.
+//! The frame format: a checksummed plaintext header, and an encrypted body that is bound to the header and its location.
 
 use storage_crypto::{Binding, Entropy, Key, OpenError, Purpose, sealed};
 
@@ -13,17 +13,17 @@ pub(crate) const HEADER_BYTES: usize = 48;
 /// Frames start on multiples of this, so that a scan for them need not look at every byte.
 pub(crate) const ALIGNMENT: usize = 8;
 
-/// A frame that only carries a watermark starts on a multiple of this, a disk's sector, instead of right behind the one before.
+/// A watermark-only frame starts on a multiple of this (a disk sector), instead of directly after the previous frame.
 pub(crate) const WATERMARK_ALIGNMENT: usize = 512;
 
-/// Which kind of log a frame belongs to; a frame of one never opens in the other.
+/// The kind of log that a frame belongs to. A frame of one kind cannot be decrypted as the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stream {
     Log,
     Journal,
 }
 
-/// What a frame says in the clear.
+/// A frame's plaintext header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     /// Bytes of the sealed body.
@@ -40,21 +40,21 @@ pub(crate) struct Header {
     pub(crate) watermark: u64,
 }
 
-/// A frame whose checksum is right.
+/// A frame with a valid checksum.
 pub(crate) struct Frame<'a> {
     pub(crate) header: Header,
     fields: &'a [u8],
     sealed: &'a [u8],
 }
 
-/// Seals and opens the frames of one stream of one node.
+/// Encrypts and decrypts the frames of one stream of one node.
 pub(crate) struct FrameCodec {
     key: Key,
     owner: Owner,
     stream: Stream,
 }
 
-/// How much room a frame with a body of `body_len` bytes takes.
+/// The size on disk of a frame with a body of `body_len` bytes.
 pub(crate) fn frame_bytes(body_len: usize) -> usize {
     (HEADER_BYTES + sealed::OVERHEAD_BYTES + body_len).next_multiple_of(ALIGNMENT)
 }
@@ -126,12 +126,12 @@ impl Header {
 }
 
 impl<'a> Frame<'a> {
-    /// The frame that starts at `offset` of a segment's `bytes`, if there is one and its checksum is right.
+    /// Parses the frame at `offset` in a segment's `bytes`. Returns `None` if there is none with a valid checksum.
     pub(crate) fn parse_at(bytes: &'a [u8], segment: u64, offset: usize) -> Option<Frame<'a>> {
         Frame::parse(bytes.get(offset..)?, segment, offset as u64)
     }
 
-    /// The frame that `bytes` start with, read from `offset` of its segment.
+    /// Parses the frame at the start of `bytes`, which were read from `offset` of the segment.
     pub(crate) fn parse(bytes: &'a [u8], segment: u64, offset: u64) -> Option<Frame<'a>> {
         let (head, rest) = bytes.split_at_checked(HEADER_BYTES)?;
         if head[..4] != MAGIC {
@@ -150,7 +150,7 @@ impl<'a> Frame<'a> {
     }
 }
 
-/// Reads only a header, unchecked: what the frame that starts here claims to be.
+/// Parses a frame header without verifying the checksum.
 pub(crate) fn peek_header(head: &[u8; HEADER_BYTES]) -> Option<Header> {
     if head[..4] != MAGIC {
         return None;

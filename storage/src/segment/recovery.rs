@@ -1,10 +1,11 @@
-//! Finds where a directory of segments ends, and refuses one that has lost something durable.
+//! Crash recovery for a segment directory: finds the end of the log, and fails if durable data was lost.
 //!
-//! Frames are read until the first that is not valid: there the log stops. If anything behind the stop is a valid frame whose
-//! watermark lies beyond the stop, then the frame at the stop had been durable: it is damaged, not torn, and the directory is refused
-//! as it is. Otherwise the rest is the trace of a write that nobody was told about; it is overwritten with zeros.
+//! The log ends at the first invalid frame. If a later valid frame has a watermark beyond that point, the invalid frame had been
+//! durable: it is corrupt, not torn, and recovery fails without touching it. Otherwise the remainder is an unacknowledged write,
+//! and is zeroed.
 //!
-//! One damaged frame at the very end cannot be told from a torn one. Watermark frames, written when the log is idle, keep that window short.
+//! A corrupt last frame is indistinguishable from a torn one. Watermark frames, written when the log is idle, keep that window
+//! short.
 
 use std::{
     path::{Path, PathBuf},
@@ -22,22 +23,22 @@ use super::{
 use crate::disk::{Disk, DiskFile, read_all, read_exact_at};
 use crate::injected_bugs;
 
-/// No segment is longer; a length beyond is damage, not something to allocate.
+/// The maximum segment size. A larger length indicates corruption and is never allocated.
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 1 << 31;
 
-/// Bytes that are read where a frame is looked for. Mostly they hold it whole, and the disk is asked once.
+/// Bytes read ahead when seeking a frame. Usually they contain all of it, so one read suffices.
 const READ_AHEAD_BYTES: usize = 12 * 1024;
 
-/// Zeros that are compared at once.
+/// A block of zeros for fast comparison.
 static ZEROS: [u8; 4096] = [0; 4096];
 
-/// A segment whose first frame is valid.
+/// A segment with a valid first frame.
 pub(crate) struct Segment {
     pub(crate) id: u64,
     pub(crate) path: PathBuf,
     /// The header of its first frame.
     pub(crate) start: Header,
-    /// What its first frame carries over.
+    /// State carried over from the previous segment.
     pub(crate) carryover: Vec<u8>,
 }
 
@@ -53,7 +54,7 @@ struct UnusedSegment {
     path: PathBuf,
 }
 
-/// What a directory holds.
+/// The segments found in a directory.
 pub(crate) struct SegmentList {
     /// Segments in use, oldest first, without a gap. The last one is the tail.
     pub(crate) segments: Vec<Segment>,
@@ -99,7 +100,7 @@ fn read_start(codec: &FrameCodec, id: u64, path: &Path, file: &dyn DiskFile) -> 
     Ok(Some((frame.header, start.carryover.to_vec())))
 }
 
-/// The bytes that the frame at `offset` claims; nothing where there is no frame.
+/// Reads the frame at `offset` without verifying it. Returns `None` if there is no plausible header.
 pub(crate) fn read_frame(file: &dyn DiskFile, path: &Path, offset: u64) -> Result<Option<Vec<u8>>, SegmentError> {
     let mut head = [0; HEADER_BYTES];
     let io = |source| SegmentError::io("reading", path)(source);
@@ -140,7 +141,7 @@ pub(crate) fn seek(file: &dyn DiskFile, path: &Path, from: u64, seq: u64) -> Opt
     Some((header, bytes.or_else(|| read_frame(file, path, header.offset).ok()?)?))
 }
 
-/// Opens a frame whose checksum was right: what fails now is no accident of the disk.
+/// Decrypts a frame. Its checksum was valid, so a failure is not random disk corruption.
 pub(crate) fn open_frame(codec: &FrameCodec, id: u64, path: &Path, frame: &Frame<'_>) -> Result<Vec<u8>, SegmentError> {
     codec.open(id, frame).map_err(|error| match error {
         OpenError::WrongKey => SegmentError::WrongKey { path: path.to_owned() },
@@ -152,10 +153,10 @@ pub(crate) fn open_frame(codec: &FrameCodec, id: u64, path: &Path, frame: &Frame
     })
 }
 
-/// What is called for each frame after the first of a segment.
+/// A callback for each frame of a segment except the first.
 pub(crate) type FrameVisitor<'a> = &'a mut dyn FnMut(&Segment, &Frame<'_>) -> Result<(), SegmentError>;
 
-/// Reads a segment that has a successor: every frame up to number `end` has to be there.
+/// Reads a closed segment (one with a successor). Every frame numbered below `end` must be present.
 pub(crate) fn read_closed(disk: &dyn Disk, segment: &Segment, end: u64, visit: FrameVisitor<'_>) -> Result<(), SegmentError> {
     let bytes = read_segment(&segment.path, &*segment.open(disk)?)?;
     let stop = visit_frames(segment, &bytes, visit)?;
@@ -166,21 +167,21 @@ pub(crate) fn read_closed(disk: &dyn Disk, segment: &Segment, end: u64, visit: F
     Err(SegmentError::corrupt(&segment.path, stop.offset, why))
 }
 
-/// The segment in this file, wherever the file lies; nothing where its first frame does not read.
+/// Loads the segment at `path`, in any directory. Returns `None` if its first frame is invalid.
 pub(crate) fn load_segment(disk: &dyn Disk, codec: &FrameCodec, id: u64, path: &Path) -> Result<Option<Segment>, SegmentError> {
     let file = disk.open(path).map_err(SegmentError::io("opening", path))?;
     let start = read_start(codec, id, path, &*file)?;
     Ok(start.map(|(start, carryover)| Segment { id, path: path.to_owned(), start, carryover }))
 }
 
-/// Reads a segment until the first frame that does not read, wherever that is.
+/// Reads a segment up to its first invalid frame.
 pub(crate) fn read_valid_prefix(disk: &dyn Disk, segment: &Segment, visit: FrameVisitor<'_>) -> Result<(), SegmentError> {
     let bytes = read_segment(&segment.path, &*segment.open(disk)?)?;
     visit_frames(segment, &bytes, visit).map(drop)
 }
 
-/// Reads a segment that has a successor, from first frame to last: every frame has to be there and to open. Each is given by its number
-/// and path. Says how many bytes it read.
+/// Verifies that every frame of a closed segment is present and decrypts. Takes the id and path of the segment and of its
+/// successor. Returns the bytes read.
 pub(crate) fn verify_closed(
     disk: &dyn Disk,
     codec: &FrameCodec,
@@ -201,7 +202,7 @@ pub(crate) fn verify_closed(
 }
 
 impl SegmentList {
-    /// Reads the tail, finds where the log stops, refuses damage, and overwrites what was torn.
+    /// Reads the tail segment, finds the end of the log, fails on corruption, and erases any torn write.
     ///
     /// Returns where appending resumes and, if there is one, a zeroed segment to append to next.
     pub(crate) fn recover_tail(
@@ -211,7 +212,7 @@ impl SegmentList {
     ) -> Result<(ResumePoint, Option<Spare>), SegmentError> {
         let mut torn = Vec::new();
         let mut resume = ResumePoint { tail: None, next_segment: super::FIRST_SEGMENT, next_number: 0 };
-        // Where damage is reported: the stop, wherever its proof was found.
+        // Corruption is reported at the end of the valid log, wherever the evidence was found.
         let mut stop_at = None;
         if let Some(segment) = self.segments.last() {
             let file = segment.open(disk)?;
@@ -251,7 +252,7 @@ impl SegmentList {
         Ok((resume, spare))
     }
 
-    /// Segments in which no first frame reads.
+    /// Segments without a valid first frame.
     pub(crate) fn unused(&self) -> impl Iterator<Item = &PathBuf> {
         self.unused.iter().map(|unused| &unused.path)
     }
@@ -268,13 +269,13 @@ impl SegmentList {
         Ok(true)
     }
 
-    /// Unused segments beyond the next: they are made anew when it is their turn.
+    /// Unused segments after the first. They are recreated when needed.
     pub(crate) fn surplus(&self) -> Vec<PathBuf> {
         self.unused.iter().skip(1).map(|unused| unused.path.clone()).collect()
     }
 }
 
-/// A segment of zeros, by its number.
+/// The id and file of a zeroed segment.
 pub(crate) type Spare = (u64, Arc<dyn DiskFile>);
 
 fn read_segment(path: &Path, file: &dyn DiskFile) -> Result<Vec<u8>, SegmentError> {
@@ -302,7 +303,7 @@ fn visit_frames(segment: &Segment, bytes: &[u8], visit: FrameVisitor<'_>) -> Res
     Ok(LogEnd { offset: offset as u64, number })
 }
 
-/// Looks behind the stop for a frame that proves the one at the stop to have been durable.
+/// Fails if a frame past the end of the log proves that frame number `stop` had been durable.
 fn detect_corruption(
     stop_at: &Option<(PathBuf, u64)>,
     stop: u64,
@@ -328,7 +329,7 @@ fn detect_corruption(
     Ok(())
 }
 
-/// Where the first frame before `end` stands of which no later one says that it was durable.
+/// The offset of the first frame that no watermark confirms as durable, or `end` if there is none before it.
 fn first_unconfirmed(segment: u64, bytes: &[u8], end: u64) -> u64 {
     let offsets = (0..usize::try_from(end).expect("offsets lie within a segment in memory")).step_by(ALIGNMENT);
     let headers: Vec<Header> = offsets.filter_map(|offset| Some(Frame::parse_at(bytes, segment, offset)?.header)).collect();
@@ -336,15 +337,15 @@ fn first_unconfirmed(segment: u64, bytes: &[u8], end: u64) -> u64 {
     headers.iter().find(|header| header.number >= durable).map_or(end, |header| header.offset)
 }
 
-/// Writes what stands at the end of the log once more, as it is. After a sync that failed the system takes for written what may stand in
-/// its memory alone: whoever reads it there, in a process started later, would call durable what no sync writes any more.
+/// Rewrites the end of the log unchanged. After a failed sync the kernel marks pages as clean that may exist only in the page
+/// cache. A restarted process would read them and consider them durable, although no sync would ever write them.
 fn rewrite_tail(path: &Path, file: &dyn DiskFile, bytes: &[u8], from: u64, end: u64) -> Result<(), SegmentError> {
     let to_index = |offset| usize::try_from(offset).expect("offsets lie within a segment in memory");
     let written = &bytes[to_index(from)..to_index(end)];
     if written.is_empty() { Ok(()) } else { file.write_all_at(written, from).map_err(SegmentError::io("writing again", path)) }
 }
 
-/// Overwrites whatever is behind the stop with zeros, and syncs it.
+/// Zeroes everything from offset `from` on, and syncs.
 fn erase(path: &Path, file: &dyn DiskFile, bytes: &[u8], from: u64) -> Result<(), SegmentError> {
     let from = usize::try_from(from).expect("offsets lie within a segment in memory");
     let end = written_end(bytes);
@@ -356,7 +357,8 @@ fn erase(path: &Path, file: &dyn DiskFile, bytes: &[u8], from: u64) -> Result<()
     allocator::zero_fill(file, (from + first) as u64, end as u64).map_err(SegmentError::io("erasing the torn tail of", path))
 }
 
-/// Where the zeros begin that a segment ends with. Most of a segment that is being written is zeros, and a node that starts waits for this.
+/// The offset at which a segment's trailing zeros begin. Compares blocks, because the tail segment is mostly zeros and startup
+/// waits for this.
 fn written_end(bytes: &[u8]) -> usize {
     let blocks = bytes.rchunks(ZEROS.len()).take_while(|block| **block == ZEROS[..block.len()]);
     let rest = &bytes[..bytes.len() - blocks.map(<[u8]>::len).sum::<usize>()];

@@ -1,4 +1,4 @@
-//! What a snapshot says it is, in the clear.
+//! The plaintext header of a snapshot.
 
 use std::path::Path;
 
@@ -9,51 +9,51 @@ pub(super) const HEADER_BYTES_MAX: usize = 1024 * 1024;
 const FULL: u8 = 1;
 const INCREMENT: u8 = 2;
 
-/// What a snapshot is of. It stands in the clear, and every chunk and the signature are bound to it.
+/// Describes a snapshot. It is not encrypted, but every chunk and the signature are bound to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotHeader {
-    /// Which releases can read it: from `FORMAT_MIN` to `FORMAT`.
+    /// The format version, from `FORMAT_MIN` to `FORMAT`.
     pub format: u32,
     /// The cluster's id.
     pub cluster: [u8; 16],
-    /// Counts restores.
+    /// The cluster's epoch, which each restore increments.
     pub epoch: u32,
-    /// The clock of the node that made it, milliseconds since 1970.
+    /// The creation time by the writing node's clock, in Unix milliseconds.
     pub created_ms: u64,
-    /// Which version of the root key its key comes from. Proven by the first chunk that opens, like everything here.
+    /// The root key version that the snapshot key derives from. Like all fields, it is authenticated once a chunk decrypts.
     pub key_version: u32,
-    /// A whole state, or what happened after another one.
+    /// Whether the snapshot is full or incremental.
     pub contents: Contents,
-    /// The state that it leads to.
+    /// The state that results from restoring it.
     pub at: StatePoint,
     /// Secrets in that state.
     pub secrets: u64,
-    /// Where in the log it stands, as Raft encodes it.
+    /// Its log position, in Raft's encoding.
     pub position: Vec<u8>,
 }
 
-/// What the records of a snapshot are.
+/// The kind of snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contents {
     /// The whole state, with its sealed values.
     Full,
-    /// The batches that were committed after a state: replayed on it they lead to `at`.
+    /// The batches committed after a base state. Replaying them on it results in `at`.
     Increment {
-        /// Number of that state's newest record.
+        /// The revision of the base state.
         revision: u64,
-        /// The journal's chain at it.
+        /// The journal's chain hash at that revision.
         chain: [u8; 32],
     },
 }
 
-/// One state of a cluster, as far as it can be told from outside.
+/// Identifies one state of a cluster without revealing its contents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StatePoint {
     /// Number of its newest record.
     pub revision: u64,
     /// Stamp of that record, microseconds since 1970.
     pub stamp_us: u64,
-    /// The journal's chain at it.
+    /// The journal's chain hash at that record.
     pub chain: [u8; 32],
     /// Digest of its rows.
     pub digest: [u8; 32],
@@ -135,7 +135,7 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-/// The header, and its bytes.
+/// Reads the header, and returns it with its encoded bytes.
 pub(super) fn read(file: &dyn DiskFile, path: &Path) -> Result<(SnapshotHeader, Vec<u8>), SnapshotError> {
     let io = |source| SnapshotError::io("reading", path)(source);
     let mut prefix = [0; PREFIX_BYTES];

@@ -1,4 +1,4 @@
-//! Reads a snapshot chunk by chunk: a record is returned only after its chunk has proven to be what was written.
+//! Reads a snapshot chunk by chunk. A record is returned only after its chunk is authenticated.
 
 use std::{
     path::{Path, PathBuf},
@@ -35,20 +35,20 @@ impl SnapshotReader {
         Ok(SnapshotReader { file, path: path.to_owned(), header, encoded_header, cipher })
     }
 
-    /// What the snapshot says it is. Proven as soon as one chunk has opened.
+    /// The snapshot's header. It is authenticated once a chunk has been decrypted.
     #[must_use]
     pub fn header(&self) -> &SnapshotHeader {
         &self.header
     }
 
-    /// Reads the whole file and checks every byte of it, before anything is done with what it holds.
+    /// Reads and verifies the whole file. Call it before using the contents.
     ///
     /// # Errors
-    /// When anything at all is missing, changed, moved or left over.
+    /// If any data is missing, modified, reordered or extra.
     pub fn verify(&self) -> Result<SnapshotSummary, SnapshotError> {
         let mut chunks = self.chunks();
         while let Some(chunk) = chunks.next()? {
-            // Records are cut out to see that they can be.
+            // Split the chunk to validate its record framing.
             for record in ChunkRecords(chunk) {
                 record.map_err(|why| chunks.sections.damaged(why))?;
                 chunks.records += 1;
@@ -57,7 +57,7 @@ impl SnapshotReader {
         chunks.summary()
     }
 
-    /// Every record in order. The end is an error unless the snapshot was whole.
+    /// Iterates over the records in order. The last item is an error unless the snapshot is intact.
     #[must_use]
     pub fn records(&self) -> Records<'_> {
         Records { chunks: self.chunks(), current: ChunkRecords(Bytes::new()), ended: false }
@@ -111,7 +111,7 @@ struct Chunks<'a> {
 }
 
 impl Chunks<'_> {
-    /// The next chunk of records, decompressed; nothing once the end and the signature have been read and fit what was read.
+    /// Returns the next decompressed chunk, or `None` once the trailer and the signature are verified.
     fn next(&mut self) -> Result<Option<Bytes>, SnapshotError> {
         let (number, digest) = (self.sections.chunks, self.sections.hasher.clone());
         let section = self.sections.next();
@@ -151,7 +151,7 @@ impl Chunks<'_> {
 
     fn open(&self, number: u64, kind: u8, sealed: &[u8]) -> Result<Vec<u8>, SnapshotError> {
         sealed::open_bulk(&self.cipher.key, &self.cipher.binding(number, kind), sealed).map_err(|error| match error {
-            // Another key shows at the first chunk; later ones were opened before with this one.
+            // A wrong key fails on the first chunk. A later failure is corruption.
             OpenError::WrongKey if number == 0 => SnapshotError::WrongKey { path: self.sections.path.clone() },
             other => self.sections.damaged(other.to_string()),
         })
@@ -162,7 +162,7 @@ impl Chunks<'_> {
     }
 }
 
-/// Cuts a chunk into its records.
+/// Splits a chunk into its records.
 struct ChunkRecords(Bytes);
 
 impl Iterator for ChunkRecords {

@@ -1,4 +1,4 @@
-//! The parts of a snapshot as they stand on disk: what can be checked without any key.
+//! Reads the sections of a snapshot file, and verifies everything that needs no key.
 
 use std::{
     path::{Path, PathBuf},
@@ -13,26 +13,26 @@ use super::{
 };
 use crate::disk::{Disk, DiskFile};
 
-/// What a snapshot without its key was found to be: whole, unchanged since it was signed, and signed by this key.
+/// The result of [`check`]: the snapshot is complete and unchanged since `signer` signed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckedSnapshot {
-    /// What it says it is.
+    /// The snapshot's header.
     pub header: SnapshotHeader,
     /// Bytes of the file.
     pub bytes: u64,
     /// Chunks of records in it.
     pub chunks: u64,
-    /// BLAKE3 of the file before its signature: stands for the whole snapshot.
+    /// BLAKE3 of the file up to its signature. Identifies the snapshot.
     pub digest: [u8; 32],
-    /// Whose signature it bears. It counts for what is known of that key.
+    /// The key that signed it. The caller must decide whether to trust that key.
     pub signer: PublicKey,
 }
 
-/// Reads the whole file and checks what can be checked without its key: structure, checksums, digest, signature, and that it ends where it
-/// says. `progress` is told how many bytes were read so far.
+/// Verifies the file's structure, checksums, digest, signature and length, without the snapshot key. Calls `progress` with the
+/// bytes read so far.
 ///
 /// # Errors
-/// When anything at all is missing, changed, moved or left over.
+/// If any data is missing, modified, reordered or extra.
 pub fn check(disk: &dyn Disk, path: &Path, mut progress: impl FnMut(u64)) -> Result<CheckedSnapshot, SnapshotError> {
     let file = disk.open(path).map_err(SnapshotError::io("opening", path))?;
     let (header, encoded) = header::read(&*file, path)?;
@@ -49,25 +49,25 @@ pub fn check(disk: &dyn Disk, path: &Path, mut progress: impl FnMut(u64)) -> Res
     }
 }
 
-/// One part, checksum and place proven.
+/// A section with a verified checksum and position.
 pub(super) enum Section {
     /// A sealed chunk of records.
     Records(Vec<u8>),
-    /// The sealed end.
+    /// The encrypted trailer.
     End(Vec<u8>),
-    /// The signature, which fits what was read; nothing follows it.
+    /// The verified signature, which is the last section.
     Signature { digest: [u8; 32], signer: PublicKey },
 }
 
-/// Reads parts in order.
+/// Reads sections in order.
 pub(super) struct SectionReader {
     file: Arc<dyn DiskFile>,
     pub(super) path: PathBuf,
-    /// Where the next part starts.
+    /// The offset of the next section.
     pub(super) offset: u64,
     /// Chunks of records so far.
     pub(super) chunks: u64,
-    /// The header's bytes and those of every part so far.
+    /// Hashes the header and every section read so far.
     pub(super) hasher: blake3::Hasher,
     saw_trailer: bool,
 }
@@ -83,7 +83,7 @@ impl SectionReader {
         SnapshotError::damaged(&self.path, self.offset, why)
     }
 
-    /// The next part. After the signature there is none.
+    /// Reads the next section. There is none after the signature.
     pub(super) fn next(&mut self) -> Result<Section, SnapshotError> {
         let (kind, mut section) = self.read()?;
         let section_bytes = section.len() as u64;
@@ -104,7 +104,7 @@ impl SectionReader {
         Ok(if kind == RECORDS { Section::Records(section) } else { Section::End(section) })
     }
 
-    /// The bytes of a part, head and checksum included.
+    /// Reads a section's kind and bytes, including its header and checksum.
     fn read(&self) -> Result<(u8, Vec<u8>), SnapshotError> {
         let mut head = [0; SECTION_HEADER_BYTES];
         let read = self.file.read_at(&mut head, self.offset).map_err(SnapshotError::io("reading", &self.path))?;
@@ -142,7 +142,6 @@ impl SectionReader {
     }
 }
 
-/// What is signed.
 pub(super) fn signed_message(digest: &[u8; 32]) -> Vec<u8> {
     [SIGNED_CONTEXT, digest].concat()
 }

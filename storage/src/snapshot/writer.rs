@@ -1,4 +1,4 @@
-//! Writes a snapshot under a temporary name, and gives it its own only when it is whole and durable.
+//! Writes a snapshot to a temporary file, and renames it once it is complete and durable.
 
 use std::{
     io,
@@ -28,11 +28,10 @@ pub struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    /// Starts a snapshot that will lie at `path`. Until it is finished it is `path` with `.partial` behind it; one left by a crash is
-    /// replaced.
+    /// Starts a snapshot for `path`. Until it is finished, the file has the suffix `.partial`; one left by a crash is replaced.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// On an I/O error.
     pub fn create(
         disk: Arc<dyn Disk>,
         path: &Path,
@@ -63,7 +62,7 @@ impl SnapshotWriter {
             chunks: 0,
         };
         sections.write(&header)?;
-        // Chunks are compressed, sealed and written while the next is gathered.
+        // Chunks are compressed, encrypted and written while the next one is filled.
         let sections = WorkQueue::start("snapshot-writer", QUEUED_CHUNKS, sections, SectionWriter::write_records);
         let sections = sections.map_err(SnapshotError::io("starting a thread for", path))?;
         Ok(SnapshotWriter { path: path.to_owned(), chunk: Vec::new(), records: 0, sections })
@@ -72,7 +71,7 @@ impl SnapshotWriter {
     /// Adds a record.
     ///
     /// # Errors
-    /// When it is longer than [`RECORD_BYTES_MAX`], or the disk refused one before; the snapshot is lost then.
+    /// If it is longer than [`RECORD_BYTES_MAX`], or an earlier write failed. The snapshot must then be abandoned.
     pub fn push(&mut self, record: &[u8]) -> Result<(), SnapshotError> {
         let len = u32::try_from(record.len()).ok().filter(|_| record.len() <= RECORD_BYTES_MAX);
         let len = len.ok_or(SnapshotError::RecordTooLong(record.len()))?;
@@ -82,10 +81,10 @@ impl SnapshotWriter {
         if self.chunk.len() >= CHUNK_BYTES { self.send_chunk() } else { Ok(()) }
     }
 
-    /// Writes the end, signs, syncs the file and gives it its name. Durable on return.
+    /// Writes the trailer and the signature, then syncs and renames the file. Durable on return.
     ///
     /// # Errors
-    /// When the disk refuses; there is no snapshot then.
+    /// On an I/O error.
     pub fn finish(mut self, signer: &Signer) -> Result<SnapshotSummary, SnapshotError> {
         if !self.chunk.is_empty() {
             self.send_chunk()?;
@@ -104,7 +103,7 @@ impl SnapshotWriter {
     }
 }
 
-/// What is on the disk of it.
+/// Writes the sections of the file.
 struct SectionWriter {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -148,7 +147,7 @@ impl SectionWriter {
     fn write_records(&mut self, chunk: Vec<u8>) -> Result<(), SnapshotError> {
         let compressed = lz4_flex::block::compress_prepend_size(&chunk);
         self.write_chunk(RECORDS, &compressed)?;
-        // Paces the disk: one sync at the end of gigabytes would stall the log behind it.
+        // Sync periodically: one final sync of gigabytes would stall the log.
         if self.chunks.is_multiple_of(8) { self.sync() } else { Ok(()) }
     }
 
@@ -161,7 +160,7 @@ impl SectionWriter {
         })
     }
 
-    /// Kind, length, what `fill` adds (`len` bytes), checksum.
+    /// Writes the kind, the length, the `len` bytes that `fill` appends, and the checksum.
     fn write_section(&mut self, kind: u8, len: usize, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), SnapshotError> {
         let mut section = Vec::with_capacity(len + SECTION_OVERHEAD_BYTES);
         section.push(kind);

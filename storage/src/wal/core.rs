@@ -16,10 +16,10 @@ use crate::segment::{
     appender::{Appender, Position},
 };
 
-/// A frame is cut at the record that takes its body to this length.
+/// A new frame is started when a record would take the body beyond this length.
 const FRAME_BODY_BYTES: usize = 1024 * 1024;
 
-/// What a request asks for.
+/// The operation of a request.
 #[derive(Debug)]
 pub(crate) enum Operation {
     Append(Vec<(u64, Bytes)>),
@@ -30,7 +30,7 @@ pub(crate) enum Operation {
 }
 
 impl Operation {
-    /// The records that stand for it, in order.
+    /// Converts the operation to its records, in order.
     pub(crate) fn into_records(self) -> Vec<Record> {
         match self {
             Operation::Append(entries) => entries.into_iter().map(|(index, payload)| Record::Entry(index, payload)).collect(),
@@ -51,7 +51,7 @@ pub(crate) struct Request {
     pub(crate) done: Completion,
 }
 
-/// What every new segment carries over, as of the last record that was staged.
+/// The state that every new segment carries over, as of the last staged record.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Carryover {
     pub(crate) vote: Option<Bytes>,
@@ -79,14 +79,14 @@ impl Carryover {
     }
 }
 
-/// The synchronous heart of the log: owned by whoever writes.
+/// The synchronous core of the log, owned by the writer.
 pub(crate) struct WalCore {
     pub(crate) appender: Appender,
     pub(crate) allocator: Arc<SegmentAllocator>,
     pub(crate) carryover: Carryover,
 }
 
-/// What has been staged since the last sync, for the index of frames.
+/// What one batch wrote, for updating the frame index and the counters.
 #[derive(Default)]
 struct WrittenBatch {
     records: Vec<(WrittenRecord, Position)>,
@@ -98,7 +98,7 @@ struct WrittenBatch {
 }
 
 impl WalCore {
-    /// Makes a batch durable and answers its requests in order; after an error, this and every later batch is answered with it.
+    /// Makes a batch durable and completes its requests in order. After an error, this and every later batch fail with it.
     pub(crate) fn write(&mut self, shared: &Shared, batch: Vec<Request>) {
         let Some(last) = batch.last().map(|request| request.op) else { return };
         let mut batch = batch;
@@ -195,7 +195,7 @@ impl WalCore {
         }
     }
 
-    /// Writes a frame that only says how far the log is durable, so that damage to the last batch cannot pass for a torn write.
+    /// Writes a watermark-only frame, so that corruption of the last batch cannot pass for a torn write.
     pub(crate) fn write_watermark(&mut self, shared: &Shared) {
         if shared.state.lock().failure.is_none()
             && let Err(error) = shared.stopwatch().time(|| self.appender.write_watermark())
@@ -204,7 +204,7 @@ impl WalCore {
         }
     }
 
-    /// Leaves nothing un-synced behind, on a clean end.
+    /// Syncs everything, including a final watermark, on a clean shutdown.
     pub(crate) fn finish(&mut self, shared: &Shared) {
         if shared.state.lock().failure.is_none()
             && let Err(error) =

@@ -59,7 +59,7 @@ impl Record {
         }
     }
 
-    /// All records of a frame's body. The payloads share its memory. Nothing where the body is not a run of whole records.
+    /// Decodes all records of a frame body; the payloads share its memory. Returns `None` if it is malformed.
     pub(crate) fn decode_all(mut body: Bytes) -> Option<Vec<Record>> {
         let mut records = Vec::new();
         while !body.is_empty() {

@@ -1,4 +1,4 @@
-//! Opens the log: replays every frame, and checks that what is left has no hole.
+//! Opens the log: replays every frame, and verifies that there are no gaps.
 
 use std::{io, path::Path, sync::Arc};
 
@@ -85,7 +85,7 @@ struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    /// Only the oldest segment's carried state matters: the later ones repeat what the records before them said.
+    /// Applies the oldest segment's carryover. Those of later segments only repeat earlier records.
     fn start(&mut self, oldest: &Segment) -> Result<(), WalError> {
         let damaged = || WalError::corrupt(&oldest.path, 0, "the data carried over from the previous segment cannot be decoded");
         for record in Record::decode_all(Bytes::copy_from_slice(&oldest.carryover)).ok_or_else(damaged)? {
@@ -113,7 +113,7 @@ impl Replay<'_> {
     }
 
     fn apply(&mut self, record: Record, position: Position) {
-        // Entries before the oldest segment are gone: an old purge says nothing about where the first one found stands.
+        // Entries before the oldest segment are gone, so an old purge does not determine the index of the first entry found.
         if matches!(record, Record::Purge(..)) && self.view.next_index().is_none() {
             return;
         }
@@ -128,7 +128,7 @@ impl Replay<'_> {
         self.view.mark_written(0);
     }
 
-    /// The oldest entry follows what was purged: no segment is missing at the front.
+    /// Verifies that the oldest entry follows the purged ones, so no leading segment is missing. Then applies the last purge.
     fn verify_start(&mut self, oldest: &Segment) -> Result<(), WalError> {
         let first = self.view.start();
         match (&self.carryover.purged, first) {

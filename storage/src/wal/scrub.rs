@@ -1,4 +1,4 @@
-//! Reading what was written long ago, to see whether it is still there.
+//! Rereads closed segments to detect corruption.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use crate::{
 };
 
 impl Wal {
-    /// The segments that nothing is written to any more, oldest first.
+    /// The ids of the segments that are no longer written to, oldest first.
     #[must_use]
     pub fn closed_segments(&self) -> Vec<u64> {
         let state = self.shared().state.lock();
@@ -18,11 +18,11 @@ impl Wal {
         segments
     }
 
-    /// Reads one of the older segments by `disk`, and checks that every frame is there that the next one goes on from. Says how many bytes
-    /// it read; none where the segment has gone meanwhile.
+    /// Reads a closed segment through `disk` and verifies every frame up to the next segment. Returns the bytes read, or 0 if the
+    /// segment has been removed.
     ///
     /// # Errors
-    /// At the first frame that is not what was written, or where the disk refuses.
+    /// At the first corrupt frame, or on an I/O error.
     pub fn verify_segment(&self, segment: u64, disk: &dyn Disk) -> Result<u64, WalError> {
         let shared = self.shared();
         let is_closed = || self.closed_segments().contains(&segment);
@@ -34,7 +34,7 @@ impl Wal {
         let (path, next_path) = (segment_path(&shared.dir, segment), segment_path(&shared.dir, next));
         let result = recovery::verify_closed(disk, &shared.codec, (segment, &path), (next, &next_path));
         match result {
-            // Removed while it was looked at: nothing in it is needed.
+            // The segment was purged during the check, so it is no longer needed.
             Err(WalError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound && !is_closed() => Ok(0),
             result => result,
         }

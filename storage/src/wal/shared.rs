@@ -1,4 +1,4 @@
-//! What callers and the writer share: the view, the queue in front of the core, the first failure.
+//! State shared by callers and the writer: the view, the request queue and the first failure.
 
 use std::{
     io,
@@ -27,7 +27,6 @@ use crate::segment::{
 };
 use crate::workers::Wake;
 
-/// What callers and the writer share.
 pub(crate) struct Shared {
     pub(crate) state: Mutex<State>,
     pub(crate) codec: Arc<FrameCodec>,
@@ -35,7 +34,7 @@ pub(crate) struct Shared {
     pub(crate) allocator: Arc<SegmentAllocator>,
     pub(crate) has_work: Condvar,
     pub(crate) has_space: Condvar,
-    /// Wakes whoever writes, where that is no thread.
+    /// Wakes the writer in a simulation, where it is not a thread.
     pub(crate) wake: OnceLock<Wake>,
     counters: Counters,
     stopwatch: Stopwatch,
@@ -75,9 +74,9 @@ impl Shared {
         }
     }
 
-    /// Checks a request against the log, lets it be seen, and queues it.
+    /// Validates a request, applies it to the view, and queues it.
     pub(crate) fn submit(&self, operation: Operation, done: Completion) {
-        // A committed position is written with whatever comes next: nobody waits for it, and an older one is never wrong.
+        // A committed position is written with the next request: no caller waits for it, and a stale one is safe.
         let is_deferred = matches!(operation, Operation::Committed(_));
         let mut state = self.state.lock();
         match self.admit(&mut state, operation) {
@@ -115,7 +114,7 @@ impl Shared {
         Ok((records, op))
     }
 
-    /// Reads the last entry back into the cache, where a truncation has taken everything that was there.
+    /// Reloads the last entry into the cache if a truncation has emptied it.
     pub(crate) fn restore_last(&self, state: &mut State) -> io::Result<()> {
         let Some(last) = state.view.uncached_last() else { return Ok(()) };
         let mut read = Vec::new();
@@ -149,7 +148,7 @@ impl Shared {
         Ok(read)
     }
 
-    /// Adds the entries of one run that lie within `wanted`.
+    /// Appends to `read` the entries of `run` that are within `wanted`.
     fn read_run(&self, run: Run, segment: &LiveSegment, wanted: Range<u64>, read: &mut Vec<(u64, Bytes)>) -> io::Result<()> {
         let (id, offset) = (run.position.segment, run.position.offset);
         let path = segment_path(&self.dir, id);
@@ -163,7 +162,7 @@ impl Shared {
         for record in records {
             match record {
                 Record::Entry(index, payload) if wanted.contains(&index) => read.push((index, payload)),
-                // A truncation inside the frame takes back what stood before it.
+                // A truncation also applies to earlier entries in the same frame.
                 Record::Truncate(index) => {
                     let kept = read[before..].iter().filter(|(earlier, _)| *earlier < index).count();
                     read.truncate(before + kept);
@@ -175,7 +174,7 @@ impl Shared {
         if is_contiguous { Ok(()) } else { Err(damaged()) }
     }
 
-    /// Keeps the first error and answers with it.
+    /// Stores the error if it is the first, and returns the first error's message.
     pub(crate) fn record_failure(&self, error: &io::Error) -> String {
         let mut state = self.state.lock();
         let failure = state.failure.get_or_insert_with(|| {
@@ -255,7 +254,7 @@ fn validate(view: &View, operation: &Operation) -> io::Result<()> {
     }
 }
 
-/// What a read takes from where, all of one moment.
+/// Which entries a read takes from disk and which from the cache, captured under one lock.
 struct ReadPlan {
     on_disk: Vec<(Run, LiveSegment)>,
     disk_end: u64,

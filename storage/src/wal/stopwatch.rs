@@ -1,11 +1,11 @@
-//! How long writing takes: seen from outside while it goes on, because a disk that hangs never says so.
+//! Times writes so that other threads can observe one in progress, because a hung disk returns no error.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
     time::{Duration, Instant},
 };
 
-/// Times one write after the other. Any thread may look.
+/// Times one write at a time. Readable from any thread.
 pub(crate) struct Stopwatch {
     origin: Instant,
     /// Microseconds from the origin to the start of the write under way, plus one; 0 while there is none.
@@ -30,13 +30,13 @@ impl Stopwatch {
         result
     }
 
-    /// How long the write under way has taken so far.
+    /// The elapsed time of the current write, if any.
     pub(crate) fn elapsed(&self) -> Option<Duration> {
         let started = self.started_us.load(Relaxed).checked_sub(1)?;
         Some(Duration::from_micros(self.now_us().saturating_sub(started)))
     }
 
-    /// The longest since this was asked last.
+    /// Returns the longest write since the last call, including the current one.
     pub(crate) fn take_longest(&self) -> Duration {
         let completed = Duration::from_micros(self.longest_us.swap(0, Relaxed));
         completed.max(self.elapsed().unwrap_or_default())

@@ -1,7 +1,7 @@
-//! The log as its callers see it: the newest entries in memory, older ones by where their frames stand on disk.
+//! The log as callers see it: a cache of the newest entries, and an index of the frames on disk.
 //!
-//! Requests change the view when they are made; the index of frames changes when the writer has written them. Between the
-//! two, an entry is in the cache: an entry leaves the cache only after the frame index reflects its request and all before it.
+//! The view changes when a request is submitted, and the frame index when it has been written. An entry is evicted from the cache
+//! only after the frame index reflects its request and all earlier ones.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use super::records::Record;
 use crate::{disk::DiskFile, segment::appender::Position};
 
-/// Entries that stand one after the other in one frame.
+/// Consecutive entries in one frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Run {
     pub(crate) first: u64,
@@ -29,7 +29,7 @@ impl Run {
 
 struct CachedEntry {
     payload: Bytes,
-    /// The request that appended it.
+    /// The sequence number of the request that appended the entry.
     op: u64,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct View {
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
     pub(crate) segments: BTreeMap<u64, LiveSegment>,
-    /// The entries there are, nothing until the first one fixes where numbering starts.
+    /// The range of indexes in the log. `None` until the first entry or purge sets its start.
     entries: Option<std::ops::Range<u64>>,
     /// Invariant: holds the newest entries without a hole; the last entry is always among them.
     cache: VecDeque<CachedEntry>,
@@ -77,7 +77,7 @@ impl View {
         self.entries.as_ref().filter(|entries| !entries.is_empty()).map(|entries| entries.start)
     }
 
-    /// The index that the next entry must have, nothing while any will do.
+    /// The index that the next entry must have, or `None` if any is accepted.
     pub(crate) fn next_index(&self) -> Option<u64> {
         self.entries.as_ref().map(|entries| entries.end)
     }
@@ -103,7 +103,7 @@ impl View {
         self.cache.get(at).map(|cached| &cached.payload)
     }
 
-    /// Changes what callers see, when request `op` is made. The record was checked to fit.
+    /// Applies a record of request `op` at submission. The record must have been validated.
     pub(crate) fn apply(&mut self, record: &Record, op: u64) {
         match record {
             Record::Entry(index, payload) => {
@@ -144,20 +144,20 @@ impl View {
         }
     }
 
-    /// Puts the payload of the last entry back into the cache, after a truncation took everything that was there.
+    /// Puts the last entry back into the cache after a truncation has emptied it.
     pub(crate) fn restore_last(&mut self, payload: Bytes) {
         debug_assert!(self.cache.is_empty(), "only an empty cache misses the last entry");
         self.cache_bytes += payload.len();
         self.cache.push_back(CachedEntry { payload, op: self.written_op });
     }
 
-    /// Whether the last entry is missing from the cache.
+    /// The index of the last entry, if it is missing from the cache.
     pub(crate) fn uncached_last(&self) -> Option<u64> {
         let entries = self.entries.as_ref().filter(|entries| !entries.is_empty() && self.cache.is_empty())?;
         Some(entries.end - 1)
     }
 
-    /// Changes the index of frames, when a record of a frame has been written.
+    /// Updates the frame index for a record that has been written.
     pub(crate) fn index_record(&mut self, record: &WrittenRecord, position: Position) {
         match record {
             WrittenRecord::Entry(index) => match self.runs.back_mut() {
@@ -182,7 +182,7 @@ impl View {
         }
     }
 
-    /// Everything up to request `op` is reflected in the index of frames: older payloads may leave the memory.
+    /// Records that the frame index reflects all requests through `op`, and evicts entries beyond the cache limit.
     pub(crate) fn mark_written(&mut self, op: u64) {
         self.written_op = op;
         self.shrink_cache(self.cache_bytes_max);
@@ -216,7 +216,7 @@ impl View {
         self.runs(index.saturating_add(1), u64::MAX).next().map_or(0, |run| self.bytes_from(run.position))
     }
 
-    /// See [`super::Wal::last_beyond`].
+    /// See [`super::Wal::purge_index_for`].
     pub(crate) fn purge_index_for(&self, bytes: u64) -> Option<u64> {
         let beyond = self.runs.partition_point(|run| self.bytes_from(run.position) > bytes);
         Some(self.runs[beyond.checked_sub(1)?].end() - 1)
@@ -228,7 +228,7 @@ impl View {
         (closed + last.offset + u64::from(last.bytes)).saturating_sub(first.offset)
     }
 
-    /// Forgets the segments that hold no entry any more, the one being written excepted, and gives their numbers.
+    /// Drops the segments that no longer hold entries, except the tail, and returns their ids.
     pub(crate) fn release_segments(&mut self, tail_id: u64) -> Vec<u64> {
         let oldest = self.runs.front().map_or(tail_id, |run| run.position.segment.min(tail_id));
         let kept = self.segments.split_off(&oldest);
@@ -236,7 +236,7 @@ impl View {
     }
 }
 
-/// What the index of frames has to know of a record.
+/// The part of a record that the frame index needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum WrittenRecord {
     Entry(u64),

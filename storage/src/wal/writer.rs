@@ -1,4 +1,4 @@
-//! Who drains the queue: a thread, or a simulation step by step.
+//! Drains the request queue, on a thread or stepwise in a simulation.
 
 use std::{
     io,
@@ -22,7 +22,7 @@ pub struct WalDriver {
 }
 
 impl WalDriver {
-    /// Writes everything that is queued as one batch, and calls its callbacks. Says whether there was anything.
+    /// Writes all queued requests as one batch and runs their callbacks. Returns whether there were any.
     pub fn step(&mut self) -> bool {
         let batch = self.shared.take_queue();
         let any = !batch.is_empty();
@@ -30,7 +30,7 @@ impl WalDriver {
         any
     }
 
-    /// What the writer's thread does when the log has been idle for a while.
+    /// Writes a watermark frame, as the writer thread does when the log is idle.
     pub fn idle(&mut self) {
         self.core.write_watermark(&self.shared);
     }
@@ -43,7 +43,7 @@ impl WalDriver {
         let mut watermark_due = false;
         loop {
             let mut state = self.shared.state.lock();
-            // A committed position that came during the last write waits for the next entries, as one that comes later does.
+            // A committed position queued during the last write is also deferred until the next entries.
             if !state.closing && matches!(&state.queue[..], [only] if matches!(only.records[..], [Record::Committed(_)])) {
                 self.shared.has_work.wait_for(&mut state, IDLE_TIMEOUT);
             }
@@ -68,7 +68,7 @@ impl WalDriver {
     }
 }
 
-/// The queue outlives the writer: whatever ends the thread, a panic included, no caller is left waiting.
+/// Fails the queued requests when the writer thread exits, even by a panic, so that no caller is left waiting.
 struct ExitGuard(Arc<Shared>);
 
 impl Drop for ExitGuard {
@@ -82,16 +82,15 @@ impl Drop for ExitGuard {
     }
 }
 
-/// Who writes.
 enum Writer {
     Thread(JoinHandle<()>),
-    /// The simulation of this thread, step by step.
+    /// Stepped by this thread's simulation.
     Simulated(Arc<Mutex<WalDriver>>),
-    /// Whoever holds the driver; or nobody any more.
+    /// Stepped manually by the driver's owner, or already closed.
     Detached,
 }
 
-/// One log: dropped with its last handle, which ends the writer.
+/// The log behind all handles. Dropping it stops the writer.
 pub(crate) struct Inner {
     shared: Arc<Shared>,
     writer: Mutex<Writer>,
@@ -111,7 +110,7 @@ impl Inner {
         Ok(Inner { shared, writer, queue_bytes_max: options.queue_bytes_max, threaded: true })
     }
 
-    /// For the simulation of this thread to drive.
+    /// Creates a log that this thread's simulation steps.
     pub(crate) fn simulated(driver: WalDriver, options: &WalOptions) -> Inner {
         let shared = Arc::clone(&driver.shared);
         let driver = Arc::new(Mutex::new(driver));
@@ -122,7 +121,7 @@ impl Inner {
             }
         };
         if let Some(wake) = workers::register_step(Box::new(step)) {
-            // The log was made just now: nobody else has set it.
+            // The log is new, so `wake` is still unset.
             let _ = shared.wake.set(wake);
         }
         let writer = Mutex::new(Writer::Simulated(driver));
@@ -138,7 +137,7 @@ impl Inner {
         &self.shared
     }
 
-    /// Without a thread nobody would ever make room.
+    /// Blocks while the queue is full. Never blocks without a writer thread, since nothing would drain it.
     pub(crate) fn wait_for_space(&self) {
         let mut state = self.shared.state.lock();
         while self.threaded && state.queued_bytes > self.queue_bytes_max && state.failure.is_none() && !state.closing {
@@ -152,7 +151,7 @@ impl Inner {
         let writer = std::mem::replace(&mut *self.writer.lock(), Writer::Detached);
         match writer {
             Writer::Thread(writer) if writer.thread().id() != thread::current().id() => {
-                // A panic of the writer has been printed and latched.
+                // A writer panic has already been printed and recorded.
                 let _ = writer.join();
                 self.shared.allocator.stop();
             }

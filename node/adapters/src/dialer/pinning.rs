@@ -11,7 +11,7 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 #[derive(Debug)]
 pub(super) struct PinningVerifier {
     pub(super) pinned: Vec<CertificateDer<'static>>,
-    /// Pins the CAs instead: what they have signed needs no matching name either.
+    /// Also accepts any certificate signed by a trusted CA, even if its name does not match.
     pub(super) accepts_any_name: bool,
     pub(super) webpki: Arc<WebPkiServerVerifier>,
 }

@@ -1,32 +1,33 @@
-//! Filters that an administrator has written (RFC 4515), with names in them that stand for somebody: `(uid={{.Username}})`.
+//! Parses LDAP filter templates (RFC 4515), such as `(uid={{.Username}})`.
 //!
-//! The text is read before anybody is put into it, and a filter is sent by its parts. So no name needs escapes, and none can change the filter.
+//! Variables are substituted after the structure is parsed, and the filter is sent as a tree. So user names need no escaping and
+//! cannot inject filter syntax.
 
 use ldap3_proto::LdapFilter;
 use ldap3_proto::proto::{LdapMatchingRuleAssertion, LdapSubstringFilter};
 
 use super::names::parse_hex_byte;
 
-/// Most filters within filters.
+/// Maximum nesting depth.
 const DEPTH_MAX: usize = 32;
 
-/// What the names in a filter stand for.
+/// Template variables and their values.
 type Variables<'a> = &'a [(&'a str, &'a str)];
 
-/// Refuses a text with a name in it that is none of these. Whether it is a filter shows when it is used.
+/// Rejects template variables that are not in `known`. The filter syntax is checked only on use.
 pub(super) fn check(text: &str, known: &[&str]) -> Result<(), String> {
     let variables: Vec<_> = known.iter().map(|name| (*name, "")).collect();
     substitute(text, &variables).map(drop)
 }
 
-/// The filter that a text means for somebody.
+/// Parses a filter template and substitutes its variables.
 pub(super) fn parse_filter(text: &str, variables: Variables<'_>) -> Result<LdapFilter, String> {
     let mut parser = Parser { rest: text.trim(), variables };
     let found = parser.filter(DEPTH_MAX)?;
     if parser.rest.is_empty() { Ok(found) } else { Err(format!("unexpected {:?} after the end of the filter", parser.rest)) }
 }
 
-/// A text with what its names stand for.
+/// Replaces the template variables in `text` with their values.
 fn substitute(text: &str, variables: Variables<'_>) -> Result<String, String> {
     let (mut output, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("{{") {
@@ -90,7 +91,7 @@ impl Parser<'_> {
         let left = substitute(template, self.variables)?;
         let is_attribute = left.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.;:".contains(&byte));
         if left.is_empty() || !is_attribute {
-            // Not with what somebody calls himself in it: people type passwords there.
+            // Quote the template, not the user name: people type passwords into that field by mistake.
             return Err(format!("{template:?} is not a valid attribute name"));
         }
         let text = |value: &str| substitute(&unescape(value)?, self.variables);
@@ -112,7 +113,7 @@ impl Parser<'_> {
     }
 }
 
-/// A rule by which values are compared: `member:1.2.840.113556.1.4.1941:`.
+/// Parses an extensible match, such as `member:1.2.840.113556.1.4.1941:`.
 fn extensible_match(left: &str, match_value: String) -> LdapMatchingRuleAssertion {
     let mut parts = left.split(':');
     let type_ = parts.next().filter(|kind| !kind.is_empty()).map(str::to_owned);
@@ -121,7 +122,7 @@ fn extensible_match(left: &str, match_value: String) -> LdapMatchingRuleAssertio
     LdapMatchingRuleAssertion { matching_rule, type_, match_value, dn_attributes: !dn.is_empty() }
 }
 
-/// A value without its escapes: `\2a` is `*`.
+/// Decodes hexadecimal escapes: `\2a` becomes `*`.
 fn unescape(value: &str) -> Result<String, String> {
     let mut parts = value.split('\\');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();

@@ -1,6 +1,6 @@
-//! Names in a directory: distinguished names (RFC 4514), and the ids of Active Directory.
+//! Distinguished names (DNs, RFC 4514) and Active Directory security identifiers (SIDs).
 
-/// A value as a part of a distinguished name, whatever signs it has.
+/// Escapes an attribute value for use in a DN.
 pub(super) fn escape(value: &str) -> String {
     let last = value.len().saturating_sub(1);
     let mut output = String::with_capacity(value.len());
@@ -15,18 +15,18 @@ pub(super) fn escape(value: &str) -> String {
     output
 }
 
-/// The common name in a distinguished name. What has none, or is no distinguished name, is the name itself.
+/// Returns the first `cn` of a DN, or `name` itself if it has none or is not a DN.
 pub(super) fn common_name(name: &str) -> String {
     let found = parse_dn(name).into_iter().flatten().find(|(kind, _)| kind.eq_ignore_ascii_case("cn"));
     found.map_or_else(|| name.to_owned(), |(_, value)| value)
 }
 
-/// What tells an entry from others in the same place: `ana` in `uid=ana,ou=people`.
+/// Returns the value of the first component: `ana` in `uid=ana,ou=people`.
 pub(super) fn rdn_value(name: &str) -> Option<String> {
     parse_dn(name)?.into_iter().next().map(|(_, value)| value)
 }
 
-/// The parts of a distinguished name, each with its type; `None` where a text is none.
+/// Splits a DN into attribute types and values. Returns `None` if it is not a valid DN.
 fn parse_dn(name: &str) -> Option<Vec<(&str, String)>> {
     let mut parts = Vec::new();
     let (mut begin, mut is_escaped) = (0, false);
@@ -48,7 +48,7 @@ fn parse_dn(name: &str) -> Option<Vec<(&str, String)>> {
     Some(parts)
 }
 
-/// A value without its escapes: `\,` or `\2c`.
+/// Decodes escapes such as `\,` and `\2c`.
 fn unescape(value: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(value.len());
     let mut rest = value.as_bytes();
@@ -68,14 +68,14 @@ fn unescape(value: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// The byte that two hexadecimal digits stand for.
+/// Parses two hexadecimal digits.
 pub(super) fn parse_hex_byte(digits: &[u8]) -> Option<u8> {
     let digit = |byte: &u8| char::from(*byte).to_digit(16);
     let [high, low] = digits else { return None };
     u8::try_from(digit(high)? * 16 + digit(low)?).ok()
 }
 
-/// The id of a group in Active Directory, as text: `S-1-5-32-544`.
+/// Formats a binary SID as text: `S-1-5-32-544`.
 pub(super) fn format_sid(bytes: &[u8]) -> Option<String> {
     let (head, parts) = bytes.split_at_checked(8)?;
     let authority = head[2..].iter().fold(0_u64, |number, byte| (number << 8) | u64::from(*byte));

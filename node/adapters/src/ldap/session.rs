@@ -1,4 +1,4 @@
-//! One session on one server of a directory.
+//! A connection to one LDAP server.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -16,61 +16,60 @@ use tokio_util::codec::{Decoder as _, Encoder as _};
 use crate::TargetError;
 use crate::dialer::{Dialer, Duplex};
 
-/// An attribute that no entry has (RFC 4511): the entry is wanted without any.
+/// The selector that requests no attributes (RFC 4511).
 pub(super) const NO_ATTRS: &str = "1.1";
-/// Ends the error of a bind that the server was too busy to check.
+/// The suffix of the error for a bind that the server was too busy to check.
 pub(super) const BUSY_ADVICE: &str = "check the load of the LDAP server";
-/// What begins TLS on a connection that has none.
 const START_TLS_OID: &str = "1.3.6.1.4.1.1466.20037";
-/// Largest message of a server, in bytes: an entry with the attributes that are wanted.
+/// Maximum size of a server message, such as an entry with the requested attributes.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
-/// Most bytes that a server sends in one session, whatever they are about.
+/// Maximum total bytes received in one session.
 const SESSION_BYTES_MAX: usize = 4 << 20;
-/// Most entries that one search brings.
+/// Maximum number of entries from one search.
 const ENTRIES_MAX: usize = 1_000;
-/// Most bytes of its own words that a server gets into a log by one answer.
+/// Maximum length of a server's diagnostic message in errors and logs.
 const DIAGNOSTIC_BYTES_MAX: usize = 200;
-/// How much is read at once.
+/// Buffer space reserved for each read.
 const READ_BYTES: usize = 8 << 10;
 
-/// The way to a server.
+/// The address and TLS settings of one server.
 pub(super) struct Server {
     pub(super) dialer: Dialer,
-    /// Whether TLS begins after the first words.
+    /// Whether to upgrade the connection with StartTLS.
     pub(super) starttls: bool,
 }
 
 /// A search for entries.
 pub(super) struct Search<'a> {
     pub(super) base: &'a str,
-    /// Whether it is about that entry alone, and not about all below it.
+    /// Whether to search only the base entry instead of its subtree.
     pub(super) is_base_only: bool,
     pub(super) filter: LdapFilter,
     /// One attribute, or several with spaces between them.
     pub(super) attribute: &'a str,
-    /// How many entries are wanted; 0: all.
+    /// Maximum number of entries; 0 means no limit.
     pub(super) size_limit: i32,
     pub(super) aliases: LdapDerefAliases,
-    /// How many entries come at once; 0: all.
+    /// 0 disables paging.
     pub(super) page_size: u32,
 }
 
-/// A session. It ends when it is dropped.
+/// An LDAP connection, closed on drop.
 pub(super) struct Session<S = Box<dyn Duplex>> {
     stream: S,
     codec: LdapCodec,
-    /// What has come and was not read yet.
+    /// Received bytes that are not decoded yet.
     unread: BytesMut,
-    /// How many bytes may still come.
+    /// How many more bytes the server may send.
     bytes_left: usize,
-    /// The number of the last question.
+    /// The message id of the last request.
     last_id: i32,
     request_timeout: Duration,
     server: String,
 }
 
 impl Session {
-    /// A session as nobody in particular, under TLS unless the way has none.
+    /// Opens an anonymous session, with TLS if `endpoint` uses it.
     pub(super) async fn open(endpoint: &Server, request_timeout: Duration) -> Result<Session, TargetError> {
         let (mut stream, server) = (endpoint.dialer.dial().await?, endpoint.dialer.to_string());
         if endpoint.starttls {
@@ -79,7 +78,8 @@ impl Session {
         Ok(Session::new(endpoint.dialer.wrap_tls(stream).await?, request_timeout, server))
     }
 
-    /// Whether the password is that of an entry. No entry and no password would be nobody in particular, whom servers let in.
+    /// Binds as `dn` and returns whether the password was accepted. An empty DN or password fails, because servers accept it as
+    /// an anonymous bind.
     pub(super) async fn try_bind(&mut self, dn: &str, password: &str) -> Result<bool, TargetError> {
         if dn.is_empty() || password.is_empty() {
             return Ok(false);
@@ -114,8 +114,8 @@ impl Session {
         }
     }
 
-    /// The entries that are found. The one below which they are has to be there: some directories say that it is not, if the one who asks may not see
-    /// it. Somebody without his groups would lack what they deny.
+    /// Returns the matching entries. A subtree search fails if its base is missing: some servers report that when access is
+    /// denied, and an empty group list would bypass the groups' deny rules.
     pub(super) async fn search(&mut self, search: Search<'_>) -> Result<Vec<LdapSearchResultEntry>, TargetError> {
         let (mut found, mut cookie) = (Vec::new(), Vec::new());
         loop {
@@ -126,7 +126,7 @@ impl Session {
                 let message = self.receive(id).await?;
                 match message.op {
                     LdapOp::SearchResultEntry(entry) => found.push(entry),
-                    // Other servers are not asked: nobody has named them.
+                    // Referrals are not followed, because those servers are not configured.
                     LdapOp::SearchResultReference(_) | LdapOp::IntermediateResponse(_) => {}
                     LdapOp::SearchResultDone(result) => break (result, message.ctrl),
                     _ => return Err(self.protocol_error()),
@@ -141,13 +141,13 @@ impl Session {
             match result.code {
                 LdapResultCode::Success => {}
                 LdapResultCode::NoSuchObject if search.is_base_only => return Ok(Vec::new()),
-                // Active Directory refers to another domain of the forest, which is not asked. The SID stands in for the group's name, so that
-                // the user does not lose what the group denies.
+                // Active Directory refers to another domain of the forest, which is not queried. Use the SID as the group's name,
+                // so that its deny rules can still apply.
                 LdapResultCode::Referral if search.is_base_only && search.base.starts_with("<SID=") => {
                     let dn = search.base.trim_start_matches("<SID=").trim_end_matches('>').to_owned();
                     return Ok(vec![LdapSearchResultEntry { dn, attributes: Vec::new() }]);
                 }
-                // One entry alone may be the first of several that fit.
+                // A truncated result with a single entry would look like a unique match, so it is an error.
                 LdapResultCode::SizeLimitExceeded if search.size_limit > 0 && found.len() > 1 => return Ok(found),
                 _ => return Err(self.refused("complete the user search", &result)),
             }
@@ -180,7 +180,7 @@ impl<S: Duplex> Session<S> {
         Ok(self.last_id)
     }
 
-    /// The next message that answers a question.
+    /// Waits for the next response to request `id`, with a timeout.
     async fn receive(&mut self, id: i32) -> Result<LdapMsg, TargetError> {
         let timed_out = format!("no answer in {} seconds", self.request_timeout.as_secs());
         match tokio::time::timeout(self.request_timeout, self.read_message(id)).await {
@@ -193,7 +193,7 @@ impl<S: Duplex> Session<S> {
         loop {
             match self.codec.decode(&mut self.unread) {
                 Ok(Some(message)) if message.msgid == id => return Ok(message),
-                // By this the server says that it ends the connection.
+                // Message id 0 is the server's notice of disconnection.
                 Ok(Some(message)) if message.msgid == 0 => return Err(self.unavailable(&"the server closed the connection")),
                 Ok(Some(_)) => continue,
                 Ok(None) => {}
@@ -222,21 +222,21 @@ impl<S: Duplex> Session<S> {
 }
 
 impl Session<TcpStream> {
-    /// The connection, on which the server waits for TLS.
+    /// Sends StartTLS, and returns the stream, ready for the handshake.
     async fn start_tls(mut self) -> Result<TcpStream, TargetError> {
         let operation = LdapOp::ExtendedRequest(LdapExtendedRequest { name: START_TLS_OID.to_owned(), value: None });
         match self.call(operation).await?.op {
             LdapOp::ExtendedResponse(response) if response.res.code != LdapResultCode::Success => {
                 Err(self.refused("support StartTLS, and passwords are never sent unencrypted", &response.res))
             }
-            // Somebody on the way could have sent what comes too early, to be taken for what the server says under TLS.
+            // Data that arrives before the handshake could have been injected, to pass for a TLS-protected response.
             LdapOp::ExtendedResponse(_) if self.unread.is_empty() => Ok(self.stream),
             _ => Err(self.protocol_error()),
         }
     }
 }
 
-/// What a server says to its answer, as far as it is for the log of a node.
+/// The server's diagnostic message, truncated for logging.
 fn diagnostic(response: &LdapResult) -> &str {
     &response.message[..response.message.floor_char_boundary(DIAGNOSTIC_BYTES_MAX)]
 }
@@ -254,12 +254,12 @@ fn search_request(search: &Search<'_>) -> LdapOp {
     })
 }
 
-/// What the server wants to be shown for more entries; empty where there are none.
+/// Extracts the paging cookie, which is empty after the last page.
 fn page_cookie(control: LdapControl) -> Option<Vec<u8>> {
     if let LdapControl::SimplePagedResults { cookie, .. } = control { Some(cookie) } else { None }
 }
 
-/// The texts that an entry has for an attribute.
+/// Returns the entry's UTF-8 values for `attribute`.
 pub(super) fn values(entry: &LdapSearchResultEntry, attribute: &str) -> Vec<String> {
     let matches = entry.attributes.iter().filter(|attr| attr.atype.eq_ignore_ascii_case(attribute));
     matches.flat_map(|attr| &attr.vals).filter_map(|value| String::from_utf8(value.clone()).ok()).collect()

@@ -1,12 +1,12 @@
-//! Who somebody is in a directory, and what he is called here.
+//! Finds a user's LDAP entry and canonical name.
 //!
 //! Invariants:
-//! - **One person has one name.** Directories take many spellings for the same: another case, signs that nobody sees. Settings may also find him by
-//!   several attributes. With another name he would be somebody else here, whom nobody has disabled or denied anything.
-//! - **Two people never have the same.** Settings may name them by an attribute that several share, such as the common name.
+//! - **One user has one name.** Directories ignore case and some invisible characters, and a filter may match several attributes.
+//!   A second name would be a separate principal, which bypasses deny rules and a disabled account.
+//! - **Two users never share a name**, even if the configured attribute, such as the common name, is not unique.
 //!
-//! That name is the one by which they log in. What somebody has written of `ana` is about whoever logs in as `ana`, and not about whoever calls
-//! himself so in another attribute.
+//! The canonical name is the login name. Rules for `ana` apply to the user who logs in as `ana`, not to one with that value in
+//! another attribute.
 
 use ldap3_proto::LdapFilter;
 
@@ -15,36 +15,37 @@ use super::session::{self, Session};
 use super::{Directory, USER_ATTR, USERNAME};
 use crate::TargetError;
 
-/// The attribute by which Active Directory finds somebody by his name and domain.
+/// Active Directory's attribute for `name@domain`.
 const PRINCIPAL: &str = "userPrincipalName";
-/// A name that no filter has itself.
+/// A user name that does not occur literally in a filter.
 const PLACEHOLDER: &str = "\0";
 
-/// Somebody as his directory has him.
+/// A user's entry and names.
 pub(super) struct UserEntry {
-    /// His distinguished name.
+    /// The distinguished name.
     pub(super) dn: String,
-    /// His only name here.
+    /// The canonical name in Holdfast.
     pub(super) name: String,
-    /// The name by which aliases of Vault know him.
+    /// The name in Vault's entity aliases.
     pub(super) alias: String,
-    /// The name by which groups may list him.
+    /// The value of `{{.Username}}` in the group filter.
     pub(super) member_name: String,
 }
 
 impl Directory {
-    /// The distinguished name of the only one whom the directory finds by this name. `None` where it finds nobody, or several.
+    /// Searches for the user's DN. Returns `None` unless exactly one entry matches.
     pub(super) async fn find_dn(&self, session: &mut Session, name: &str) -> Result<Option<String>, TargetError> {
         self.bind_for_search(session).await?;
         let mut entries = session.search(self.subtree(&self.user_dn, self.filter_for(name)?, session::NO_ATTRS, 2)).await?;
-        // Servers let in whoever binds as nobody, whatever password he shows.
+        // Servers accept a bind with an empty DN as anonymous, whatever the password.
         Ok(entries.pop().map(|entry| entry.dn).filter(|entry| entries.is_empty() && !entry.is_empty()))
     }
 
-    /// What somebody is called who was found by `written`: what he has for the attribute by which people log in.
+    /// Resolves the canonical name of the user found by `input`: a unique value of a login attribute, or else the DN.
     pub(super) async fn resolve_user(&self, session: &mut Session, dn: String, input: &str) -> Result<UserEntry, TargetError> {
         let mut attributes = attributes_with(&self.filter_for(PLACEHOLDER)?, &self.with_domain(PLACEHOLDER));
-        // `userattr` comes first if people log in by it. It is the only one if `userfilter` asks for no attribute that is equal to the name.
+        // Prefer `userattr` if the filter matches on it. It is the only candidate if `userfilter` has no equality match on the
+        // name.
         attributes.sort_by_key(|attribute| !attribute.eq_ignore_ascii_case(&self.user_attr));
         attributes.push(self.user_attr.clone());
         for attribute in attributes {
@@ -55,21 +56,21 @@ impl Directory {
         Ok(UserEntry { name: dn.clone(), alias: dn.clone(), member_name: input.to_owned(), dn })
     }
 
-    /// What somebody has for an attribute, if nobody else is called so.
+    /// Returns the entry's value for `attribute`, if it identifies no other user.
     async fn unique_value(&self, session: &mut Session, entry: &str, attribute: &str) -> Result<Option<String>, TargetError> {
         let found = session.search(self.base_search(entry, attribute)).await?;
         let values = found.first().map(|entry| session::values(entry, attribute)).unwrap_or_default();
         let value = match values.as_slice() {
             [only] => Some(only.clone()),
-            // Of several it is the one in his distinguished name.
+            // Among several values, use the one in the DN.
             several => rdn_value(entry).filter(|value| several.contains(value)),
         };
-        // What looks like a distinguished name may be that of somebody else.
+        // A value that parses as a DN could be another user's DN.
         let value = value.map(|value| self.without_domain(value)).filter(|value| !value.is_empty() && rdn_value(value).is_none());
         let Some(value) = value else { return Ok(None) };
         let is_unique = match self.matches_only(session, self.filter_for(&value)?, entry).await? {
             Some(is_unique) => is_unique,
-            // A name by which nobody logs in is his if nobody else has it.
+            // The value is not a login name, so it is enough that no other entry has it.
             None => {
                 let filter = LdapFilter::Equality(attribute.to_owned(), value.clone());
                 self.matches_only(session, filter, entry).await? == Some(true)
@@ -78,7 +79,7 @@ impl Directory {
         Ok(is_unique.then_some(value))
     }
 
-    /// Whether this entry alone is found. `None`: nothing is.
+    /// Whether `filter` matches only `dn`. Returns `None` if it matches nothing.
     async fn matches_only(&self, session: &mut Session, filter: LdapFilter, dn: &str) -> Result<Option<bool>, TargetError> {
         let found = session.search(self.subtree(&self.user_dn, filter, session::NO_ATTRS, 2)).await?;
         Ok(match found.as_slice() {
@@ -88,18 +89,18 @@ impl Directory {
         })
     }
 
-    /// What finds people who call themselves so.
+    /// Builds the user search filter for `name`.
     fn filter_for(&self, name: &str) -> Result<LdapFilter, TargetError> {
         let attribute = if self.upn_domain.is_empty() { self.user_attr.as_str() } else { PRINCIPAL };
         self.filter(&self.user_filter, &[(USER_ATTR, attribute), (USERNAME, self.with_domain(name).as_str())])
     }
 
-    /// A name as the directory has it.
+    /// Appends the UPN domain, if one is configured.
     fn with_domain(&self, name: &str) -> String {
         if self.upn_domain.is_empty() { name.to_owned() } else { format!("{name}@{}", self.upn_domain) }
     }
 
-    /// The name that the directory has so.
+    /// Strips the configured UPN domain.
     fn without_domain(&self, qualified: String) -> String {
         match qualified.rsplit_once('@') {
             Some((name, domain)) if !self.upn_domain.is_empty() && domain.eq_ignore_ascii_case(&self.upn_domain) => {
@@ -109,7 +110,7 @@ impl Directory {
         }
     }
 
-    /// As whom somebody binds whom nobody looks for.
+    /// Returns the DN or UPN for a direct bind, without a search.
     pub(super) fn bind_name(&self, name: &str) -> String {
         if self.upn_domain.is_empty() {
             return format!("{}={},{}", self.user_attr, escape(name), self.user_dn);
@@ -118,7 +119,8 @@ impl Directory {
         if name.contains(char::is_control) { self.with_domain(&escape(name)) } else { self.with_domain(name) }
     }
 
-    /// Somebody who has bound so. `None` where the directory does not say how his name is written, and there are many ways.
+    /// Resolves the user after a direct bind. Returns `None` if the directory does not reveal the canonical name and the spelling
+    /// is ambiguous.
     pub(super) async fn resolve_bound_user(&self, session: &mut Session, name: &str) -> Result<Option<UserEntry>, TargetError> {
         let (dn, canonical) = if self.upn_domain.is_empty() {
             self.lookup_by_dn(session, name).await?
@@ -134,7 +136,7 @@ impl Directory {
         }))
     }
 
-    /// The entry and the name of somebody whose entry follows from his name. Not everybody may read his own.
+    /// Looks up the DN and canonical name after a bind by DN. Users may lack permission to read their own entry.
     async fn lookup_by_dn(&self, session: &mut Session, name: &str) -> Result<(String, Option<String>), TargetError> {
         let dn = self.bind_name(name);
         let found = match session.search(self.base_search(&dn, session::NO_ATTRS)).await {
@@ -147,8 +149,8 @@ impl Directory {
         })
     }
 
-    /// The entry and the name of somebody who has bound by his name and domain. Active Directory takes two such names for one person, and finds him
-    /// by one of them.
+    /// Looks up the DN and canonical name after a bind by UPN. Active Directory accepts two UPNs for a user, but a search finds
+    /// only one of them.
     async fn lookup_by_upn(&self, session: &mut Session, name: &str) -> Result<(String, Option<String>), TargetError> {
         let filter = LdapFilter::Equality(PRINCIPAL.to_owned(), self.with_domain(name));
         let found = session.search(self.subtree(&self.user_dn, filter, PRINCIPAL, 2)).await?;
@@ -164,7 +166,7 @@ impl Directory {
     }
 }
 
-/// The attributes that have to have this value, in the order of the filter.
+/// Returns the attributes that the filter compares with `value` for equality, in order.
 fn attributes_with(filter: &LdapFilter, value: &str) -> Vec<String> {
     match filter {
         LdapFilter::And(children) | LdapFilter::Or(children) => {
@@ -175,7 +177,7 @@ fn attributes_with(filter: &LdapFilter, value: &str) -> Vec<String> {
     }
 }
 
-/// Whether a directory takes no other name in small letters for the same.
+/// Whether lowercasing is enough to canonicalize the name: it is printable ASCII without repeated spaces.
 fn is_plain(name: &str) -> bool {
     name.bytes().all(|byte| (b' '..=b'~').contains(&byte)) && !name.contains("  ")
 }

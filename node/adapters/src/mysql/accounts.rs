@@ -40,7 +40,7 @@ const OPTIONS: [(&str, &str); 13] = [
 const EXPIRY: &str = "PASSWORD EXPIRE";
 const HISTORY: [&str; 2] = ["PASSWORD HISTORY", "PASSWORD REUSE INTERVAL"];
 
-/// One account of a user: a user has one for each pattern of hosts that it comes from.
+/// A MySQL account. A user has one for each host pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Account {
     user: String,
@@ -48,7 +48,7 @@ pub(super) struct Account {
     pub(super) auth_methods: Vec<AuthMethod>,
     /// Values of `OPTIONS`, as far as the server shows them.
     options: BTreeMap<&'static str, String>,
-    /// The role that it works with, in MySQL.
+    /// The default role (MySQL only).
     pub(super) default_role: Option<String>,
     pub(super) is_locked: bool,
 }
@@ -67,7 +67,7 @@ impl Account {
     }
 
     pub(super) fn parse(user: &str, host: &str, statement: &str) -> Account {
-        // The first word that is in no quotes ends the name.
+        // The account name ends at the first unquoted space.
         let options = statement
             .strip_prefix("CREATE USER ")
             .and_then(|statement| split_once(statement, " "))
@@ -89,7 +89,7 @@ impl Account {
         }
     }
 
-    /// The same for another user.
+    /// Returns a copy for another user, without the default role.
     pub(super) fn with_user(&self, user: &str) -> Account {
         Account { user: user.to_owned(), default_role: None, ..self.clone() }
     }
@@ -100,13 +100,13 @@ impl Account {
         self
     }
 
-    /// The clauses that give the account `from` the options of this one; empty if they are equal. `None` stands for a new account.
+    /// Returns the clauses that give `from` this account's options; empty if they are equal. `None` means a new account.
     pub(super) fn options_from(&self, from: Option<&Account>) -> String {
         let (mut clauses, mut has_limits) = (String::new(), false);
         for (option, reset) in OPTIONS {
             let wanted = self.options.get(option).map_or(reset, String::as_str);
             let current = from.and_then(|from| from.options.get(option)).map_or(reset, String::as_str);
-            // `PASSWORD EXPIRE` alone is no policy: it says that the current password has expired.
+            // A bare `PASSWORD EXPIRE` is not a policy: it means that the current password has expired.
             if wanted == current || (option == EXPIRY && wanted.is_empty()) {
                 continue;
             }
@@ -127,7 +127,7 @@ impl Account {
         quote_account(&self.user, &self.host)
     }
 
-    /// Whether it had a password, and nobody logs in by that any more. A role of MySQL is locked, too, and never had one.
+    /// Whether the account is locked and has a password. MySQL roles are locked too, but have no password.
     pub(super) fn is_locked_user(&self) -> bool {
         self.is_locked && self.auth_methods.iter().any(AuthMethod::is_set)
     }
@@ -138,7 +138,7 @@ impl Account {
 }
 
 impl fmt::Display for Account {
-    /// As people write it: backticks are for statements.
+    /// Uses single quotes, for messages. Statements use backticks.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "'{}'@'{}'", self.user, self.host)
     }

@@ -1,4 +1,4 @@
-//! Rights as `SHOW GRANTS` lists them, and what makes those of one account equal to those of another.
+//! Parses `SHOW GRANTS`, and computes the statements that make two accounts' privileges equal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,16 +7,16 @@ use super::quoting::{split, split_once};
 const GRANT_OPTION: &str = "GRANT OPTION";
 const GLOBAL_SCOPE: &str = "*.*";
 
-/// What an account may do.
+/// The privileges and roles of an account.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Grants {
-    /// Rights by what they are about, as the server writes both.
+    /// Privileges by object, both in the server's notation.
     privileges: BTreeMap<String, BTreeSet<String>>,
-    /// Roles, and whether they may be handed on.
+    /// Roles, and whether each has the admin option.
     roles: BTreeMap<String, bool>,
-    /// The role that sessions work with.
+    /// The role that is active at login.
     pub(super) default_role: Option<String>,
-    /// Rights that are taken out of broader ones. They are not handed on.
+    /// Partial revokes cannot be copied to another account.
     pub(super) has_partial_revokes: bool,
 }
 
@@ -37,7 +37,7 @@ impl Grants {
             split_once(grantee, " WITH GRANT OPTION").is_some() || split_once(grantee, " WITH ADMIN OPTION").is_some();
         match split_once(granted, " ON ") {
             None => self.roles.extend(split(granted, ",").into_iter().map(|role| (role.to_owned(), is_grantable))),
-            // Who may log in as whom is no right of an application.
+            // Proxy grants are not application privileges.
             Some(("PROXY", _)) => {}
             Some((privileges, object)) => {
                 let privileges = split(privileges, ",")
@@ -52,7 +52,7 @@ impl Grants {
         }
     }
 
-    /// Whether the account has this right over the whole server.
+    /// Whether the account has this global privilege.
     pub(super) fn has(&self, privilege: &str) -> bool {
         self.has_on(privilege, GLOBAL_SCOPE)
     }
@@ -69,16 +69,17 @@ impl Grants {
         self.roles.keys().map(String::as_str)
     }
 
-    /// The statements that turn these rights of `account` into `wanted`. Rights that are equal already are not touched: somebody may be using them.
+    /// Returns the statements that change `account` from these grants to `wanted`. Matching grants are untouched, because they
+    /// may be in use.
     pub(super) fn changes_to(&self, wanted: &Grants, account: &str) -> Vec<String> {
         let mut changes = Vec::new();
         let none = BTreeSet::new();
         for object in self.privileges.keys().chain(wanted.privileges.keys()).collect::<BTreeSet<_>>() {
             let (current, desired) =
                 (self.privileges.get(object).unwrap_or(&none), wanted.privileges.get(object).unwrap_or(&none));
-            // One by one: the server takes some of them only alone.
+            // One statement each: some privileges cannot be combined with others.
             changes.extend(current.difference(desired).map(|privilege| format!("REVOKE {privilege} ON {object} FROM {account}")));
-            // To revoke a broad right takes the narrow ones with it: all are given again.
+            // Revoking a broad privilege also revokes the narrower ones, so grant all again.
             if current != desired && !desired.is_empty() {
                 changes.push(grant_sql(desired, object, account));
             }

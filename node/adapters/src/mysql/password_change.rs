@@ -74,14 +74,16 @@ impl Session {
         // After a failed change of its own account, MySQL treats the session as if its password had expired.
         *self = server.connect().await?;
         let dialer = &server.dialer;
-        // Generated passwords are never in the history. So this is a repeated call, or a failed rotation that is being undone.
+        // The password history rejected the password. A newly generated one is never in the history, so this is a retry, or the
+        // rollback of a failed rotation.
         if Session::open(dialer, login, "").await.is_ok() {
             self.execute(&format!("{}ALTER USER {discards}", self.deadline_guard()), "discard secondary passwords").await?;
             if Session::open(dialer, login, "").await.is_ok() {
                 return Ok(());
             }
         }
-        // Clients hold this password and would stay locked out. The history is suspended for this one statement, which clears it.
+        // Clients use this password and would stay locked out, so it must be set. Disable the password history for this one
+        // statement, which also clears the history.
         let restore: String =
             accounts.iter().map(|account| format!("; ALTER USER {}{}", account.name(), account.history_options())).collect();
         let suspended =
@@ -105,7 +107,8 @@ impl Session {
             return Ok(());
         }
         match self.query_raw("DO 0; /*!80014 ALTER USER USER() DISCARD OLD PASSWORD */").await {
-            // It takes APPLICATION_PASSWORD_ADMIN. Without that, the end of the rotation notices if the old password still works.
+            // Discarding requires APPLICATION_PASSWORD_ADMIN. Without it, the rotation's final step detects whether the old
+            // password still works.
             Err(Error::Server(refused)) if NOT_ALLOWED.contains(&refused.code) => Ok(()),
             Err(error) => {
                 Err(TargetError::Unavailable(self.classify_error("discard a secondary password", &error).await.to_string()))
@@ -121,7 +124,8 @@ impl Session {
         }
     }
 
-    /// Runs the statement that `write` builds for a password: hashed, or plain if the server insists on validating it.
+    /// Runs the statement from `build_sql` with a hashed password, then with a plain one if the server must validate it or
+    /// rejects the hash.
     async fn write_password(
         &mut self,
         login: &Login,

@@ -1,4 +1,4 @@
-//! Ways to log in to MySQL and MariaDB, and what stands for a password in them.
+//! Authentication methods and password hashes of MySQL and MariaDB.
 
 use curve25519_dalek::EdwardsPoint;
 use data_encoding::{BASE64_NOPAD, HEXUPPER};
@@ -7,18 +7,18 @@ use sha2::{Digest as _, Sha512};
 
 use super::quoting::{literal, split, split_once};
 
-/// Ways by a password, for which each server has a plugin.
+/// Password authentication plugins.
 const NATIVE: &str = "mysql_native_password";
 const ED25519: &str = "ed25519";
 /// The driver cannot log in with this one, so a new password could not be verified.
 pub(super) const PARSEC: &str = "parsec";
 const PASSWORD_PLUGINS: [&str; 5] = [NATIVE, ED25519, "caching_sha2_password", "sha256_password", PARSEC];
 
-/// One way of an account to log in.
+/// One authentication method of an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AuthMethod {
     plugin: String,
-    /// What the server compares with, quoted as it showed it.
+    /// The stored authentication string, quoted as the server printed it.
     auth_string: Option<String>,
 }
 
@@ -27,17 +27,17 @@ pub(super) struct AuthMethod {
 pub(super) enum PasswordForm {
     /// As its hash.
     Hashed,
-    /// As it is, because the server wants to judge it.
+    /// In plaintext, so that the server can validate it.
     Plain,
 }
 
 impl AuthMethod {
-    /// The way that each client of MariaDB knows.
+    /// `mysql_native_password`, which every MariaDB client supports.
     pub(super) fn native() -> AuthMethod {
         AuthMethod { plugin: NATIVE.to_owned(), auth_string: None }
     }
 
-    /// The server's own choice.
+    /// The server's default plugin.
     pub(super) fn server_default() -> AuthMethod {
         AuthMethod { plugin: String::new(), auth_string: None }
     }
@@ -72,7 +72,7 @@ impl AuthMethod {
         self.plugin.is_empty() || PASSWORD_PLUGINS.contains(&self.plugin.as_str())
     }
 
-    /// This way for MariaDB, with a new password where it is one by password.
+    /// Formats the method for MariaDB, with the new password if it uses one.
     fn to_mariadb_sql(&self, password: &str, form: PasswordForm) -> String {
         let plugin = &self.plugin;
         if !self.uses_password() {
@@ -101,12 +101,12 @@ pub(super) fn identified_sql(methods: &[AuthMethod], password: &str, is_mariadb:
     format!("IDENTIFIED {with}BY {}", literal(password))
 }
 
-/// What `mysql_native_password` compares with.
+/// Computes the `mysql_native_password` hash.
 pub(super) fn native_hash(password: &str) -> String {
     format!("*{}", HEXUPPER.encode(&Sha1::digest(Sha1::digest(password))))
 }
 
-/// What MariaDB's `ed25519` compares with: the public key whose private key is the password's hash.
+/// Computes the public key that MariaDB's `ed25519` plugin stores. The private key is derived from the password's hash.
 fn ed25519_key(password: &str) -> String {
     let hash: [u8; 64] = Sha512::digest(password).into();
     let mut private = [0; 32];

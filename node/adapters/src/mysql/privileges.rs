@@ -1,4 +1,4 @@
-//! What the administrator may do on a server, and the sessions that it sees and ends there.
+//! Checks the administrator's privileges, and lists and kills user sessions.
 
 use mysql_async::Error;
 
@@ -24,7 +24,7 @@ impl Session {
     pub(super) async fn replica_problem(&mut self) -> Result<Option<String>, TargetError> {
         let rows = self.query(IS_READ_ONLY, "show whether it is a replica").await?;
         let position = self.replication().await?;
-        // Two servers that follow each other are both primaries.
+        // Two servers that replicate from each other are both primaries.
         let is_replica = rows.iter().flatten().any(|value| value == "1") || (position.has_source && position.followers == 0);
         let server = &self.server;
         Ok(is_replica.then(|| {
@@ -93,8 +93,8 @@ impl Session {
         Ok(missing)
     }
 
-    /// Without `PROCESS` the list of sessions is silently incomplete. The privilege is tried, because MariaDB shows one from a nested role
-    /// before it takes effect.
+    /// Whether the administrator has `PROCESS`, without which the session list is silently incomplete. Tested with a statement
+    /// that needs it, because MariaDB lists a privilege from a nested role before it takes effect.
     async fn sees_all_sessions(&mut self) -> Result<bool, TargetError> {
         match self.query_raw("SHOW ENGINE INNODB STATUS").await {
             Ok(_) => Ok(true),

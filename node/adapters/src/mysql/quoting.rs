@@ -1,21 +1,21 @@
-//! Names and texts in statements of MySQL, and how to take apart what it shows of them.
+//! Quoting and quote-aware splitting of MySQL statements.
 
-/// A name as it stands in a statement.
+/// Quotes an identifier.
 pub(super) fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// An account: a user, and where it comes from.
+/// Quotes an account as `user@host`.
 pub(super) fn quote_account(user: &str, host: &str) -> String {
     format!("{}@{}", identifier(user), identifier(host))
 }
 
-/// A text as it stands in a statement, where a backslash escapes: each session sets it so.
+/// Quotes a string literal. Relies on backslash escapes, which every session enables.
 pub(super) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
-/// What stands before and after the first `mark` that is in no quotes and no parentheses.
+/// Splits at the first `separator` outside quotes and parentheses.
 pub(super) fn split_once<'a>(sql: &'a str, separator: &str) -> Option<(&'a str, &'a str)> {
     let (mut quote, mut depth, mut is_escaped) = (None, 0_u32, false);
     for (at, byte) in sql.bytes().enumerate() {
@@ -41,7 +41,7 @@ pub(super) fn split_once<'a>(sql: &'a str, separator: &str) -> Option<(&'a str, 
     None
 }
 
-/// The parts between marks that are in no quotes and no parentheses.
+/// Splits at every `separator` outside quotes and parentheses, and trims the parts.
 pub(super) fn split<'a>(mut sql: &'a str, separator: &str) -> Vec<&'a str> {
     let mut parts = Vec::new();
     while let Some((part, rest)) = split_once(sql, separator) {

@@ -1,4 +1,4 @@
-//! The end of a user that was made for a while.
+//! Removes a dynamic MySQL user.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::quoting::literal;
 use super::session::{Session, display_sql};
 use crate::{RotationTarget as _, TargetError};
 
-/// What runs with the rights of its maker, and stops working without it.
+/// Queries for objects that run with their definer's privileges, and break if it is dropped.
 const DEFINER_QUERIES: [(&str, &str); 4] = [
     ("view", "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.views"),
     ("routine", "SELECT CONCAT(routine_schema, '.', routine_name) FROM information_schema.routines"),
@@ -18,7 +18,7 @@ const DEFINER_QUERIES: [(&str, &str); 4] = [
 
 pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), TargetError> {
     let mut session = server.connect_primary().await?;
-    // Logins end first: they stay ended when a later step fails.
+    // Lock first, so that logins stay disabled if a later step fails.
     let accounts = session.lock(user).await?;
     if accounts.is_empty() {
         return Ok(());
@@ -32,11 +32,12 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), TargetError
         dependents.extend(defined_by(&mut session, &definer).await?);
         // The administrator sees only objects on which it has a privilege. With the user's roles it sees all that the user could create.
         for role in session.grants(&account.name()).await?.roles() {
-            // A session of its own: SET ROLE deactivates the roles that the administrator's privileges may come from.
+            // Use a separate session: SET ROLE deactivates the roles that the administrator's privileges may come from.
             let mut with_role = server.connect().await?;
             match with_role.execute(&format!("SET ROLE {role}"), "activate a role").await {
                 Ok(()) => dependents.extend(defined_by(&mut with_role, &definer).await?),
-                // MySQL itself refuses to drop a definer. An administrator of MariaDB who can read everything has seen it all.
+                // Safe to skip: MySQL itself refuses to drop a definer, and on MariaDB an administrator with global SELECT has
+                // already seen every object.
                 Err(TargetError::Refused(_)) if !session.is_mariadb || session.own_grants().await?.has("SELECT") => {}
                 Err(TargetError::Refused(_)) => {
                     let (admin, role) = (session.current_user(), display_sql(role));

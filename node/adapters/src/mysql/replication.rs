@@ -1,4 +1,4 @@
-//! A server of MySQL or MariaDB among its replicas.
+//! Replication status of a MySQL or MariaDB server.
 
 use super::Mysql;
 use super::session::Session;

@@ -13,7 +13,7 @@ pub(super) struct PendingChanges {
     pub(super) default_roles: Vec<(String, String)>,
 }
 
-/// Gives the user one account for each password account of `first`, and no other. `own` are the accounts that it has now.
+/// Gives the user one account for each password account of `first`, and no other. `existing` are its current accounts.
 pub(super) async fn copy(
     session: &mut Session,
     login: &Login,

@@ -1,4 +1,4 @@
-//! One session on a server of MySQL or MariaDB.
+//! A connection to a MySQL or MariaDB server, and the classification of its errors.
 
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, DriverError, Error, OptsBuilder, Row, SslOpts, Value};
@@ -12,43 +12,46 @@ use crate::login_error::LoginError;
 use crate::target::LONG_NAME_ADVICE;
 use crate::{Login, TargetError, panics};
 
-/// In each session a backslash escapes, names stand in backticks, and no statement waits for long. `/*M!` is for MariaDB alone: without that mode
-/// it would make a user of every name that is granted something.
+/// Enables backslash escapes and backtick quoting, and limits lock waits. `/*M!` applies only to MariaDB, where a `GRANT` would
+/// otherwise create unknown users.
 const SETTINGS: &str =
     "SET SESSION sql_mode = CONCAT('STRICT_TRANS_TABLES' /*M! , ',NO_AUTO_CREATE_USER' */ ), lock_wait_timeout = 4";
-/// Largest answer that is read. Given, so that the driver need not ask the server for its own.
+/// Maximum packet size. Set explicitly, so that the driver need not query it.
 const PACKET_BYTES_MAX: usize = 16 << 20;
-/// Seconds after which the server refuses to set a password: the statement was held up on its way, and Holdfast may have gone on to another.
+/// After this delay the server rejects a password change, because Holdfast may have moved on to another password.
 const DELAY_SECONDS_MAX: u64 = 3;
-/// What `SETTINGS` says of locks.
+/// The `lock_wait_timeout` in `SETTINGS`.
 const LOCK_SECONDS_MAX: u64 = 4;
 const _: () = assert!(DELAY_SECONDS_MAX + LOCK_SECONDS_MAX < TargetError::SETTLE_TIME.as_secs());
-/// Seconds after which the server ends a session that asks nothing, by the driver's count.
+/// The server's idle timeout, as the driver assumes it.
 const IDLE_SECONDS_MAX: usize = 60;
-/// The driver skips the name check only if the error's text contains `NotValidForName`. rustls no longer writes that, but it quotes the
-/// expected name. It verifies the chain first, and no other error has the name.
+/// The host name passed to the driver in order to accept any name. The driver ignores a name mismatch only if the error's text
+/// contains `NotValidForName`. rustls no longer writes that word, but it quotes the expected name, so this name supplies it. The
+/// chain is verified first, and no other error quotes the name.
 const ANY_NAME: &str = "NotValidForName.invalid";
 
-/// Refusals of a login: wrong password, none asked for, locked in MySQL and in MariaDB, expired in two ways, blocked after failed logins in both.
+/// Error codes for a denied login: wrong password, denied without a password, account locked, password expired, or blocked after
+/// failed logins.
 const DENIED: [u16; 8] = [1045, 1698, 3118, 4151, 1820, 1862, 3955, 4150];
-/// Refusals that pass: too many connections in three ways, a stop in two, a lock that was waited for, a deadlock, a statement that was held up.
+/// Transient error codes: too many connections (three), shutdown or kill (two), lock timeout, deadlock, and a failed
+/// `deadline_guard`.
 const TRANSIENT: [u16; 8] = [1040, 1203, 1226, 1053, 1927, 1205, 1213, 1690];
-/// A right is missing: for a database, a statement, a table, a column, a thread, a routine.
+/// Error codes for a missing privilege on a database, statement, table, column, thread or routine.
 pub(super) const NOT_ALLOWED: [u16; 7] = [1044, 1227, 1142, 1143, 1095, 1370, 1410];
-/// Parsers quote what they did not understand.
+/// Syntax errors. Their messages quote the statement, which may contain a password.
 const SYNTAX_ERRORS: [u16; 2] = [1064, 1149];
 /// `ALTER USER` failed; the reason is in the warnings.
 const FAILED: u16 = 1396;
 const NAME_TOO_LONG: u16 = 1470;
 
-/// A session. It ends when it is dropped.
+/// A database connection, closed on drop.
 pub(super) struct Session {
     conn: Conn,
     pub(super) server: String,
     /// The account that the server found for the login.
     account: String,
     pub(super) is_mariadb: bool,
-    /// The server's time at the beginning, in seconds.
+    /// The server's Unix time when the session was opened, in seconds.
     opened_unix: u64,
 }
 
@@ -69,7 +72,7 @@ impl Session {
             .pass(Some(String::from_utf8_lossy(login.password.expose())))
             .db_name(Some(database).filter(|database| !database.is_empty()))
             .ssl_opts(tls)
-            // The driver would look for a socket on this machine and leave TLS.
+            // Otherwise the driver would switch to a local Unix socket, without TLS.
             .prefer_socket(false)
             .max_allowed_packet(Some(PACKET_BYTES_MAX))
             .wait_timeout(Some(IDLE_SECONDS_MAX))
@@ -94,7 +97,7 @@ impl Session {
         })
     }
 
-    /// The rows that `sql` answers with. `doing` completes "refused to …".
+    /// Runs `sql` and returns its rows. `action` completes "refused to …" in errors.
     pub(super) async fn query(&mut self, sql: &str, action: &str) -> Result<Vec<Vec<String>>, TargetError> {
         match self.query_raw(sql).await {
             Ok(rows) => Ok(rows),
@@ -106,7 +109,7 @@ impl Session {
         self.query(sql, action).await.map(drop)
     }
 
-    /// All accounts of a user. `None`: the administrator may not look.
+    /// Returns all accounts of a user, or `None` if the administrator may not list them.
     pub(super) async fn accounts(&mut self, user: &str) -> Result<Option<Vec<Account>>, TargetError> {
         // A role of MariaDB has no host.
         let hosts =
@@ -128,24 +131,23 @@ impl Session {
         Ok(!found.is_empty())
     }
 
-    /// The rights of an account, as it is written in statements.
+    /// Returns the grants of `account`, which must already be quoted.
     pub(super) async fn grants(&mut self, account: &str) -> Result<Grants, TargetError> {
         let lines = self.query(&format!("SHOW GRANTS FOR {account}"), "list the privileges of its users").await?;
         Ok(Grants::parse(lines.iter().flatten().map(String::as_str)))
     }
 
-    /// The way to log in that new users get.
+    /// The authentication method for new users.
     pub(super) fn default_auth_method(&self) -> AuthMethod {
         if self.is_mariadb { AuthMethod::native() } else { AuthMethod::server_default() }
     }
 
-    /// Begins a change that must not come late: a number that is too large ends both statements.
+    /// Returns SQL to prepend to a change. After the deadline it fails with a numeric overflow, which aborts the change.
     pub(super) fn deadline_guard(&self) -> String {
         let deadline = self.opened_unix + DELAY_SECONDS_MAX;
         format!("SELECT EXP(IF(UNIX_TIMESTAMP(SYSDATE()) > {deadline}, 1000, 0));")
     }
 
-    /// Has sessions of an account begin with `role`.
     pub(super) async fn set_default_role(
         &mut self,
         dialer: &Dialer,
@@ -160,7 +162,7 @@ impl Session {
         let statement = format!("SET DEFAULT ROLE {role} FOR {account}");
         match self.query_raw(&statement).await {
             Ok(_) => Ok(()),
-            // Only who may write the server's own tables does that for others. Everybody does it for itself.
+            // Setting it for another user needs write access to the system tables, but users can set their own.
             Err(Error::Server(refused)) if NOT_ALLOWED.contains(&refused.code) => match Session::open(dialer, login, "").await {
                 Ok(mut session) if session.account == account => {
                     session.execute(&format!("SET DEFAULT ROLE {role}"), &action).await
@@ -190,7 +192,7 @@ impl Session {
         TargetError::Refused(format!("{admin} may not list users: run `GRANT SELECT ON mysql.* TO {admin}`"))
     }
 
-    /// The administrator as people write it: backticks are for statements.
+    /// The session's account, quoted for messages.
     pub(super) fn current_user(&self) -> String {
         display_sql(&self.account)
     }
@@ -244,7 +246,7 @@ pub(super) fn parsec_refusal(user: &str, server: &impl std::fmt::Display) -> Tar
     ))
 }
 
-/// A statement or a name as people write it.
+/// Replaces backticks with single quotes, for messages.
 pub(super) fn display_sql(sql: &str) -> String {
     sql.replace('`', "'")
 }

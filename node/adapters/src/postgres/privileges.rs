@@ -1,10 +1,10 @@
-//! What the administrator lacks, each with the command that mends it.
+//! Finds the privileges that the administrator lacks, each with the command that grants it.
 
 use super::session::Session;
 use super::{name, text};
 use crate::TargetError;
 
-/// Why no user is changed on a standby.
+/// The error for changing a user on a standby.
 pub(super) const STANDBY: &str = "this server is a read-only standby: point this connection at the primary";
 
 pub(super) async fn is_standby(session: &Session) -> Result<bool, TargetError> {
@@ -32,7 +32,7 @@ pub(super) async fn missing_privileges(session: &Session) -> Result<Option<Vec<S
     Ok((!is_superuser).then_some(missing))
 }
 
-/// What is missing for `users` to rotate.
+/// Returns the problems that prevent rotating `users`.
 pub(super) async fn rotation_problems(session: &Session, users: &[&str]) -> Result<Vec<String>, TargetError> {
     let administrator = session.user();
     let mut missing = Vec::from_iter(is_standby(session).await?.then(|| STANDBY.to_owned()));
@@ -40,7 +40,7 @@ pub(super) async fn rotation_problems(session: &Session, users: &[&str]) -> Resu
     if let Some(first) = users.first().filter(|user| !found.iter().any(|found| found.name == **user)) {
         missing.push(format!("there is no user {first}: run `CREATE ROLE {} LOGIN`", name(first)));
     }
-    // Whoever only changes its own password needs no right.
+    // Changing one's own password needs no privilege.
     if users.iter().all(|user| *user == administrator) {
         return Ok(missing);
     }
@@ -66,7 +66,7 @@ struct ExistingRole {
     name: String,
     is_superuser: bool,
     replicates: bool,
-    /// The administrator may change it, and make others its members.
+    /// The administrator may alter the role and grant membership in it.
     has_admin_option: bool,
 }
 

@@ -1,6 +1,6 @@
-//! The end of a user that was made for a while.
+//! Removes a dynamic PostgreSQL user.
 //!
-//! PostgreSQL keeps a user for as long as anything in any database belongs to it or was granted to it. So both are cleared in each of them.
+//! A role cannot be dropped while it owns objects or has privileges in any database, so both are cleared in each database first.
 
 use super::roles::{RoleState, unblock_sql};
 use super::session::Session;
@@ -11,10 +11,10 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), TargetEr
     let session = server.connect_primary().await?;
     let Some(can_log_in) = RoleState::load(&session, user, None).await?.can_log_in else { return Ok(()) };
     let quoted = name(user);
-    // Logins end first: they stay ended when a later step fails.
+    // Lock first, so that logins stay disabled if a later step fails.
     let lock = if can_log_in { format!("{}ALTER ROLE {quoted} NOLOGIN;", unblock_sql(user)) } else { String::new() };
     session.execute(&format!("{BEGIN}{lock}COMMIT"), &format!("lock the account {user}"), &[user]).await?;
-    // Who has the user's rights may end its sessions and hand on what it owns.
+    // Membership in the role allows terminating its sessions and reassigning its objects.
     let grant = format!("{BEGIN}{}GRANT {quoted} TO CURRENT_USER; COMMIT", unblock_sql(user));
     session.execute(&grant, &format!("reassign the objects that {user} owns"), &[user]).await?;
     session.end_sessions(user).await?;
@@ -49,7 +49,7 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), TargetEr
     })
 }
 
-/// Other databases than the administrator's in which something belongs to the user.
+/// Lists the other databases in which objects depend on the user.
 async fn databases(session: &Session, user: &str) -> Result<Vec<String>, TargetError> {
     let query = format!(
         "SELECT DISTINCT d.datname FROM pg_shdepend s JOIN pg_database d ON d.oid = s.dbid JOIN pg_roles r ON r.oid = s.refobjid \
@@ -60,8 +60,8 @@ async fn databases(session: &Session, user: &str) -> Result<Vec<String>, TargetE
     Ok(rows.iter().filter_map(|row| row.get(0).map(str::to_owned)).collect())
 }
 
-/// The statement that gives what the user owned to the role whose rights it had; empty where it had no role and owned nothing. Functions and
-/// views run with the rights of their owner, so the administrator must not get them: without a role they stay, and this is refused.
+/// Returns the statement that reassigns the user's objects to its parent role; empty if it has neither. Fails if it has objects
+/// but no role: functions and views run with their owner's privileges, so the administrator must not own them.
 async fn reassign_sql(session: &Session, user: &str) -> Result<String, TargetError> {
     let query = format!(
         "SELECT (SELECT r.rolname FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.roleid \

@@ -1,4 +1,5 @@
-//! A PostgreSQL server among its physical replicas. A logical subscriber has users of its own, and so is none.
+//! Physical replication status of a PostgreSQL server. Logical subscribers have their own users, so they are not treated as
+//! replicas.
 
 use super::Postgres;
 use super::roles::RoleState;

@@ -1,7 +1,7 @@
-//! How two users stand to each other, and what makes one follow the other.
+//! Reads role membership, and builds the SQL that makes one user inherit from another.
 //!
-//! The second user is a member of the first and works as it (`SET role`). So it has every right of the first from the moment on at which that is
-//! granted, and what it makes belongs to the first.
+//! The second user is a member of the first and acts as it (`SET role`). So it gets each privilege of the first as soon as that
+//! is granted, and the objects that it creates belong to the first.
 
 use postgres_protocol::password::scram_sha_256;
 use tokio_postgres::SimpleQueryRow;
@@ -10,11 +10,11 @@ use super::session::Session;
 use super::{name, text};
 use crate::{Login, TargetError};
 
-/// Begins a change that must not come late. Once Holdfast has stopped waiting, it may have gone on to another password.
+/// Begins a change with short timeouts. Once Holdfast has stopped waiting, it may have moved on to another password.
 const BEGIN_WITH_TIMEOUT: &str = "BEGIN; SET LOCAL statement_timeout = '4s'; SET LOCAL lock_timeout = '4s';";
-/// The seconds in it.
+/// The timeout in `BEGIN_WITH_TIMEOUT`.
 const LOCK_SECONDS_MAX: u32 = 4;
-/// Seconds after which the server refuses a change that was held up on its way.
+/// The server rejects a change that is delayed for this long.
 const DELAY_SECONDS_MAX: u32 = 3;
 const _: () = assert!(((DELAY_SECONDS_MAX + LOCK_SECONDS_MAX) as u64) < TargetError::SETTLE_TIME.as_secs());
 
@@ -23,18 +23,18 @@ pub(super) const IS_COPYABLE: &str = "(s.name = 'role' OR strpos(s.name, '.') > 
     OR EXISTS (SELECT FROM pg_settings p WHERE p.name = s.name \
     AND (p.context = 'user' OR p.context = 'superuser' AND current_setting('is_superuser') = 'on')))";
 
-/// What the server knows of a user, and of the one whose rights it is to have.
+/// The state of a user, and its relation to the template role whose privileges it should have.
 pub(super) struct RoleState {
     user: String,
-    /// The server's time as it answered, in seconds.
+    /// The server's Unix time at the query, in seconds.
     queried_at: String,
     /// Whether the user may log in. `None`: it does not exist.
     pub(super) can_log_in: Option<bool>,
-    /// Whether its password ended on a set date.
+    /// Whether its `VALID UNTIL` has passed.
     pub(super) has_expired: bool,
-    /// It has the other's rights already.
+    /// The user is a member of the template role, directly or not.
     is_member: bool,
-    /// The other has its rights: the other is the one that follows.
+    /// The template role is a member of the user, directly or not.
     pub(super) is_parent: bool,
 }
 
@@ -71,12 +71,13 @@ impl RoleState {
         }
     }
 
-    /// Whether the user is free to take turns with the other. A role that never logs in is not, unless one of them follows the other.
+    /// Whether the user can alternate with the template role: it does not exist, or it is `NOLOGIN` and one is a member of the
+    /// other.
     pub(super) fn can_alternate(&self) -> bool {
         self.can_log_in.is_none_or(|may_log_in| !may_log_in && (self.is_member || self.is_parent))
     }
 
-    /// Begins a change, unless it comes late: then the division by zero ends it.
+    /// Returns SQL that begins a transaction, and aborts it with a division by zero if it arrives too late.
     pub(super) fn begin_sql(&self) -> String {
         let (queried_at, unblock) = (text(&self.queried_at), unblock_sql(&self.user));
         format!(
@@ -84,22 +85,22 @@ impl RoleState {
         )
     }
 
-    /// Sets the password, and lets the user log in. Makes it where that is allowed.
+    /// Returns SQL that sets the password and enables login, creating the user if needed.
     pub(super) fn password_sql(&self, login: &Login, until: Option<&str>) -> String {
         let user = name(&self.user);
         let prefix = match self.can_log_in {
             None => format!("CREATE ROLE {user} LOGIN"),
             Some(false) => format!("ALTER ROLE {user} LOGIN"),
-            // Everybody may change its own password, but nothing beside it.
+            // Without privileges, users can change their own password but not `LOGIN`.
             Some(true) => format!("ALTER ROLE {user}"),
         };
         let until = until.map(|until| format!(" VALID UNTIL {}", text(until))).unwrap_or_default();
         format!("{prefix} PASSWORD {}{until};", text(&scram_sha_256(login.password.expose())))
     }
 
-    /// Makes the user follow `like` in its rights and settings.
+    /// Returns SQL that gives the user the privileges and settings of `template`.
     pub(super) async fn inherit_sql(&self, session: &Session, user: &str, template: &str) -> Result<String, TargetError> {
-        // Two users in turn: the one that leads needs nothing of the one that follows it.
+        // Of two alternating users, the parent inherits nothing from its member.
         if self.is_parent {
             return Ok(String::new());
         }
@@ -108,7 +109,7 @@ impl RoleState {
     }
 }
 
-/// The statement that ends sessions which keep `user` from being changed.
+/// Returns SQL that terminates the sessions whose locks block changes to `user`.
 ///
 /// A user can run `BEGIN; ALTER ROLE` on itself and never commit. That locks the role, so a thief could block the change of a stolen password.
 /// The statement never ends sessions of superusers, or of users with `CREATEROLE`.
@@ -123,9 +124,9 @@ pub(super) fn unblock_sql(user: &str) -> String {
     )
 }
 
-/// Copies what `ALTER ROLE … SET` said for `like`. The server does not hand that on to members.
+/// Returns SQL that copies the `ALTER ROLE … SET` settings of `template`, which members do not inherit.
 ///
-/// Some settings are only a superuser's to make, among them all with a dot in their names. Those of `user` stay as they are then.
+/// Some settings need a superuser, including all with a dot in their name. Other administrators leave those unchanged.
 async fn copy_settings_sql(session: &Session, user: &str, template: &str) -> Result<String, TargetError> {
     let action = "show the settings of its users";
     let query_for = |role: &str| {
@@ -148,8 +149,8 @@ async fn copy_settings_sql(session: &Session, user: &str, template: &str) -> Res
     sql += &format!("ALTER ROLE {} SET role = {};", name(user), text(active_role));
     for row in wanted.iter().filter(|row| row.get(1) != Some("role")) {
         let (setting, value) = (row.get(1).unwrap_or_default(), row.get(2).unwrap_or_default());
-        // The value passes as a text, never as part of the statement: `like` may have chosen it. The setting may be the search path, so the
-        // function has its full name.
+        // Pass the value as a string literal, because `template` may control it. The function is schema-qualified, because the
+        // setting may be the search path.
         let set_config = |value: &str| format!("SELECT pg_catalog.set_config({}, {}, true);", text(setting), text(value));
         let quoted = setting.split('.').map(name).collect::<Vec<_>>().join(".");
         sql += &format!(
@@ -162,7 +163,7 @@ async fn copy_settings_sql(session: &Session, user: &str, template: &str) -> Res
     Ok(sql)
 }
 
-/// Where a setting holds: in one database or in all.
+/// Returns the `ALTER ROLE` prefix for a setting's scope: one database or all.
 fn alter_role(user: &str, row: &SimpleQueryRow) -> String {
     let database = row.get(0).map(|database| format!(" IN DATABASE {}", name(database))).unwrap_or_default();
     format!("ALTER ROLE {}{database}", name(user))

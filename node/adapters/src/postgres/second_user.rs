@@ -19,7 +19,7 @@ const ATTRIBUTES: [(&str, &str); 5] = [
 struct Role {
     attributes: Vec<&'static str>,
     connection_limit: Option<String>,
-    /// Unless it has passed.
+    /// `None` unless it is a finite time in the future.
     valid_until: Option<String>,
 }
 

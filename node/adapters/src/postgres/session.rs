@@ -11,19 +11,19 @@ use crate::dialer::Dialer;
 use crate::login_error::LoginError;
 use crate::{Login, TargetError};
 
-/// Asks for TLS before anything else is said: its length and the code 80877103.
+/// The `SSLRequest` message: its length and the code 80877103.
 const TLS_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
-/// Stands before all SQL, so that only functions and operators of the server itself are found. Otherwise the administrator could run those
-/// that other users have made.
+/// Prepended to all SQL, so that only built-in functions and operators resolve. Otherwise the administrator could run code that
+/// other users have defined.
 const SAFE_SEARCH_PATH: &str = "SET LOCAL search_path = pg_catalog;";
-/// No call lasts longer.
+/// Maximum lifetime of a connection, which exceeds that of any call.
 const SESSION_MAX: Duration = TargetError::TIMEOUT.saturating_add(Duration::from_secs(2));
 /// The first version that takes SCRAM verifiers: an older one would store them as passwords.
 const VERSION_MIN: u32 = 10;
-/// From this version on, an administrator needs each user as its own.
+/// From this version on, an administrator needs the admin option on each role that it changes.
 const ADMIN_OPTION_VERSION: u32 = 16;
 
-/// A session. It ends when it is dropped.
+/// A database connection, closed on drop.
 pub(super) struct Session {
     client: Client,
     server: String,
@@ -42,7 +42,7 @@ impl Session {
     pub(super) async fn opens_without_password(dialer: &Dialer, user: &str, database: &str) -> Result<bool, TargetError> {
         let mut config = Config::new();
         config.user(user).dbname(database).application_name("holdfast");
-        // The server logs nothing when a client leaves as it is asked for a password: its own tools do the same.
+        // The server logs nothing when a client disconnects at the password prompt, as its own tools do.
         Ok(Session::connect(dialer, &config).await?.is_ok())
     }
 
@@ -63,18 +63,18 @@ impl Session {
         if version < VERSION_MIN {
             return Err(TargetError::Refused(format!("{dialer} is PostgreSQL {version}: Holdfast needs {VERSION_MIN} or newer")));
         }
-        // Takes leave of the server once the client is dropped. What ends it before is told to whoever asks something over it.
+        // Drives the connection until the client is dropped. If it fails earlier, queries report the error.
         tokio::spawn(tokio::time::timeout(SESSION_MAX, connection));
         let user = config.get_user().unwrap_or_default().to_owned();
         Ok(Ok(Session { client, server: dialer.to_string(), user, version }))
     }
 
-    /// The rows that `sql` answers with. `doing` completes "refused to …".
+    /// Runs `sql` and returns its rows. `action` completes "refused to …" in errors.
     pub(super) async fn query(&self, sql: &str, action: &str) -> Result<Vec<SimpleQueryRow>, TargetError> {
         self.run(sql, action, "").await
     }
 
-    /// Carries out `sql`, for which the administrator needs rights over `users`.
+    /// Executes `sql`, for which the administrator needs privileges over `users`.
     pub(super) async fn execute(&self, sql: &str, action: &str, users: &[&str]) -> Result<(), TargetError> {
         let mut fixes = vec![self.createrole_sql()];
         if self.needs_admin_option() {
@@ -93,7 +93,7 @@ impl Session {
         self.run(&sql, &format!("end the sessions of {user}"), &self.signal_backend_sql()).await.map(drop)
     }
 
-    /// Whether each user has to be handed to the administrator.
+    /// Whether the administrator needs the admin option on each role that it changes.
     pub(super) fn needs_admin_option(&self) -> bool {
         self.version >= ADMIN_OPTION_VERSION
     }
@@ -102,12 +102,12 @@ impl Session {
         &self.user
     }
 
-    /// The command that lets the administrator make and change users.
+    /// The command that lets the administrator create and alter users.
     pub(super) fn createrole_sql(&self) -> String {
         format!("ALTER ROLE {} CREATEROLE", name(&self.user))
     }
 
-    /// The command that lets the administrator change `user`, or hand on its rights.
+    /// The command that lets the administrator alter `user` and grant membership in it.
     pub(super) fn admin_option_sql(&self, user: &str) -> String {
         format!("GRANT {} TO {} WITH ADMIN TRUE, INHERIT FALSE, SET FALSE", name(user), name(&self.user))
     }
@@ -127,7 +127,7 @@ impl Session {
         format!("GRANT pg_signal_backend TO {}", name(&self.user))
     }
 
-    /// `right` is the command that gives the right for it.
+    /// Runs `sql`. `fix` is the command to suggest if a privilege is missing.
     async fn run(&self, sql: &str, action: &str, fix: &str) -> Result<Vec<SimpleQueryRow>, TargetError> {
         let query = format!("{SAFE_SEARCH_PATH}{sql}");
         let messages = self.client.simple_query(&query).await.map_err(|error| self.classify_error(action, fix, &error))?;
@@ -153,7 +153,7 @@ impl Session {
         }
         let detail = db_error.detail().map(|detail| format!("; {detail}")).unwrap_or_default();
         let is_denied = db_error.code() == &SqlState::INSUFFICIENT_PRIVILEGE && !fix.is_empty();
-        // `right` would not help with a superuser or a replication role.
+        // `fix` would not help with a superuser or a replication role.
         let is_special = ["superuser", "replication"]
             .iter()
             .any(|word| format!("{}{detail}", db_error.message()).to_lowercase().contains(word));
@@ -172,7 +172,7 @@ fn login_error(dialer: &Dialer, user: &str, database: &str, error: &tokio_postgr
         LoginError::Other(TargetError::Refused(format!("{dialer} refused {user} ({}): {help}", db_error.message())))
     };
     let code = db_error.code();
-    // Whoever may not log in at all is refused in the same way as whoever comes from a wrong address. pgbouncer has words of its own.
+    // A `NOLOGIN` role gets the same error code as a disallowed address, so check the routine. pgbouncer has its own messages.
     let is_locked = db_error.routine() == Some("InitializeSessionUserId");
     let is_wrong = db_error.message().contains("authentication failed") || db_error.message() == "no such user";
     if code == &SqlState::INVALID_PASSWORD || is_locked || is_wrong {
@@ -190,8 +190,8 @@ fn login_error(dialer: &Dialer, user: &str, database: &str, error: &tokio_postgr
     }
 }
 
-/// Whether the same may go well later, without anybody doing anything: connections (08), conflicts (40), means (53), stops (57), locks (55P03), and
-/// changes that were held up (a division by zero).
+/// Whether a retry may succeed: connection errors (08), conflicts (40), insufficient resources (53), operator intervention (57),
+/// lock timeouts (55P03), and delayed changes (a division by zero).
 fn is_transient(db_error: &DbError) -> bool {
     let code = db_error.code().code();
     // pgbouncer says 08P01 for everything.

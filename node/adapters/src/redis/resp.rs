@@ -1,19 +1,19 @@
-//! The protocol of Redis, version 2: a command is a list of byte strings, an answer one of five things.
+//! A minimal client for RESP2, the Redis wire protocol.
 
 use std::io;
 
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-/// Longest line that is no text: a sign and a number, or a short message.
+/// Maximum length of a header line, simple string or error.
 const LINE_BYTES_MAX: u64 = 64 << 10;
-/// Longest text: the list of all connections of a busy server.
+/// Maximum length of a bulk string, sized for `CLIENT LIST` on a busy server.
 const TEXT_BYTES_MAX: usize = 32 << 20;
-/// Most parts of a list: there is one line for each user.
+/// Maximum length of an array. `ACL LIST` has one element per user.
 const ELEMENTS_MAX: usize = 1 << 20;
-/// Most lists within lists.
+/// Maximum nesting depth of arrays.
 const DEPTH_MAX: u8 = 4;
 
-/// An answer.
+/// A RESP2 reply.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Reply {
     Text(String),
@@ -24,14 +24,14 @@ pub(super) enum Reply {
 }
 
 impl Reply {
-    /// The texts of a list.
+    /// Returns the string elements of an array.
     pub(super) fn texts(&self) -> Vec<&str> {
         let Reply::List(parts) = self else { return Vec::new() };
         parts.iter().filter_map(|part| if let Reply::Text(text) = part { Some(text.as_str()) } else { None }).collect()
     }
 }
 
-/// Sends commands at once: the server carries out all of them, even if the connection breaks after the first.
+/// Pipelines the commands in one write, so that the server runs them all even if the connection breaks after the first.
 pub(super) async fn send(stream: &mut (impl AsyncWrite + Unpin), commands: &[&[&[u8]]]) -> io::Result<()> {
     let mut bytes = Vec::new();
     for command in commands {

@@ -1,4 +1,4 @@
-//! One session on one server of Redis.
+//! A connection to one Redis server, and its ACL commands.
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
@@ -9,17 +9,17 @@ use crate::dialer::{Dialer, Duplex};
 use crate::login_error::LoginError;
 use crate::{Login, TargetError};
 
-/// What an administrator needs, as an access control list says it.
+/// The ACL rules that the administrator needs.
 const ADMIN_ACL: &str = "+acl|setuser +acl|getuser +acl|list +acl|deluser +acl|save +config|rewrite +client|list +client|kill";
-/// Words that begin an error which passes by itself.
+/// Prefixes of transient errors.
 const TRANSIENT: [&str; 6] = ["LOADING", "BUSY", "TRYAGAIN", "MASTERDOWN", "CLUSTERDOWN", "ERR max number of clients"];
-/// What saves users that are kept in a file of their own, and those that are kept in the settings.
+/// Commands that persist users to the ACL file, and to the configuration file.
 const SAVE_FILE: &[&[u8]] = &[b"ACL", b"SAVE"];
 const SAVE_CONFIG: &[&[u8]] = &[b"CONFIG", b"REWRITE"];
-/// What is asked by that, in refusals.
+/// Describes those commands in error messages.
 const SAVE_ACTION: &str = "save its users";
 
-/// A session. It ends when it is dropped.
+/// A Redis connection, closed on drop.
 pub(super) struct Session {
     stream: BufReader<Box<dyn Duplex>>,
     server: String,
@@ -37,11 +37,11 @@ impl Session {
         }
     }
 
-    /// Refuses what `set` would refuse, and changes nothing.
+    /// Checks the preconditions of `set_password` without changing any user.
     pub(super) async fn check_set(&mut self, login: &Login, template: Option<&str>) -> Result<(), TargetError> {
         self.rules_for(login, template).await?;
         self.save().await?;
-        // Without rules this leaves a user as it is, and takes the same right.
+        // Without rules this is a no-op that needs the same permission.
         let admin = self.user.clone();
         self.call_checked(&["ACL", "SETUSER", &admin], "change its users").await.map(drop)
     }
@@ -58,7 +58,7 @@ impl Session {
         self.execute_and_save(&command, &format!("set the password of {}", login.user)).await
     }
 
-    /// The rules that a user gets with its password: those of `like`. `None`: it keeps its own.
+    /// Returns the ACL rules to copy from `template`, or `None` if the user keeps its own.
     async fn rules_for(&mut self, login: &Login, template: Option<&str>) -> Result<Option<Vec<String>>, TargetError> {
         let Some(template) = template else {
             if self.exists(&login.user).await? {
@@ -102,7 +102,7 @@ impl Session {
         self.execute_and_save(&["ACL", "DELUSER", user], &format!("remove {user}")).await
     }
 
-    /// What is missing for `users` to rotate.
+    /// Returns the problems that prevent rotating `users`.
     pub(super) async fn rotation_problems(&mut self, administrator: &str, users: &[&str]) -> Result<Vec<String>, TargetError> {
         let mut missing = Vec::new();
         for (index, user) in users.iter().enumerate() {
@@ -124,7 +124,7 @@ impl Session {
         if let Err(TargetError::Refused(why)) = self.call_checked(&["ACL", "SETUSER", administrator], "change its users").await {
             missing.push(why);
         }
-        // No session has this number: nothing ends.
+        // No client has this id, so nothing is killed.
         let unused_id = i64::MAX.to_string();
         for command in [["CLIENT", "LIST"].as_slice(), &["CLIENT", "KILL", "USER", administrator, "ID", &unused_id]] {
             if let Err(TargetError::Refused(why)) = self.call_checked(command, "show and end sessions").await {
@@ -155,11 +155,11 @@ impl Session {
         Ok(rules.map(|rules| rules.split(' ').filter(|rule| !is_password(rule)).map(str::to_owned).collect()))
     }
 
-    /// Changes users, and has the server remember it. Whether it can is found out before anything changes.
+    /// Runs an ACL command and persists the result. Checks first that the server can persist users.
     async fn execute_and_save(&mut self, command: &[&str], action: &str) -> Result<(), TargetError> {
         let save_command = self.save().await?;
         let command: Vec<&[u8]> = command.iter().map(|part| part.as_bytes()).collect();
-        // Both at once: after a break in between, the new password would work until the next restart, and then the old one again.
+        // Pipeline both: after a disconnect between them, the next restart would restore the old password.
         let [changed, saved] = self.pipeline([command.as_slice(), save_command]).await?;
         for (reply, action) in [(changed, action), (saved, SAVE_ACTION)] {
             if matches!(reply, Reply::Error(_)) {
@@ -169,7 +169,7 @@ impl Session {
         Ok(())
     }
 
-    /// Saves users where the server keeps them: in a file of their own, or in the settings. Answers with the command that does it.
+    /// Persists users to the ACL file or the configuration file. Returns the command that worked.
     async fn save(&mut self) -> Result<&'static [&'static [u8]], TargetError> {
         self.try_save().await?.ok_or_else(|| {
             TargetError::Refused(format!(
@@ -179,7 +179,7 @@ impl Session {
         })
     }
 
-    /// As `save`; `None` where the server keeps its users nowhere.
+    /// Like `save`, but returns `None` if the server has neither file.
     async fn try_save(&mut self) -> Result<Option<&'static [&'static [u8]]>, TargetError> {
         let file = self.call(SAVE_FILE).await?;
         match &file {
@@ -207,7 +207,7 @@ impl Session {
         Ok(reply)
     }
 
-    /// Sends several commands at once, and answers with a reply to each.
+    /// Sends several commands in one write, and returns their replies.
     async fn pipeline<const N: usize>(&mut self, commands: [&[&[u8]]; N]) -> Result<[Reply; N], TargetError> {
         let exchange = async {
             send(&mut self.stream, &commands).await?;

@@ -4,12 +4,12 @@ use super::resp::Reply;
 use super::session::Session;
 use crate::TargetError;
 
-/// One server's place among the others.
+/// One server's replication and cluster status.
 pub(super) struct ServerRole {
     is_replica: bool,
     /// How many replicas are attached to it.
     replicas: usize,
-    /// How many nodes its Redis Cluster has; 0 outside of one. `None`: the administrator may not ask.
+    /// The number of nodes in its Redis Cluster; 0 without one. `None` if `CLUSTER INFO` is denied.
     cluster_nodes: Option<usize>,
 }
 
@@ -31,7 +31,7 @@ impl ServerRole {
     }
 }
 
-/// What is wrong if these are not all servers of their set.
+/// Returns an error message unless `listed` is known to cover the whole replica set or cluster.
 pub(super) fn problem(listed: &[ServerRole]) -> Option<String> {
     if listed.iter().any(|server| server.cluster_nodes.is_none()) {
         return Some("Holdfast cannot see whether the connection names every node of the Redis Cluster: give its administrator `+cluster|info`".to_owned());

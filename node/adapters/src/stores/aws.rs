@@ -1,7 +1,7 @@
 //! AWS Secrets Manager.
 //!
-//! A write is conditional in two steps: it adds a version with a staging label of our own, and then moves `AWSCURRENT` to it from
-//! the expected version. AWS refuses the move if the label is elsewhere.
+//! A conditional write has two steps: it adds a version with our own staging label, and then moves `AWSCURRENT` to it from the
+//! expected version. AWS refuses the move if another version has the label.
 
 pub(crate) mod iam;
 pub(super) mod kms;
@@ -218,7 +218,8 @@ impl SecretStore for SecretsManager {
             let is_late = |version: &Version| was_created_empty(created_ms(&secret.0), version);
             let is_foreign = match first {
                 Some(first) if versions.len() == 1 && secret.has_label(&first.id, PENDING) => true,
-                // Moto lists every version with the present time, and has the true one only beside the value.
+                // The Moto emulator lists every version with the current time, and returns the real creation time only with the
+                // value.
                 Some(first) if is_late(first) => {
                     self.read(name, Some(&first.id)).await?.is_none_or(|read| is_late(&read.version))
                 }

@@ -102,7 +102,7 @@ impl KeyVault {
         if is_missing(&response) || has_code(&response, "SecretDisabled") { Ok(None) } else { into_body(response).map(Some) }
     }
 
-    /// The state of a name without versions. A vault that has no soft delete, or does not show it, has only absent ones.
+    /// The state of a name without versions. Reports `Absent` if the vault has no soft delete, or denies reading deleted secrets.
     async fn deleted_or_absent(&self, name: &str) -> Result<RemoteState, StoreError> {
         let response = self.session.send(Method::GET, &self.url(&format!("deletedsecrets/{name}")), None).await?;
         Ok(if response.is_success() && response.body["id"].is_string() { RemoteState::Deleted } else { RemoteState::Absent })

@@ -209,7 +209,8 @@ impl SecretStore for SecretManager {
         Box::pin(self.write_value(write))
     }
 
-    /// Deleting the secret itself is final, and would take along a version that someone adds at that moment.
+    /// Destroys only the current version. Deleting the whole secret is irreversible, and would also remove a version added
+    /// concurrently.
     fn delete<'a>(&'a self, name: &'a str, expected: &'a str) -> Reply<'a, ()> {
         Box::pin(async move {
             match self.newest(name).await?.filter(|item| item.is_enabled) {

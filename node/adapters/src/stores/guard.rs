@@ -1,4 +1,4 @@
-//! What holds for every client: arguments are checked first, calls end in time, and errors are safe to show.
+//! Wraps every store client with argument validation, a timeout and error redaction.
 
 use data_encoding::BASE64;
 use serde_json::Value;
@@ -19,7 +19,7 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    /// Runs `call` if the arguments are valid. `lost` is the class of a call that does not finish.
+    /// Runs `call` if the arguments are valid. `abort_kind` is the error kind for a timeout or a panic.
     fn run<'a, T: Send + 'a>(
         &'a self,
         arguments: Result<(), StoreError>,

@@ -42,7 +42,7 @@ impl StoreKind {
         }
     }
 
-    /// A path in the store's alphabet. Two paths collide in the store exactly when their remote names are equal.
+    /// Maps a path to the store's character set. Two paths collide in the store exactly when their remote names are equal.
     ///
     /// # Errors
     /// `Invalid` if the name is empty or too long.
@@ -52,7 +52,7 @@ impl StoreKind {
         Ok(name)
     }
 
-    /// What the remote names of all paths that start with `prefix` start with.
+    /// Maps a path prefix to the corresponding prefix of remote names.
     #[must_use]
     pub fn remote_prefix(self, prefix: &str) -> String {
         let translate = |character: char| match self {
@@ -123,7 +123,7 @@ impl StoreKind {
         Ok(())
     }
 
-    /// A warning for the plan, if consumers are known to have trouble with this remote name.
+    /// Returns a warning for the plan if this remote name is known to cause problems for consumers.
     #[must_use]
     pub fn name_warning(self, name: &str) -> Option<String> {
         let (_, suffix) = name.rsplit_once('-').filter(|_| self == StoreKind::Aws)?;

@@ -1,4 +1,4 @@
-//! What a client logs in with: a credential that is kept in Holdfast, or the node's own identity.
+//! Store authentication: a credential stored in Holdfast, or the node's own identity.
 
 pub(super) use proto_cloud::credential::{Credential, missing_fields};
 use storage_crypto::SecretBytes;
@@ -7,7 +7,7 @@ use super::StoreError;
 
 /// How to log in. Exactly one of the two must be given.
 ///
-/// They never combine: a user who can edit the credential could otherwise direct the node's identity elsewhere.
+/// They never combine: a user who can edit the credential could otherwise redirect the node's identity.
 pub struct StoreLogin {
     /// The value of the credential secret: a JSON object, or a bare Vault token. Its fields select the login method.
     pub credential: Option<SecretBytes>,

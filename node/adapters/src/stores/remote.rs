@@ -1,4 +1,4 @@
-//! What a store has under one name.
+//! The state and metadata of a secret in an external store.
 
 /// A secret that is this much older than its first version was created in a separate step, as infrastructure code does.
 const CREATION_GAP_MS_MAX: u64 = 5_000;
@@ -8,7 +8,7 @@ const CREATION_GAP_MS_MAX: u64 = 5_000;
 pub struct Version {
     /// Opaque, at most 128 bytes. It is never reused, even if the secret is purged and its version numbers restart.
     pub id: String,
-    /// When it was created by the store's clock, in milliseconds since 1970. AWS tells only when the value is read.
+    /// The creation time by the store's clock, in Unix milliseconds. AWS omits it from `describe` and `write`.
     pub created_ms: Option<u64>,
 }
 
@@ -28,7 +28,7 @@ pub enum RemoteState {
     Present(Version),
 }
 
-/// What a scan needs to know of a secret.
+/// The metadata that a scan needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metadata {
     /// Whether it has a value.
@@ -39,7 +39,7 @@ pub struct Metadata {
     pub expires_ms: Option<u64>,
 }
 
-/// What must be known before a secret is deleted. It takes more requests than [`Metadata`].
+/// Facts to check before deleting a secret. They take more requests than [`Metadata`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attributes {
     /// The store's history shows that the secret existed before Holdfast first wrote to it. False if that history is gone.
@@ -52,12 +52,12 @@ pub struct Attributes {
     pub replicas: Vec<String>,
 }
 
-/// Where the secret came from that a write added its version to.
+/// Whether a write created, restored or updated the secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// This write created it. Vault answers alike if the name had only settings, which [`Attributes::is_foreign`] reveals.
+    /// This write created it. Vault responds the same if the name had only settings, which [`Attributes::is_foreign`] reveals.
     Created,
-    /// It was deleted, and this write brought it back.
+    /// It was deleted, and this write restored it.
     Restored {
         /// The owner mark that it had.
         owner: Option<String>,

@@ -8,8 +8,8 @@ use super::{Attributes, Metadata, Origin, Reply, StoreError, Version};
 
 /// An external secret store: Vault or OpenBao, AWS Secrets Manager, Azure Key Vault, Google Secret Manager.
 ///
-/// Every call may be repeated, and ends within [`CALL_TIMEOUT`](super::CALL_TIMEOUT). Calls may run concurrently, but only one write
-/// or deletion per name at a time. Names are remote names: see [`StoreKind::remote_name`](super::StoreKind::remote_name).
+/// Every call is idempotent, and returns within [`CALL_TIMEOUT`](super::CALL_TIMEOUT). Calls may run concurrently, but only one
+/// write or deletion per name at a time. Names are remote names: see [`StoreKind::remote_name`](super::StoreKind::remote_name).
 pub trait SecretStore: Send + Sync {
     /// Logs in, and returns the permissions for `access` that are missing on names that start with `prefix`. Changes no secret.
     fn check<'a>(&'a self, access: Access, prefix: &'a str) -> Reply<'a, Permissions>;
@@ -21,7 +21,7 @@ pub trait SecretStore: Send + Sync {
     /// The state of a secret, without its value. A name that does not exist has the default [`Metadata`].
     fn describe<'a>(&'a self, name: &'a str) -> Reply<'a, Metadata>;
 
-    /// What speaks against deleting a secret. A name that does not exist has the default [`Attributes`].
+    /// Returns the facts to check before deleting a secret. A name that does not exist has the default [`Attributes`].
     fn attributes<'a>(&'a self, name: &'a str) -> Reply<'a, Attributes>;
 
     /// The readable versions of a secret, oldest first.
@@ -33,7 +33,7 @@ pub trait SecretStore: Send + Sync {
     /// Adds a version if the current one is [`Write::expected`], and fails with `Conflict` otherwise. Tags, labels, dates and
     /// settings that others have set are kept.
     ///
-    /// Repeating a write that took effect adds no version: it returns the same one, with [`Written::is_repeat`].
+    /// Repeating a write that took effect adds no version: it returns the same one, with [`WriteResult::is_repeat`].
     fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult>;
 
     /// Deletes a secret if its current version has the id `expected`, and fails with `Conflict` otherwise. Succeeds if there is no
@@ -82,7 +82,7 @@ pub struct Write<'a> {
     pub value: &'a SecretBytes,
     /// The id of the current version. `None`: there is none; a soft-deleted secret is then recovered first.
     pub expected: Option<&'a str>,
-    /// Any text that is the same for every attempt of this write, and differs for every other write.
+    /// An idempotency token: the same for every attempt of this write, and different for every other write.
     pub token: &'a str,
     /// The owner mark, at most 200 characters of letters, digits and `/:._-`. It is set when the secret is created. At Vault that
     /// takes a second request: leave it out and call `set_owner` later where throughput matters.
@@ -122,7 +122,7 @@ pub struct Page {
 /// A folder whose listing the store denies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeniedFolder {
-    /// What the names in it start with.
+    /// The prefix of the names in the folder.
     pub prefix: String,
     /// The denial, with the store's reason.
     pub error: StoreError,
@@ -143,7 +143,7 @@ pub struct Entry {
     pub version: Option<String>,
 }
 
-/// What Holdfast is to do in a store. Reading is always included.
+/// The operations that Holdfast needs in a store. Reading is always included.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Access {
     /// Create and update secrets.

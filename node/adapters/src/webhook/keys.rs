@@ -10,14 +10,14 @@ use crate::key_issuer::malformed;
 use crate::{Key, KeyIssuer, KeyList, TargetError, TargetFuture};
 
 const SCHEMA: &str = "holdfast/v1/keys";
-/// Most characters of a webhook's own explanation that are passed on.
+/// Maximum length of a webhook's error message that is passed on.
 const ERROR_CHARS_MAX: usize = 300;
 
-/// A webhook that is asked for keys.
+/// A client for a webhook that issues keys.
 pub(crate) struct KeyWebhook(pub(crate) Webhook);
 
 impl KeyWebhook {
-    /// The body of a successful reply.
+    /// Sends one step and returns the body of a successful reply.
     async fn call(&self, step: &str, user: &str, request: Value) -> Result<zeroize::Zeroizing<Vec<u8>>, TargetError> {
         let sent = request["key"].clone();
         let (status, body) = self.0.post((SCHEMA, step, user), request).await?;

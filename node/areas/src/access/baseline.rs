@@ -1,6 +1,7 @@
-//! The rows of a baseline: the state that a replay of all earlier records leads to. Like those records, it has no values and no keys.
+//! Encodes and loads access baselines. A *baseline* is the saved result of replaying the audit records up to some point, so that
+//! queries about the past need not start at the first record. Like those records, it contains no secret values or keys.
 //!
-//! It has the metadata of every secret, but only the secrets that a replay concerns are loaded.
+//! A baseline has the metadata of every secret, but a replay loads only the secrets that it needs.
 
 use bytes::Bytes;
 use node_core::archive::{Baseline, BaselineError};
@@ -13,10 +14,11 @@ use proto_record::codec::{self, Kind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The key in [`PastState::misfits`] of records that concern every answer.
+/// The key in [`PastState::errors`] for records that affect every query.
 pub(super) const ALL_QUERIES: u64 = 0;
 
-/// New variants are added at the end.
+/// A stored row of a baseline: a state row (`Piece`), or the replay error of a secret (`Misfit`). New variants are added at the
+/// end.
 #[derive(Serialize, Deserialize)]
 enum Row {
     Piece(Box<StateRow>),
@@ -26,12 +28,13 @@ enum Row {
 /// A replayed state, with some of its secrets.
 pub(super) struct PastState {
     pub(super) state: State,
-    /// The first record of each secret that could not be replayed. Later answers must still mention it.
+    /// The first replay error of each secret. Later query results must still mention it.
     pub(super) errors: BTreeMap<u64, String>,
 }
 
 impl PastState {
-    /// Without a baseline, it is the state before the first record.
+    /// Loads the state from a baseline, with only the secrets that `is_wanted` accepts. Without a baseline, returns the empty
+    /// state.
     pub(super) fn load(
         cluster: ClusterId,
         baseline: Option<&Baseline>,

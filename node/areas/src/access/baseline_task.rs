@@ -1,4 +1,5 @@
-//! Every node computes a baseline for each day of records, from the previous baseline and that day.
+//! Background task that saves access baselines, the snapshots from which queries about past access start their replay. Every node
+//! computes about one per day of audit records, by replaying them on the previous baseline.
 
 use super::baseline::{ALL_QUERIES, PastState};
 use super::records::{self, SelectedRecords};
@@ -22,9 +23,9 @@ const PERIOD: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(50);
 const RETRY: Backoff = Backoff::from_millis(10_000, 3_600_000);
 const DAY_MS: u64 = 86_400_000;
-/// Fewer records are replayed faster than a baseline is read.
+/// Minimum number of records that a regular baseline adds. Replaying fewer is faster than reading a baseline.
 const RECORDS_MIN: u64 = 256;
-/// Baselines take at most this much for each record, a tenth of a usual one. Large baselines are therefore further apart.
+/// Maximum baseline size per record covered, a tenth of a typical record. Large baselines are therefore further apart.
 const BYTES_PER_RECORD: u64 = 20;
 /// A baseline ends early when its selected records take this much memory.
 const RECORD_BYTES_MAX: usize = 64 << 20;
@@ -40,7 +41,8 @@ struct NewestBaseline {
 struct BaselineTask {
     context: FeatureContext,
     newest: NewestBaseline,
-    /// The newest baseline, the first record on this node, and whether it led, when baselines were last archived.
+    /// The situation when baselines were last archived: the newest baseline's record number, the first record in this node's
+    /// journal, and whether this node was the leader.
     archived: Option<(u64, u64, bool)>,
 }
 
@@ -65,7 +67,7 @@ pub(super) async fn run(context: FeatureContext) {
 }
 
 impl BaselineTask {
-    /// Returns whether a baseline was due.
+    /// Writes the next baseline if one is due, and returns whether it did.
     async fn add_next(&mut self) -> Reply<bool> {
         let services = self.context.services.clone();
         if services.archive.first_seq() > 1 || next_end(&services, self.newest).await?.is_none() {
@@ -83,7 +85,7 @@ impl BaselineTask {
         let (mut leaves, mut bytes) = (Vec::new(), 0);
         while let Some(page) = selected.next().await? {
             bytes += page.iter().map(Bytes::len).sum::<usize>();
-            // A leaf would keep its whole block in memory.
+            // Copy each record, because a `Bytes` slice would keep its whole block in memory.
             leaves.extend(page.iter().map(|leaf| leaf.to_vec()));
             if let Some(last) = page.last().filter(|_| bytes > RECORD_BYTES_MAX) {
                 end = records::decode_leaf(last)?.seq;
@@ -114,7 +116,8 @@ async fn next_end(services: &ServiceContext, newest: NewestBaseline) -> Reply<Op
     let view = services.view();
     let (archive, day_later) = (&view.state.areas().archive, Stamp(newest.stamp_us).plus_ms(DAY_MS));
     let earliest = newest.record + RECORDS_MIN.max(newest.bytes / BYTES_PER_RECORD);
-    // Recent questions should not need the archive, so its end gets a baseline sooner.
+    // Place a baseline at the last archived record even if a day has not passed, so that queries about the recent past need not
+    // read the archive.
     let mut bytes = 0;
     for segment in archive.after(Revision(newest.record)) {
         bytes += segment.bytes;

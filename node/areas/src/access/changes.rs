@@ -9,7 +9,7 @@ use node_services::request::Transition;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Identities that one line names, and groups of them in one report. The others are counted.
+/// Maximum identities named in one line, and maximum groups of them in one report. The others are counted.
 pub(super) const NAMES_MAX: usize = 10;
 const GROUPS_MAX: usize = 100;
 /// Comparing more tokens could delay a revocation until it times out.
@@ -67,7 +67,8 @@ pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
     remaining_admins::report(transition, (&before, &after), &all_lost, report);
 }
 
-/// Every login that is not blocked, and every token that is not the session of one.
+/// Returns the holders that are not blocked: all login identities, and the valid tokens that were not issued by a login. Without
+/// `has_all_tokens`, only non-expiring administrator tokens are included.
 fn active_holders(state: &State, has_all_tokens: bool) -> Holders<'_> {
     let tokens = state.tokens().filter(|token| !token.login.is_auth_method() && token.is_valid_at(state.stamp()));
     let tokens = tokens.filter(|token| has_all_tokens || (token.expires.is_none() && state.is_administrative(token)));
@@ -86,7 +87,7 @@ fn fingerprint(holder: &Holder<'_>) -> [Vec<String>; 3] {
     [policies.collect(), strings(&holder.token.terms.environments), strings(&holder.token.terms.networks)]
 }
 
-/// Names those that the caller may see, and counts the others.
+/// Formats a list of holders: the names of up to `NAMES_MAX` that the caller may see, and the number of the others.
 pub(super) fn names(transition: &Transition, holders: &[&Holder<'_>]) -> String {
     let is_auditor = transition.caller_may(Capability::Audit, "");
     let visible = holders.iter().filter(|holder| {

@@ -1,4 +1,5 @@
-//! Every identity that has permissions, as the token that it has or that its next login would get.
+//! Lists *holders*: users, machines, login roles, tokens and anything else that has permissions. Each is represented by the token
+//! that it has, or that its next login would get.
 
 use super::strings;
 use node_domain::State;
@@ -12,7 +13,7 @@ use node_domain::token::{Login, Token};
 use proto::v1;
 use std::collections::BTreeMap;
 
-/// The kinds of entries, in the order of an answer.
+/// The kinds of entries, in result order.
 pub(super) const KINDS: [&str; 11] =
     ["user", "machine", "cert-role", "issuer", "entity", "group", "pipeline", "break-glass", "route", "session", "token"];
 
@@ -38,7 +39,7 @@ pub(crate) struct Holder<'a> {
     pub(super) token: Token,
 }
 
-/// Everything by which a token can be obtained without having one.
+/// Returns a holder for every way to obtain a token without already having one.
 pub(crate) fn logins(state: &State) -> impl Iterator<Item = Holder<'_>> {
     let (identity, areas) = (state.identity(), state.areas());
     let sources = (identity.users().map(Source::User))
@@ -66,7 +67,7 @@ impl<'a> Holder<'a> {
         Holder { state, source: Source::Token(token), name: token.principal.to_string(), token: token.clone() }
     }
 
-    /// Only an alias can have several.
+    /// Returns the holders for `source`. Only an alias can have several.
     pub(super) fn for_source(state: &'a State, source: Source<'a>) -> Vec<Holder<'a>> {
         let named = |principal: &PrincipalName, grants: &Grants| {
             Some(Holder { state, source, name: principal.to_string(), token: state.login_token(Some(principal), grants)? })
@@ -120,7 +121,7 @@ impl<'a> Holder<'a> {
         self.state.has_root(&self.token)
     }
 
-    /// Why it cannot be used.
+    /// Why the identity cannot be used, if it is blocked.
     pub(crate) fn blocked_reason(&self) -> Option<&'static str> {
         let (state, areas) = (self.state, self.state.areas());
         match self.source {
@@ -135,7 +136,8 @@ impl<'a> Holder<'a> {
         }
     }
 
-    /// Whether it is a session to which the entry of its user, machine or pipeline applies as well.
+    /// Whether this is a login token with the same access as a new login of its user, machine or pipeline, so that it needs no
+    /// separate inventory entry.
     pub(super) fn is_covered_by_login(&self) -> bool {
         let own = &self.token;
         let source = source_of(self.state, &own.principal).filter(|_| own.login.is_auth_method());
@@ -164,7 +166,7 @@ impl<'a> Holder<'a> {
         matches!(self.source, Source::BreakGlass(_)) || self.state.areas().break_glass.origin_of(&self.token.accessor).is_some()
     }
 
-    /// Its policies, each with the ways in which it has it.
+    /// Returns its policies, each with how it is attached, such as directly or through a role or group.
     pub(super) fn policies(&self) -> BTreeMap<PolicyName, Vec<String>> {
         let (state, mut all) = (self.state, BTreeMap::<PolicyName, Vec<String>>::new());
         let mut add = |names: &[PolicyName], via: String| {
@@ -188,12 +190,12 @@ impl<'a> Holder<'a> {
         all
     }
 
-    /// The ways in which it has this policy, such as `direct`; empty if it does not.
+    /// Returns how `policy` is attached, such as `direct`; empty if it is not.
     pub(crate) fn policy_sources(&self, policy: &str) -> Vec<String> {
         self.policies().into_iter().find(|(name, _)| name.as_str() == policy).map(|(_, sources)| sources).unwrap_or_default()
     }
 
-    /// Its entry, without rules.
+    /// Builds the holder's inventory entry, without rules.
     pub(super) fn entry(&self) -> v1::AccessEntry {
         let state = self.state;
         let groups = self.memberships().into_iter().filter_map(|id| state.areas().entities.group(id));
@@ -237,7 +239,7 @@ impl<'a> Holder<'a> {
         v1::AccessEntry { created_at_ms: created.as_ms(), created_by: by.to_string(), ..entry }
     }
 
-    /// What must hold to get its token, and to use it.
+    /// Describes the conditions for obtaining the holder's token, and for using it.
     fn conditions(&self) -> Vec<String> {
         let mut all = match self.source {
             Source::User(_) | Source::Machine(_) | Source::Token(_) => Vec::new(),
@@ -294,14 +296,15 @@ impl<'a> Holder<'a> {
         own.into_iter().flat_map(|id| std::iter::once(id).chain(self.state.areas().entities.ancestor_groups(id))).collect()
     }
 
-    /// Whether a person's logins through a provider have a second factor, as far as that is known. Empty for all others.
+    /// Returns the second factor status of interactive logins through an external identity provider: `active`, `none` or
+    /// `unknown`. Empty where that does not apply.
     fn provider_factor(&self) -> &'static str {
         let Some(issuer) = self.issuer().filter(|issuer| issuer.is_interactive()) else { return "" };
         match (self.source, self.state.proves_mfa(issuer), self.profile()) {
             (Source::Alias(_), true, Some(profile)) if profile.attributes.mfa => "active",
             (Source::Alias(_), true, Some(_)) => "none",
             (Source::Alias(_), ..) => "unknown",
-            // Nobody logs in by the role of an LDAP group or user.
+            // Exclude LDAP group and user mappings, which only add policies and are not a way to log in.
             (Source::Issuer(_), false, _) if !issuer.is_ldap() || issuer.bound_claims.is_empty() => "unknown",
             _ => "",
         }
@@ -328,7 +331,7 @@ impl<'a> Holder<'a> {
         self.has_principal().then_some(&self.token.principal)
     }
 
-    /// Otherwise it stands for anyone who meets its conditions.
+    /// If false, the holder represents anyone who meets its conditions.
     fn has_principal(&self) -> bool {
         matches!(self.source, Source::Token(_)) || self.token.login != Login::Token
     }

@@ -1,9 +1,14 @@
-//! The access inventory: who can reach what, through what, and under which conditions.
+//! The access inventory: who can access what, through which policies, and under which conditions.
 //!
-//! `holders` lists every identity as the token that it has or would get. `reach` puts that token to the evaluator that decides real
-//! requests, so no rule of authorization is repeated here. For the past, `selection` picks the records that change access, `replay` folds
-//! them into a `baseline`, and `timeline` notes when each entry began and ended. Posture and approvals use `holders` and `rules`.
-//! For the report of an edit, `changes` compares the holders of two states.
+//! A *holder* is anything that has permissions, such as a user, machine, login role or token. `holders` represents each by the
+//! token that it has, or would get at its next login. `path_access` passes that token to the evaluator that decides real
+//! requests, so no authorization rule is repeated here.
+//!
+//! For queries about the past, `selection` picks the audit records that change access, `replay` applies them on top of a
+//! `baseline` (a saved earlier state), and `timeline` tracks the period in which each inventory entry was valid.
+//!
+//! Posture and approvals use `holders` and `rules`. For the report of an edit, `changes` compares the holders before and after
+//! it.
 
 mod baseline;
 mod baseline_task;

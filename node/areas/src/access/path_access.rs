@@ -1,7 +1,7 @@
-//! What a holder can do with one path, through either API.
+//! Determines what a holder (an identity or token) can do with one secret path, through the native API or the Vault API.
 //!
-//! The evaluator is asked twice: with every open condition in the holder's favour, and against it. Access that only the first allows is
-//! conditional.
+//! Some rule conditions, such as the client's address, are unknown without a real request. Policies are therefore evaluated
+//! twice: for the best case and for the worst case. Access that is allowed only in the best case is reported as conditional.
 
 use super::holders::Holder;
 use super::query::Target;
@@ -95,7 +95,8 @@ impl CapabilityCheck<'_> {
         })
     }
 
-    /// Outside the Vault API, a rule with constraints allows nothing.
+    /// Whether the access depends on a Vault rule with parameter or wrapping constraints. Such a rule allows nothing outside the
+    /// Vault API.
     fn is_constrained(&self, request: Option<&AclRequest>) -> bool {
         let Target { environment, path, .. } = self.target;
         match request {
@@ -123,7 +124,8 @@ impl CapabilityCheck<'_> {
         Conditions { mfa: conditions.mfa && self.holder.has_mfa() != Some(true), ..conditions.clone() }.is_empty()
     }
 
-    /// The requests that the holder's Vault policies decide about, through each mount, with their constraints satisfied.
+    /// Builds the Vault API requests that would use this capability on the path, one per operation and mount, assuming that their
+    /// constraints are satisfied. Empty if the holder has no Vault policies.
     fn vault_requests(&self) -> Vec<AclRequest> {
         let (state, token, mut requests) = (self.holder.state, &self.holder.token, Vec::new());
         let wanted = VAULT_REQUESTS.into_iter().filter(|(capability, ..)| *capability == self.capability && state.has_acl(token));
@@ -141,7 +143,7 @@ impl CapabilityCheck<'_> {
     }
 }
 
-/// One of the allowing rules must apply, and none of the denying ones.
+/// Describes the conditions for access: one of the allow rules must apply, and none of the deny rules.
 fn conditions_of(rules: &[v1::AccessRule]) -> Vec<String> {
     let collect =
         |deny: bool| BTreeSet::from_iter(rules.iter().filter(|rule| rule.deny == deny).map(|rule| rule.condition.as_str()));

@@ -1,4 +1,4 @@
-//! The rules of a holder as single permissions, so that two sets of them can be compared.
+//! Splits the rules of a holder (an identity or token) into single permissions, so that two sets of them can be compared.
 
 use super::holders::Holder;
 use super::{rules, strings};
@@ -17,12 +17,12 @@ pub(super) struct Permission {
     pub(super) path: String,
     pub(super) capability: String,
     condition: String,
-    /// The holder's token is valid only from these.
+    /// The holder's token is valid only from these networks. Empty means any.
     networks: Vec<IpNet>,
 }
 
 impl Permission {
-    /// Whether this one applies wherever `other` does. In doubt it does not, so that no difference is hidden.
+    /// Whether this permission applies wherever `other` does. Returns `false` when unsure, so that no difference is hidden.
     fn covers(&self, other: &Permission) -> bool {
         let is_within = |network: &IpNet| self.networks.iter().any(|own| own.contains(network));
         let has_path =
@@ -39,7 +39,7 @@ impl Permission {
     }
 }
 
-/// By environment.
+/// A holder's permissions, by environment.
 #[derive(Default)]
 pub(super) struct Permissions(BTreeMap<String, BTreeSet<Permission>>);
 
@@ -71,7 +71,7 @@ impl Permissions {
         permissions
     }
 
-    /// Those that `other` does not cover. A deny rule is left out where `other` allows nothing anyway.
+    /// Returns the permissions that `other` does not cover. A deny rule is left out where `other` allows nothing anyway.
     pub(super) fn difference(&self, other: &Permissions) -> Vec<Permission> {
         let is_uncovered = |own: &&Permission| match other.0.get(&own.environment) {
             Some(others) => !others.contains(*own) && !others.iter().any(|other| other.covers(own)),

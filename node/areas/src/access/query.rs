@@ -1,4 +1,4 @@
-//! A question to the inventory, and the entries that answer it in one state.
+//! An inventory query, and its evaluation against one state.
 
 use super::holders::{self, Holder, KINDS};
 use super::{path_access, routes, rules, strings};
@@ -12,7 +12,7 @@ use proto::v1;
 use std::ops::RangeInclusive;
 
 const ENTRIES_MAX: usize = 100_000;
-/// A client whose clock is ahead by up to this much can still ask about its own present.
+/// How far in the future a queried time may be, to tolerate clients whose clock is ahead.
 const CLOCK_SKEW_MS: u64 = 60_000;
 
 #[derive(Clone)]
@@ -23,7 +23,7 @@ pub(super) struct Query {
     pub(super) is_full_replay: bool,
     kinds: Vec<String>,
     name: String,
-    /// The logins of the person whom `name` means, and their entity.
+    /// If `name` refers to a person: their logins, and the name of their entity.
     logins: Logins,
     entity: Option<String>,
 }
@@ -99,7 +99,7 @@ impl Query {
         is_listed
     }
 
-    /// The time that is asked about. A point in time is the end of its millisecond.
+    /// The queried time range. A point in time is the end of its millisecond.
     pub(super) fn span(&self, now: Stamp) -> Result<RangeInclusive<Stamp>, Rejection> {
         let stamp = |ms: u64, us: u64| Stamp(ms.saturating_mul(1000).saturating_add(us)).min(now);
         match self.when {

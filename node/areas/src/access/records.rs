@@ -13,13 +13,13 @@ use std::ops::Range;
 use std::sync::Arc;
 use storage::journal_index::{Page, Search};
 
-/// Most records of one page from the index.
+/// Maximum records per page from the index.
 const PAGE_RECORDS: usize = 512;
 
 pub(super) struct SelectedRecords {
     selection: Arc<Selection>,
     archive: Reader,
-    /// What is left to read there. The archive has no index.
+    /// The range still to be read from the archive, which has no index.
     archived: Range<u64>,
     search: Option<Search>,
 }

@@ -21,7 +21,7 @@ const ALL_RESTRICTED: &str = "every administrator becomes restricted: none can u
 const NO_SECOND_ADMINISTRATOR: &str =
     "too few approvers remain for changes of access: they need two administrators who have `approve`";
 
-/// The state before or after the edit. Most edits never ask for its approvers.
+/// The state before or after the edit. Its approvers are computed lazily, because most edits do not need them.
 struct ApprovalState<'a> {
     state: &'a State,
     approvers: OnceCell<Approvers<'a>>,
@@ -67,7 +67,7 @@ pub(super) fn report(
     report_break_glass(transition, report);
 }
 
-/// It can give any access to someone, and does not expire.
+/// Whether the holder can grant any access, and does not expire.
 fn is_administrator(holder: &Holder<'_>) -> bool {
     let (state, token) = (holder.state, &holder.token);
     let mfa = match holder.source {
@@ -81,7 +81,8 @@ fn is_administrator(holder: &Holder<'_>) -> bool {
     can_log_in(holder) && can(Capability::Policies) && (can(Capability::Identities) || can(Capability::Tokens))
 }
 
-/// It may have no members at its identity provider. Those who have logged in are holders of their own.
+/// Whether the holder is a group or an interactive login role, which may have no members at its identity provider. Members who
+/// have logged in are separate holders.
 fn is_group(holder: &Holder<'_>) -> bool {
     holder.kind() == "group" || matches!(holder.source, Source::Issuer(issuer) if issuer.is_interactive())
 }
@@ -106,7 +107,7 @@ fn administration_risks(
     if remaining.is_empty() || remaining.iter().any(is_unrestricted) {
         return Vec::new();
     }
-    // Revoking the root token is part of every setup.
+    // Ignore the root token: every setup revokes it, and that must not be reported as a risk.
     let is_root_token = |holder: &Holder<'_>| holder.is_root() && matches!(holder.source, Source::Token(_));
     let former: Vec<_> =
         before.values().filter(|holder| !is_group(holder) && !is_root_token(holder) && is_administrator(holder)).collect();
@@ -135,7 +136,8 @@ fn folder_risk(transition: &Transition, [old, new]: &[ApprovalState<'_>; 2]) -> 
     Some(format!("too few approvers remain for changes in {description}"))
 }
 
-/// The affected paths of environments that require approvals, by whether their approvers have become too few, and who they are.
+/// Returns the affected path patterns in environments that require approvals. They are grouped by whether too few approvers
+/// remain, and by the text that names the remaining approvers.
 fn path_approvers(
     transition: &Transition,
     [old, new]: &[ApprovalState<'_>; 2],
@@ -179,7 +181,7 @@ fn approver_names(transition: &Transition, holders: &Holders<'_>, approvers: &[&
     }
 }
 
-/// The warnings that a profile gets although it is not changed itself.
+/// Reports new warnings for break-glass profiles that the edit affects indirectly, for example by removing an approver.
 fn report_break_glass(transition: &Transition, report: &mut v1::EditReport) {
     let (before, after) = (transition.before(), transition.after());
     for profile in after.areas().break_glass.profiles() {

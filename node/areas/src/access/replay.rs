@@ -1,4 +1,4 @@
-//! Rebuilds a past state from audit records, and evaluates the inventory whenever access changed within the time in question.
+//! Rebuilds a past state from audit records, and evaluates the inventory whenever access changed within the queried period.
 
 use super::query::{InventoryPart, Query};
 use super::timeline::Timeline;
@@ -31,7 +31,8 @@ pub(super) struct Replay {
     timeline: Timeline,
     /// What must be evaluated again; `None` is everything.
     stale: Option<BTreeSet<InventoryPart>>,
-    /// What the records of the current decision share: the request id, and the difference between stamp and number.
+    /// Identifies the current decision (the records that one command produced). They share their request id, and the difference
+    /// between timestamp and record number.
     decision: Option<([u8; 16], u64)>,
     /// The first gap of each kind.
     gaps: BTreeMap<&'static str, v1::CoverageGap>,
@@ -39,14 +40,15 @@ pub(super) struct Replay {
 }
 
 impl Replay {
-    /// `start` is a past state, or the present one for a question that needs no records.
+    /// `start` is a past state, or the present one for a query that needs no records.
     pub(super) fn new(query: Query, span: RangeInclusive<Stamp>, start: State, present: &State) -> Replay {
         let secret = query.target.as_ref().and_then(|target| target.secret(present)).map(|secret| secret.id);
         let (timeline, gaps, notes) = Default::default();
         Replay { query, span, state: start, secret, timeline, stale: None, decision: None, gaps, notes }
     }
 
-    /// Folds the next selected record, unless it is too late. No request ever saw half a decision, so none is evaluated here.
+    /// Applies the next selected record, unless its decision starts after the queried period. The inventory is evaluated only
+    /// between decisions, because no request ever saw a partially applied one.
     pub(super) fn fold(&mut self, leaf: &Leaf<'_>, event: Event) {
         let (stamp, decision) = (Stamp(leaf.stamp_us), Some((leaf.request, leaf.stamp_us.wrapping_sub(leaf.seq))));
         if !is_replayed(&event) || (decision != self.decision && stamp > *self.span.end()) {
@@ -61,7 +63,7 @@ impl Replay {
         }
     }
 
-    /// The entries. What qualifies them is added to `coverage`.
+    /// Returns the entries, and adds gaps and notes to `coverage`.
     pub(super) fn finish(mut self, coverage: &mut v1::Coverage) -> impl ExactSizeIterator<Item = v1::AccessEntry> + Send + use<> {
         let end = *self.span.end();
         self.evaluate_until(end);
@@ -78,7 +80,8 @@ impl Replay {
         self.timeline.finish(self.query.is_period().then_some(end))
     }
 
-    /// Evaluates the last decision, and then what expires up to `until`.
+    /// Updates the timeline for the last applied decision, and then for each token and protective measure that expires up to
+    /// `until`.
     fn evaluate_until(&mut self, until: Stamp) {
         if until < *self.span.start() {
             return;
@@ -102,7 +105,7 @@ impl Replay {
         }
     }
 
-    /// Called before the event is folded.
+    /// Marks the parts of the inventory that the event may change. Must be called before the event is applied.
     fn mark_stale(&mut self, leaf: &Leaf<'_>, event: &Event) {
         use Operation::{BreakGlassUse, LoginMachine, MachineRevokeSecretId, MachineSecretId};
         let Some(stale) = &mut self.stale else { return };
@@ -126,7 +129,8 @@ impl Replay {
         stale.insert(part);
     }
 
-    /// Notes what a reader of the entries of the current state must know.
+    /// Adds notes and coverage gaps that qualify the results for the queried path, such as a sealed environment or a moved
+    /// secret.
     fn note_caveats(&mut self) {
         let (state, Some(target)) = (&self.state, &self.query.target) else { return };
         let when = if self.query.is_period() { "during all or part of the period" } else { "at that time" };
@@ -144,7 +148,7 @@ impl Replay {
         }
     }
 
-    /// Only the directory knows what an LDAP user gets whose groups are not recorded.
+    /// Adds a gap for LDAP users without recorded groups: only the directory knows their access.
     fn note_unknown_groups(&mut self) {
         let state = &self.state;
         let logins = state.areas().entities.entries().filter_map(|entry| entry.alias()).flat_map(|alias| &alias.principals);
@@ -163,7 +167,7 @@ impl Replay {
     }
 }
 
-/// Folds a record into a replayed state. Returns why it does not fit.
+/// Folds a record into a replayed state. Returns an error message if it cannot be applied.
 pub(super) fn apply(state: &mut State, leaf: &Leaf<'_>, mut event: Event) -> Option<String> {
     adapt(&mut event);
     let actor = PrincipalName::parse(leaf.actor).ok();
@@ -171,7 +175,8 @@ pub(super) fn apply(state: &mut State, leaf: &Leaf<'_>, mut event: Event) -> Opt
     Some(format!("record {} could not be replayed, because {}; later entries may be wrong", leaf.seq, error.what))
 }
 
-/// Some selected operations also have records that build on promotions, authorities and rotations, which are not replayed.
+/// Whether a replay applies this event. Events that depend on the state of promotions, CAs or rotations are skipped, because that
+/// state is not replayed.
 pub(super) fn is_replayed(event: &Event) -> bool {
     match event {
         Event::Guard(_) | Event::Area(AreaEvent::Pki(_)) => false,
@@ -180,7 +185,7 @@ pub(super) fn is_replayed(event: &Event) -> bool {
     }
 }
 
-/// Makes an event fit a state without rotations, transit keys and role ids.
+/// Adapts an event to a state without rotations, transit keys and role ids.
 fn adapt(event: &mut Event) {
     match event {
         Event::SecretVersionAdded { cause, .. } => *cause = Cause::Put,

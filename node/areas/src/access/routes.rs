@@ -1,4 +1,5 @@
-//! Routes as entries: the users of another store can read what is pushed there, and can read and change what is pulled from there.
+//! Lists sync routes as access inventory entries: users of an external secret store can read the secrets pushed to it, and can
+//! read and change those pulled from it.
 
 use super::query::Target;
 use super::{rules, strings};

@@ -1,4 +1,5 @@
-//! The rules of a holder as the API shows them, each in the language in which it is evaluated.
+//! Converts the policy rules of a holder (an identity or token) to API messages, each in the policy language that evaluates it:
+//! native or Vault.
 
 use super::holders::{Holder, Source};
 use super::strings;
@@ -37,7 +38,7 @@ pub(super) fn for_holder(holder: &Holder<'_>) -> Vec<v1::AccessRule> {
     with_sources(holder, all)
 }
 
-/// Adds how the holder has the policy of each rule.
+/// Sets each rule's `via`: how its policy is attached to the holder, such as directly or through a role.
 pub(super) fn with_sources(holder: &Holder<'_>, mut rules: Vec<v1::AccessRule>) -> Vec<v1::AccessRule> {
     let policies = holder.policies();
     for rule in &mut rules {

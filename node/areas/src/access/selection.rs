@@ -8,22 +8,22 @@ use proto_record::leaf::{Leaf, Outcome};
 use std::collections::BTreeSet;
 use storage::journal_index::{RecordFilter, Subject};
 
-/// The folder of [`HOME`] that says where the paths of Vault policies lead.
+/// The folder of [`VAULT_ENV`] with the mounts, through which the paths in Vault policies are resolved.
 const MOUNTS: &str = "mounts/";
-/// The folder of [`HOME`] that gives identity providers their names.
+/// The folder of [`VAULT_ENV`] that gives identity providers their names.
 const AUTH_MOUNTS: &str = "logins/";
 
-/// The records about access, those about the mounts of the Vault API, and those of every secret that has had the path in question.
+/// The records about access, about the mounts of the Vault API, and about every secret that has had the queried path.
 pub(super) struct Selection(pub(super) Vec<RecordFilter>);
 
 impl Selection {
-    /// `secrets` are those of the path in question.
+    /// `secrets` are the ids of those that have had the queried path.
     pub(super) fn new(secrets: &BTreeSet<u64>) -> Selection {
         let by_secret = secrets.iter().map(|id| RecordFilter { secret: Some(*id), ..RecordFilter::default() });
         Selection::with_changes_of(by_secret.chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
     }
 
-    /// What any later question may need.
+    /// Selects everything that a later query may need.
     pub(super) fn for_baseline() -> Selection {
         Selection::with_changes_of(std::iter::once(RecordFilter::default()))
     }
@@ -82,7 +82,7 @@ impl SecretsAtPath {
         SecretsAtPath { target, ids }
     }
 
-    /// `replayed`, and the records that can show another secret at the path.
+    /// Extends `replayed` with the records that can reveal another secret that once had the path.
     pub(super) fn widen(&self, replayed: &Selection) -> Selection {
         let mut all = replayed.0.clone();
         if let Some(target) = &self.target {

@@ -23,13 +23,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Answers that a node computes at once, of the present and of the past each. Others wait. Each takes a core.
+/// Maximum concurrent queries per node, separately for the present and the past. Others wait. Each uses a core.
 const RUNNING_MAX: usize = 2;
 /// Messages that wait for a slow client.
 const QUEUE_MAX: usize = 16;
-/// A client that reads nothing for this long loses its turn.
+/// The query is aborted if its client reads nothing for this long.
 const STALL_MAX: Duration = Duration::from_secs(60);
-/// How far the records of one decision can reach beyond the time in question: they are one microsecond apart.
+/// Margin around the queried time. The records of one command are stamped one microsecond apart, so they may extend up to this
+/// far past it.
 const DECISION_MS: u64 = 100;
 
 type Responses = mpsc::Receiver<Reply<v1::ListAccessResponse>>;
@@ -99,7 +100,7 @@ impl AccessService {
         tokio::spawn(async move {
             let _held = (stream_guard, permits.acquire_owned().await);
             if let Err(refused) = task.run().await {
-                // A new sender always has room for one message.
+                // A new sender always has capacity for one message.
                 let _ = task.sender.clone().try_send(Err(refused));
             }
         });
@@ -113,11 +114,12 @@ struct QueryTask {
     committed: Committed,
     query: Query,
     span: RangeInclusive<Stamp>,
-    /// The likely duplicates of the person who is asked about.
+    /// One coverage gap for each unlinked login that probably belongs to the queried person.
     duplicates: Vec<v1::CoverageGap>,
-    /// Why the name is not a person's. It may still be that of a group, or of something that is gone.
+    /// The error from resolving the queried name to a person. It is deferred, because the name may belong to a group or a deleted
+    /// identity.
     unresolved: Option<Rejection>,
-    /// The last record of the baseline that was used.
+    /// The last record included in the baseline (the saved state at which the replay starts), or 0 without a baseline.
     baseline_seq: u64,
     sender: mpsc::Sender<Reply<v1::ListAccessResponse>>,
 }
@@ -159,7 +161,8 @@ impl QueryTask {
     }
 
     async fn replay(&mut self) -> Reply<Replay> {
-        // A baseline may end inside a decision, which must be complete before the time in question.
+        // A baseline may end between the records of one command. The margin ensures that the rest are replayed before the queried
+        // time.
         let before = Stamp(self.span.start().0.saturating_sub(DECISION_MS * 1000));
         let baseline = if self.query.is_full_replay { None } else { self.services.archive.baseline_before(before).await };
         self.baseline_seq = baseline.as_ref().map_or(0, |baseline| baseline.id.record);
@@ -208,12 +211,12 @@ impl QueryTask {
         })
     }
 
-    /// Later records cannot change the answer.
+    /// Returns the time after which records cannot affect the result.
     fn until(&self) -> Stamp {
         self.span.end().plus_ms(DECISION_MS)
     }
 
-    /// The record after the last that has to be read.
+    /// Returns the exclusive end of the range of records to replay.
     async fn end_seq(&mut self) -> Reply<u64> {
         let (index, until) = (self.services.index.clone(), self.until());
         let on_disk = offload_read(move || index.first_since(until.0)).await?;
@@ -233,7 +236,7 @@ impl QueryTask {
         self.send(v1::ListAccessResponse { summary: Some(summary), ..Default::default() }).await
     }
 
-    /// Fails when the caller has gone or has lost the permission, which ends the work.
+    /// Sends one message. Fails, which aborts the query, if the client has disconnected, stalled or lost its permission.
     async fn send(&mut self, response: v1::ListAccessResponse) -> Reply<()> {
         check_response_allowed(&self.services, &self.caller)?;
         let sent = tokio::time::timeout(STALL_MAX, self.sender.send(Ok(response))).await;
@@ -245,7 +248,7 @@ impl QueryTask {
 struct Pass {
     replay: Replay,
     replayed: Selection,
-    /// How many of the secrets were known at the start.
+    /// The number of ids in `secrets` when the pass started. If it grows, another pass is needed.
     initial_count: usize,
     secrets: SecretsAtPath,
     until: Stamp,

@@ -1,4 +1,7 @@
-//! Collects the entries of an answer, each with the time during which it applied. Equal entries that overlap become one.
+//! The timeline of an access query: its result entries, each with the period during which it applied.
+//!
+//! Entries come from parts of the state that are evaluated separately: one token, all logins, or all routes. Equal entries with
+//! overlapping periods are merged.
 
 use super::holders::KINDS;
 use super::query::{InventoryPart, Query};
@@ -9,7 +12,7 @@ use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Bounds the memory of one answer, whose entries may have thousands of rules each.
+/// Bounds the memory of one result, in which an entry may have thousands of rules.
 const BYTES_MAX: usize = 64 << 20;
 
 /// An entry in its wire format, which is compact and can be compared.
@@ -18,18 +21,18 @@ type Encoded = Arc<[u8]>;
 #[derive(Default)]
 pub(super) struct Timeline {
     spans: Vec<Span>,
-    /// For each entry that applies now, its place in `spans` and how many parts have it.
+    /// For each entry that currently applies, its index in `spans` and its reference count.
     open: BTreeMap<Encoded, (usize, usize)>,
-    /// The parts that have entries, each with their places and with when it expires.
+    /// The parts that have entries, each with its indexes in `spans` and its expiry.
     parts: BTreeMap<InventoryPart, (Vec<usize>, Option<Stamp>)>,
     expiries: BTreeSet<(Stamp, InventoryPart)>,
     bytes: usize,
-    /// When the first entry was left out.
+    /// The time at which a count or size limit first caused an entry to be dropped.
     pub(super) truncated_at: Option<Stamp>,
 }
 
 struct Span {
-    /// The position of its kind, and its name.
+    /// The sort key: the index of the entry's kind in `KINDS`, and the entry's name.
     order: (Option<usize>, String),
     entry: Encoded,
     from: Stamp,
@@ -69,11 +72,14 @@ impl Timeline {
                 self.parts.insert(part, (indexes, expires));
             }
         }
-        // Last, so that an entry which has not changed stays open.
+        // Release the old entries only after acquiring the new ones, so that an unchanged entry keeps one continuous span.
         released.into_iter().for_each(|index| self.release(index, state.stamp()));
     }
 
-    /// The entries by kind, name and time. They have times if the end of a period is given.
+    /// Returns the entries, sorted by kind, name and start time.
+    ///
+    /// With `period_end`, each entry gets `from_ms` and `to_ms`, and spans that are still open close at `period_end`. Without it,
+    /// both fields are 0.
     pub(super) fn finish(mut self, period_end: Option<Stamp>) -> impl ExactSizeIterator<Item = v1::AccessEntry> + Send {
         self.spans.sort_by(|left, right| left.order.cmp(&right.order));
         self.spans.into_iter().map(move |span| {

@@ -1,7 +1,8 @@
-//! The leader's task for each stream. It reads committed records, so no request ever waits for it.
+//! The leader's delivery task for each audit stream. It reads committed records, so no request ever waits for it.
 //!
-//! A round sends records for a few seconds, confirms them, and saves the cursor on the log. After an error the task goes back to the last
-//! confirmed record, and a new leader to the saved cursor. So a receiver may see records again, but never a gap.
+//! A round sends records for a few seconds, confirms their receipt, and saves the cursor in the Raft log. After an error, the
+//! task resumes from the last confirmed record. A new leader resumes from the saved cursor. So a receiver may see duplicates, but
+//! never a gap.
 
 use super::receiver::Receiver;
 use crate::feature::FeatureContext;
@@ -27,10 +28,10 @@ const SUPERVISE_PERIOD: Duration = Duration::from_millis(250);
 const POLL_PERIOD: Duration = Duration::from_millis(200);
 const ROUND: Duration = Duration::from_secs(5);
 const RETRY: Backoff = Backoff::from_millis(500, 15_000);
-/// Consecutive failures before one is recorded. That record must be delivered too, so a receiver that drops every other connection would
-/// otherwise keep an idle cluster writing.
+/// Consecutive failures that are tolerated without an audit record. A failure record must itself be delivered, so a receiver that
+/// drops every other connection would otherwise keep an idle cluster writing.
 const FAILURES_UNRECORDED: u32 = 2;
-/// Most errors that one leader records about one outage.
+/// Maximum errors that one leader records about one outage.
 const ERRORS_RECORDED_MAX: u32 = 3;
 const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -134,7 +135,7 @@ impl Delivery {
         (self.confirmed, self.failures, self.errors_recorded) = (through, 0, 0);
     }
 
-    /// A stream never skips a record by itself.
+    /// Fails if record `next` precedes this node's journal. Skipping records is left to the operator.
     fn check_available(&self, next: u64) -> Result<(), String> {
         let first = self.services.archive.first_seq();
         if next >= first {
@@ -172,7 +173,8 @@ impl Delivery {
         }
     }
 
-    /// A report that is lost is made again after the next round, or by the next leader.
+    /// Commits the stream's cursor or failure. Errors are only logged, because the next round or the next leader reports the
+    /// state again.
     async fn submit(&self, report: AuditStreamsSystemCommand) {
         let command = Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::AuditStreams(report))));
         if let Err(lost) = self.services.submit_local("audit-streams", command, SUBMIT_TIMEOUT).await {

@@ -9,11 +9,12 @@ use std::path::Path;
 
 /// The node's standard output, as in Vault.
 const STDOUT: &str = "stdout";
-/// A node's own files have other extensions, even if the operator chose its data directory.
+/// The allowed file extensions. A node's own files use neither, so they are safe even if the stream directory is the data
+/// directory.
 const EXTENSIONS: [&str; 2] = [".log", ".jsonl"];
 const NAME_BYTES_MAX: usize = 128;
 
-/// The file's name. `address` is that name, or the file's path in `directory`.
+/// Validates `address`, which is a file name or a path directly in `directory`, and returns the file name.
 pub(super) fn file_name(directory: &Path, address: &str) -> Result<String, String> {
     let name = Path::new(address).strip_prefix(directory).ok().and_then(Path::to_str).unwrap_or(address);
     if name.contains('/') {

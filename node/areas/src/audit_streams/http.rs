@@ -75,7 +75,7 @@ impl Http {
         Ok(())
     }
 
-    /// A body with the first records, at least one, and their number.
+    /// Builds a request body from as many leading records as fit, but at least one. Returns it with the record count.
     fn batch(&self, records: &[FeedRecord]) -> (String, usize) {
         let mut body = String::new();
         for (count, record) in records.iter().enumerate() {
@@ -101,7 +101,7 @@ impl Http {
         request.send().await.map_err(|error| format!("{}: {}", self.origin(), error_chain(&error.without_url())))
     }
 
-    /// The body is not quoted: a receiver may echo the credential.
+    /// Turns a non-2xx response into an error. The error omits the response body, because a receiver may echo the credential.
     async fn check(&self, response: Response) -> Result<(), String> {
         let status = response.status();
         if status.is_success() {

@@ -17,7 +17,8 @@ use std::time::Duration;
 const UPDATE_PERIOD: Duration = Duration::from_secs(2);
 /// Health warns when a record has waited this long.
 const LAG_MS_MAX: u64 = 300_000;
-/// Records that are read to find the oldest pending one. Each stream may have saved its cursor before it.
+/// How many records are read to find the oldest undelivered one. It may be preceded by a cursor record of every stream, and those
+/// are skipped.
 const RECORDS_READ: usize = 64;
 const BYTES_READ: usize = 1 << 20;
 
@@ -39,7 +40,8 @@ impl Monitor {
             let (view, mut lags) = (services.view(), Vec::new());
             for stream in view.state.areas().audit_streams.all() {
                 let Lag { records, oldest } = lag(&services, &view.state, stream).await;
-                // A record that is not on this node is older than all that are.
+                // If the oldest pending record is no longer on this node, use the oldest local record as a lower bound of the
+                // lag.
                 let oldest = if records > 0 && oldest.is_none() { stamp_after(&services, 0).await } else { oldest };
                 lags.push((
                     stream,
@@ -64,7 +66,8 @@ impl Monitor {
         }
     }
 
-    /// `None` without streams. It only warns, and names appear only in the details, which need a token.
+    /// Returns the health indicator, or `None` without streams. At worst it warns. Stream names appear only in the details, which
+    /// need a token.
     pub(super) fn indicator(&self, state: &State) -> Option<Indicator> {
         const NAME: &str = "audit-streams";
         let (streams, behind) = (&state.areas().audit_streams, self.0.lock());

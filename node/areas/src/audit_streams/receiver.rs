@@ -30,7 +30,7 @@ impl Receiver {
         })
     }
 
-    /// Sends a batch, and returns whether that alone shows that the receiver has it.
+    /// Sends a batch. Returns `true` if its receipt is already confirmed, and `false` if `confirm` must still be called (syslog).
     pub(super) async fn send(&mut self, records: &[FeedRecord]) -> Result<bool, String> {
         match self {
             Receiver::File { directory, name } => {

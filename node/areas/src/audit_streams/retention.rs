@@ -32,7 +32,7 @@ impl RetentionService {
             };
             caller.warn(format!("this has no effect at present: all records stay on the nodes {kept} (setting journal.keep_ms)"));
         }
-        // The permission covers one environment.
+        // The caller was authorized for one environment only, so hide the settings of the others.
         settings.environments.retain(|setting| setting.environment == message.environment);
         Ok(settings)
     }

@@ -55,7 +55,7 @@ impl StreamsService {
 
     async fn parse(&self, caller: &Caller, message: &v1::PutAuditStreamRequest) -> Result<Command, Rejection> {
         let name = IdentityName::parse(&message.name)?;
-        // Checking the target loads certificates, and its errors describe this node.
+        // Authorize first: validating the target loads certificates, and its errors reveal details of this node.
         self.0.authorize(caller, Capability::Cluster, (None, &stream_path(name.as_str()))).await?;
         let destination = Target::seal(&self.0, &name, message)?;
         let (from, first) = ((message.from_seq > 0).then_some(Revision(message.from_seq)), self.0.archive.first_seq());

@@ -74,7 +74,7 @@ impl Target {
     }
 }
 
-/// The request that writes a stream as it is, with its credentials. It has no address if the target cannot be decrypted.
+/// Rebuilds the request that would recreate a stream, with its credentials. It has no address if the target cannot be decrypted.
 pub(crate) fn to_request(services: &ServiceContext, stream: &Stream) -> v1::PutAuditStreamRequest {
     let (kind, description) = (stream.destination.kind.word().to_owned(), stream.description.clone());
     let request = v1::PutAuditStreamRequest { name: stream.name.to_string(), kind, description, ..Default::default() };

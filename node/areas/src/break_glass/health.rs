@@ -8,7 +8,7 @@ use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
 
 const NAME: &str = "break-glass";
-/// Most problems that the indicator names.
+/// Maximum number of problems that the indicator lists.
 const LISTED_MAX: usize = 5;
 
 /// `None` in a cluster that does not use break-glass. Names appear only in the details, which need a token.
@@ -39,7 +39,10 @@ fn problems(state: &State, incident: &Incident, now: Stamp) -> Vec<String> {
     overdue.into_iter().chain(unfinished).collect()
 }
 
-/// Posture lists exposed values that are in use. A clean-up also waits for grace periods, destinations and destroyed secrets.
+/// Whether the posture report already lists an open exposure of this secret.
+///
+/// The report covers only values in use, whereas a clean-up also waits for grace periods, sync destinations and destroyed
+/// secrets.
 fn is_in_posture(state: &State, key: &ExposureKey) -> bool {
     let secret = state.environment(&key.environment).ok().and_then(|env| env.secret_by_id(key.secret));
     secret.is_some_and(|secret| {

@@ -18,7 +18,7 @@ use proto::v1;
 use proto_time::duration;
 use std::sync::Arc;
 
-/// Rules that an item shows. The request itself has all.
+/// Maximum rules shown per item. The request itself lists all.
 const GRANTS_MAX: usize = 20;
 
 pub(super) struct ApprovalsService(pub(super) Arc<ServiceContext>);
@@ -34,7 +34,7 @@ impl ApprovalsService {
         let (caller, message) = self.0.receive(call, Operation::ApprovalList);
         let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListApprovals))).await?;
         let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
-        // The rules themselves say whether the caller could approve, so the inbox cannot drift from them.
+        // Dry-run the approval command, so that the inbox always agrees with the domain about who can approve.
         let would_succeed = |command: Command| self.0.predict_rejection(&caller, &command).is_none();
         let incidents = state.areas().break_glass.incidents().filter(|incident| state.may_see_incident(&access, incident));
         let mut items: Vec<_> = incidents.filter_map(|incident| incident_item(state, &access, incident)).collect();
@@ -106,7 +106,7 @@ fn promotions(state: &State, access: &AccessContext<'_>, would_succeed: &dyn Fn(
     items.filter(|item| item.approved_by.len() < item.approvals_needed as usize).collect()
 }
 
-/// An approved request stays until someone applies it.
+/// Lists open change requests. An approved request stays in the inbox until it is applied.
 fn changes(state: &State, access: &AccessContext<'_>) -> Vec<v1::ApprovalItem> {
     let open =
         state.areas().changes.requests().filter(|request| request.is_open(access.now) && state.may_see_change(access, request));

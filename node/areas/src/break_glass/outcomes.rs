@@ -1,4 +1,4 @@
-//! What became of the caller's own requests, for the inbox.
+//! The outcomes of the caller's own requests, for the inbox.
 
 use node_domain::areas::changes::{ChangeRequest, Outcome};
 use node_domain::guard::{Promotion, PromotionState};
@@ -9,10 +9,11 @@ use proto::v1;
 use std::cmp::Reverse;
 
 const OUTCOMES_SHOWN: usize = 10;
-/// From the creation of a request, so that one that has expired is still shown.
+/// How long an outcome is shown, measured from the request's creation. It exceeds a request's lifetime, so that expired requests
+/// appear too.
 const SHOWN_FOR_MS: u64 = 2 * limits::CHANGE_AGE_MS;
 
-/// Newest first, without those that the caller closed.
+/// Returns the outcomes of the caller's recent requests, newest first. Omits requests that the caller closed.
 pub(super) fn for_caller(state: &State, access: &AccessContext<'_>) -> Vec<v1::RequestOutcome> {
     let (caller, now) = (&access.token.principal, access.now);
     let is_own = |requester: &PrincipalName, created: Stamp| requester == caller && now < created.plus_ms(SHOWN_FOR_MS);
@@ -49,7 +50,7 @@ fn promotion_outcome(state: &State, plan: &Promotion, now: Stamp) -> v1::Request
         PromotionState::Rejected { by, reason } => (by.to_string(), reason.clone()),
         PromotionState::Open | PromotionState::Cancelled => (String::new(), String::new()),
     };
-    // `word` counts lapsed approvals too.
+    // `Promotion::word` includes lapsed approvals in its count, so raise the threshold by their number.
     let lapsed = u32::try_from(state.approvals(plan, now).lapsed.len()).unwrap_or(u32::MAX);
     v1::RequestOutcome {
         kind: "promotion".to_owned(),

@@ -61,7 +61,7 @@ pub(super) fn parse_name(name: &str) -> Result<IdentityName, Rejection> {
     Ok(IdentityName::parse(name)?)
 }
 
-/// The decision sets the version and the author.
+/// Parses a profile. Its version and author are placeholders, which the domain sets when it decides the command.
 fn parse(state: &State, message: &v1::PutBreakGlassProfileRequest) -> Result<Profile, Rejection> {
     convert::check_count("requesters", message.requesters.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
     convert::check_count("reviewers", message.reviewers.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
@@ -89,7 +89,10 @@ fn try_flatten<T>(lists: impl Iterator<Item = Result<Vec<T>, Rejection>>) -> Res
     Ok(lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
 }
 
-/// A principal or user stays as it is. Any other name becomes each enabled login of the person that is a user, or whose issuer qualifies.
+/// Resolves a name to logins. An exact principal or user name is returned unchanged.
+///
+/// Any other name is looked up as a person. The result is their enabled logins that are local users, or come from an issuer that
+/// `qualifies` accepts.
 fn resolve_logins(state: &State, name: &str, qualifies: fn(&Issuer) -> bool) -> Result<Vec<PrincipalName>, Rejection> {
     if let Some(exact) = people::exact_login(state, name) {
         return Ok(vec![exact]);
@@ -113,7 +116,7 @@ fn parse_requester(state: &State, text: &str) -> Result<Vec<Requester>, Rejectio
 
 fn parse_approver(state: &State, approver: &v1::BreakGlassApprover) -> Result<Vec<Approver>, Rejection> {
     let (name, names) = (&approver.name, resolve_logins(state, &approver.name, Issuer::is_interactive)?);
-    // A key identifies one approver.
+    // An SSH key must identify exactly one approver, so it cannot be attached to several logins.
     if names.len() > 1 && !approver.ssh_keys.is_empty() {
         return Err(people::ambiguous_name(name, &names));
     }

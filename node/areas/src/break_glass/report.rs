@@ -59,7 +59,7 @@ fn exposure_to_proto(state: &State, incident: &Incident, key: &ExposureKey, expo
     }
 }
 
-/// Why an exposure is in its state, and the command that moves it on.
+/// Returns why an exposure is in its state, and the command for the next step.
 fn explain_state(
     state: &State,
     incident: &Incident,

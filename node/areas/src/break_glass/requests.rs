@@ -1,4 +1,4 @@
-//! Handlers for the life of a request.
+//! Handlers for the lifecycle of a request.
 
 use super::profiles::parse_name;
 use super::service::{BreakGlassService, break_glass};
@@ -130,7 +130,7 @@ impl BreakGlassService {
         Ok(views::response(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)?)
     }
 
-    /// Verifies a signature against the request's text. The decision checks that the key is the approver's.
+    /// Verifies the approval's signature, if it has one. The domain later checks that the signing key belongs to the approver.
     async fn verify_signature(
         &self,
         caller: &Caller,

@@ -14,7 +14,8 @@ pub(super) const NAMESPACE: &str = "approval@holdfast";
 const HARDWARE_TRAILER_BYTES: usize = 5;
 const USER_PRESENT: u8 = 1;
 
-/// The text that this approver signs. Released clients display it, and auditors keep it: another format needs another first line.
+/// Builds the text that `approver` signs. Released clients display it and auditors keep it, so any format change needs a new
+/// version in the first line.
 pub(super) fn text_to_sign(cluster: &ClusterId, request: &AccessRequest, approver: &PrincipalName) -> String {
     let profile = &request.profile;
     let yes_or_no = |is_allowed: bool| if is_allowed { "yes" } else { "no" };
@@ -59,7 +60,7 @@ pub(super) fn parse_key(line: &str) -> Result<String, &'static str> {
     key.to_openssh().map_err(|_| unreadable)
 }
 
-/// Verifies that the key inside the signature signed `text`. The caller checks whose key that is.
+/// Verifies that the key inside the signature signed `text`. The caller checks who owns that key.
 pub(super) fn verify(armored: &str, text: String) -> Result<Signature, String> {
     if armored.len() > limits::BREAK_GLASS_SIGNATURE_BYTES_MAX {
         return Err(format!(

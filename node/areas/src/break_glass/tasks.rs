@@ -1,4 +1,4 @@
-//! The leader's part: reminders, recording the end of a request, and the clean-up. A grant is refused from its end on without this task.
+//! The leader's task: sends reminders, records the end of requests and cleans up. An expired grant is refused even without it.
 
 use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};

@@ -72,7 +72,7 @@ pub(super) fn secret_command(verb: &str, environment: &str, secret: &str, rest: 
     format!("holdfast {verb} {}{rest} -e {environment}", path(environment, secret))
 }
 
-/// A path that the command line would take for a flag, or split at its colon, gets its environment in front.
+/// Quotes a secret's path. Prefixes `environment:` if the CLI would otherwise parse the path as a flag, or split it at a colon.
 fn path(environment: &str, secret: &str) -> String {
     if secret.starts_with('-') || secret.contains(':') {
         shell_word(&format!("{environment}:{secret}"))

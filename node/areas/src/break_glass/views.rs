@@ -1,4 +1,4 @@
-//! Requests as the API shows them.
+//! Converts break-glass requests to API messages.
 
 use super::signatures;
 use crate::access::rules;
@@ -11,13 +11,14 @@ use node_services::request::{Caller, Committed};
 use proto::v1;
 use std::collections::BTreeMap;
 
-/// The request that a decided command referred to.
+/// Looks up the incident (a break-glass request with its history) in the state after the command.
 pub(super) fn incident(committed: &Committed, id: u64) -> Result<&Incident, Rejection> {
     let found = committed.view.state.areas().break_glass.incident(id);
     found.map(|found| &**found).ok_or_else(|| Rejection::not_found("break-glass request", id))
 }
 
-/// The answer to a decided command. The caller's token may be gone: a grant can end itself.
+/// Builds the response to a committed command. The caller's token may no longer exist, because a grant's token can be used to end
+/// that grant.
 pub(super) fn response(caller: &Caller, committed: &Committed, id: u64) -> Result<v1::BreakGlassRequest, Rejection> {
     let access = caller.token_for_reply(&committed.view).ok().map(|token| caller.access(&committed.view, token));
     let (state, incident) = (&committed.view.state, incident(committed, id)?);

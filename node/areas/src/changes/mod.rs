@@ -1,4 +1,5 @@
-//! Background work and metrics of change requests. Their service is in `node-services`, beside the writes that it shares its parsers with.
+//! Background tasks and metrics of change requests. The gRPC service is in `node-services`, because it shares parsers with the
+//! direct write handlers.
 
 mod metrics;
 

@@ -121,7 +121,8 @@ impl EntitiesService {
         self.submit_and_respond(&caller, &message, parse.await).await
     }
 
-    /// Submitting waits for the feature level of the operation, and checks it.
+    /// Lists likely duplicate logins. No feature level check is needed here, because `submit` waits for the operation's level and
+    /// enforces it.
     async fn list_duplicates(&self, call: Call<v1::ListDuplicatesRequest>) -> Reply<v1::ListDuplicatesResponse> {
         let (caller, message) = self.0.receive(call, Operation::PersonDuplicates);
         let committed = self.0.submit(&caller, &message, Ok(people_command(PeopleCommand::ListDuplicates))).await?;
@@ -179,7 +180,8 @@ fn entity_response(committed: &Committed, name: &str) -> Reply<v1::Entity> {
     Ok(entity.ok_or_else(|| Rejection::not_found("entity", name))?)
 }
 
-/// A disabled entity is all that keeps out a person whom their identity provider still knows.
+/// Warns about logins that this change has re-enabled. If a person still exists at their identity provider, only their disabled
+/// entity was blocking them.
 fn warn_of_enabled_logins(caller: &Caller, (before, after): (&State, &State), entity: &str) {
     let entities = &before.areas().entities;
     let aliases = entities.find(false, entity).into_iter().flat_map(|entry| entities.aliases_of(entry.id));

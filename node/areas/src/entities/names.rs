@@ -1,4 +1,4 @@
-//! Finds the entities and logins that a request means by the names of people. What is not found is left for the rules to refuse.
+//! Resolves the names of people in a request to entities and logins. Unknown names are passed on for the domain to reject.
 
 use node_domain::areas::entities::{ENTITIES_FOLDER, GROUPS_FOLDER};
 use node_domain::ids::PrincipalName;
@@ -8,28 +8,28 @@ use node_domain::{Rejection, State, limits};
 use node_services::api::people;
 use node_services::request::{Caller, ServiceContext};
 
-/// Each such check looks at all people, and a group can have thousands of members.
+/// Maximum shadowing checks per request. Each scans all people, and a group can have thousands of members.
 const EMPTY_ENTITIES_CHECKED: usize = 16;
 
 /// What a command does to the entity that it names.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// It can gain a login or a permission, so a name that users choose themselves is not enough.
+    /// The entity may gain a login or a permission, so it must not be matched by a name that users can choose themselves.
     Gain,
     Other,
 }
 
-/// The names of one request.
+/// Resolves the names in one request.
 pub(super) struct NameResolver<'a> {
     pub(super) services: &'a ServiceContext,
     pub(super) caller: &'a Caller,
 }
 
 impl NameResolver<'_> {
-    /// The name of the entity that `name` means, if the caller may know it. Otherwise `name`.
+    /// Resolves `name` to an entity name, if the caller may know it. Otherwise returns `name`.
     pub(super) async fn entity(&self, name: &str, effect: Effect) -> Result<String, Rejection> {
         if self.is_entity(name) {
-            // Linking a login is how such an entity gets its person.
+            // No warning for `Gain`: naming an entity without logins is expected when its first login is being linked.
             if effect == Effect::Other {
                 self.warn_if_shadowing(name).await;
             }
@@ -81,7 +81,7 @@ impl NameResolver<'_> {
             }
             return Ok(found);
         }
-        // Each name is compared with all people.
+        // Authorize first, because resolving a name scans all people.
         self.authorize(folder, target).await?;
         for name in found.iter_mut().filter(|name| !self.is_entity(name)) {
             *name = self.entity(name, Effect::Gain).await?;
@@ -92,7 +92,7 @@ impl NameResolver<'_> {
         Ok(found)
     }
 
-    /// Why a command on the entity of this name misses the person of that name: the entity has no login, and they have another one.
+    /// Returns a warning if an entity without logins shadows a person of the same name, whom a command would then miss.
     pub(super) async fn shadow_warning(&self, name: &str) -> Option<String> {
         if !self.is_empty_entity(name) || self.authorize(ENTITIES_FOLDER, "").await.is_err() {
             return None;

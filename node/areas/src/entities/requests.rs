@@ -18,21 +18,22 @@ pub(super) async fn submit(
     name: &str,
     action: Result<Action, Rejection>,
 ) -> Reply<Committed> {
-    // The operations are older than this command, which a leader of an older release could not read.
+    // Check the feature level explicitly. The operations predate `EntitiesCommand::Named`, which a leader on an older release
+    // cannot decode.
     let action = services.view().state.check_groups_level("the native API for entities and groups").and(action);
     let ids = [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes()));
     let command = action.map(|action| EntitiesCommand::Named(Box::new(NamedCommand { name: name.to_owned(), action, ids })));
     services.submit(caller, message, command.map(area)).await
 }
 
-/// The part of a list that a caller asks for.
+/// The pagination parameters of a list request.
 pub(super) struct Page<'a> {
     pub(super) prefix: &'a str,
     pub(super) after: &'a str,
     pub(super) limit: u32,
 }
 
-/// One page of entities or groups, without those that the caller is denied, and the name after which the next page begins.
+/// Returns one page of the entities or groups that the caller may see, and the cursor of the next page.
 pub(super) async fn list<T>(
     services: &ServiceContext,
     caller: &Caller,

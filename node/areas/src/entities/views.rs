@@ -1,4 +1,4 @@
-//! Entities and groups as the API shows them.
+//! Converts entities and groups to API messages.
 
 use node_domain::State;
 use node_domain::areas::entities::{Alias, Entities, EntityId, Entry, Provider};
@@ -75,7 +75,7 @@ impl Views<'_> {
 
     fn entity_alias(&self, entry: &Entry, alias: &Alias) -> v1::EntityAlias {
         let principals = strings(&alias.principals);
-        // There the name is a role id, which can be enough to log in.
+        // The name of an AppRole alias is its role id, which can be enough to log in. Show the principals instead.
         let name = if alias.mount.starts_with(APPROLE) { principals.concat() } else { alias.name.clone() };
         v1::EntityAlias { id: uuid(entry.id), mount: self.mount(alias), name, principals }
     }

@@ -1,4 +1,5 @@
-//! The leader finds the credentials in the values that an earlier release wrote. Each value is decrypted once.
+//! The leader's task that backfills credential fingerprints for values written by an earlier release. Each value is decrypted
+//! once.
 
 use super::task::submit;
 use crate::feature::FeatureContext;
@@ -14,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 const PERIOD: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// A record ends with the secret that takes it past this size.
+/// Soft size limit of one batch, which becomes one record. The secret that crosses the limit is still included.
 const RECORD_BYTES: usize = 32 << 10;
 
 pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext) {
@@ -26,7 +27,8 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
         {
             tracing::debug!(%why, "the fingerprints of earlier values were not recorded; it will be retried");
         }
-        // A sealed environment or a damaged value makes every pass walk all secrets.
+        // Pause in proportion to the work: while an environment is sealed or a value is damaged, every pass scans all secrets
+        // again.
         sleep((started.elapsed() * 20).clamp(PERIOD, PAUSE_MAX)).await;
     }
 }

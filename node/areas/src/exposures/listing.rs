@@ -11,15 +11,18 @@ use node_services::api::known_values::KnownValues;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// In the order of the list.
+/// The states of an entry, in sort order.
 const STATES: [&str; 6] = ["open", "rotating", "signed-off", "known", "deleted", "replaced"];
-/// Writing such a secret directly would change nothing in the system that accepts it.
+/// Folders of credentials for external systems, each with advice on replacing them. Overwriting such a secret would not change
+/// the credential in that system.
 const STORED_CREDENTIALS: [(&str, &str); 2] = [
     (ADMINISTRATORS, "the Vault API replaces it with database/rotate-root/NAME"),
     (PROVIDER_SECRETS, "change it at the provider, and then in auth/MOUNT/config"),
 ];
 
-/// The checklist of one person, or else the exposed values that are in use. With it, why this caller's list may be incomplete.
+/// Lists the values known to `person`, or, without a person, all exposed values that are in use.
+///
+/// Also returns the reason, if any, why the list may be incomplete for this caller.
 pub(super) fn entries(
     state: &State,
     access: &AccessContext<'_>,
@@ -44,7 +47,7 @@ pub(super) fn entries(
     (sort_and_dedup(entries), view.gap(wanted))
 }
 
-/// What the logins of a person know who has not left yet.
+/// Lists the values that a person knows but that have no recorded exposure, such as before their offboarding.
 fn unrecorded_entries(
     state: &State,
     view: &ExposureView<'_>,

@@ -47,13 +47,13 @@ impl ExposuresService {
             }
             (covered, Some(known))
         };
-        // The search may have seen a newer state.
+        // Take a fresh view, because the search above may have seen a newer state than the previous view.
         let (token, viewer, view) = (caller.token_for_reply(&committed.view)?.clone(), caller.clone(), self.0.view());
         let listed = offload_read(move || Ok(listing::entries(&view.state, &viewer.access(&view, &token), known.as_ref())));
         let (mut exposures, gap) = listed.await?;
         match gap {
             Some(why) if message.person.is_empty() => known_values::add_gap(&mut covered, why),
-            // As a gap, it would keep every offboarding by this caller incomplete for good.
+            // Only warn: a coverage gap would permanently mark every offboarding by this caller as incomplete.
             Some(why) => caller.warn(why),
             None => {}
         }

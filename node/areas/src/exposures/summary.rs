@@ -1,6 +1,9 @@
-//! Copies into the state what must outlast audit records: who knows a value, the names of their tokens and, from before the upgrade, leaks and copies.
+//! Summarizes audit records into facts that stay in the state after the records are gone.
 //!
-//! Nodes keep a record on their disks until it is summarized. So the archive is read only for what an earlier release put there.
+//! The facts are who knows each value and which token names they created. For records from before the upgrade to exposure
+//! tracking, they also include leaks and copies.
+//!
+//! Nodes keep a record on disk until it is summarized, so the archive is read only for records that an earlier release archived.
 
 use super::task::submit;
 use node_core::archive::{ArchiveError, ArchiveSearch};
@@ -23,7 +26,7 @@ use storage::journal_index::{RecordFilter, Search};
 const STEP_RECORDS: u64 = 500_000;
 const COPY_OPERATIONS: [Operation; 3] = [Operation::SecretCopy, Operation::SecretRollback, Operation::PromotionApply];
 
-/// Summarizes the next records, if any have to be. Returns whether there were some.
+/// Summarizes the next records. Returns whether any were due.
 pub(super) async fn advance(services: &ServiceContext) -> Reply<bool> {
     let (view, first_local) = (services.view(), services.journal.first_seq());
     let (archive, Progress { through, upgraded, .. }) = (&view.state.areas().archive, view.state.areas().exposures.progress());
@@ -47,14 +50,14 @@ pub(super) async fn advance(services: &ServiceContext) -> Reply<bool> {
     submit(services, step).await.map(|()| true)
 }
 
-/// Tries the segments again that could not be read, until several have failed.
+/// Retries the segments that could not be read, until several have failed.
 pub(super) async fn retry_unread(services: &ServiceContext) -> Reply<()> {
     const FAILURES: usize = 8;
     let (view, mut failures) = (services.view(), 0);
     let areas = view.state.areas();
     let unread: Vec<ArchivedSegment> =
         areas.exposures.unread().filter_map(|last| areas.archive.segment_of(last).copied()).collect();
-    // The newest first: a store loses its oldest files.
+    // Start with the newest segment, because the oldest files are the most likely to be gone from the backup store.
     for segment in unread.into_iter().rev() {
         if summarize_segment(services, segment).await? {
             submit(services, ExposuresSystemCommand::Advance { through: segment.last, is_unread: false }).await?;

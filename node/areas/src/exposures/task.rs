@@ -1,4 +1,5 @@
-//! The leader's task: it records what leavers know, summarizes records before they are archived, and makes room.
+//! The leader's task: records the values that leavers (offboarded people) know, summarizes records before they are archived, and
+//! prunes old rows.
 
 use super::{summary, unrestored};
 use crate::feature::FeatureContext;
@@ -21,7 +22,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 const RETRY: Backoff = Backoff::from_millis(1_000, 60_000);
 /// How often unread segments are tried again, and old values are pruned.
 const MAINTENANCE_PERIOD: Duration = Duration::from_secs(600);
-/// With fewer rows, replaced values are remembered too, because a restore from a snapshot can bring them back.
+/// Pruning starts at this many rows. Below it, rows of replaced values are kept, because a restore from a snapshot can bring
+/// those values back.
 const PRUNE_FROM_ROWS: usize = HOLDERS_MAX / 4;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(4);
 const SETTLE_POLL: Duration = Duration::from_millis(25);
@@ -49,7 +51,9 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
     }
 }
 
-/// The newest view, after a short wait for the exposures of someone who has just left. `State::exposure_gap` says if they are missing.
+/// Returns the newest view, after waiting up to `SETTLE_TIMEOUT` for pending leaver searches and the fingerprint backfill.
+///
+/// `State::exposure_gap` reports whether exposures are still missing.
 pub(crate) async fn settled_view(services: &ServiceContext) -> Arc<View> {
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     loop {
@@ -66,7 +70,7 @@ pub(super) async fn submit(services: &ServiceContext, step: ExposuresSystemComma
     periodic::submit(&services.engine, "exposures", AreaSystemCommand::Exposures(step)).await.map_err(Refused::unavailable)
 }
 
-/// One search that fails does not hold back the others.
+/// Runs the search for every pending leaver. Continues after a failure, and returns the first error.
 async fn search_leavers(services: &ServiceContext) -> Reply<()> {
     let pending: Vec<_> = services.view().state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).collect();
     let mut outcome = Ok(());

@@ -1,4 +1,4 @@
-//! What a leaver has read in the records that a restore or a promotion left behind.
+//! Finds a leaver's reads in the audit records that a restore or a standby promotion discarded.
 
 use node_core::archive::{ArchiveError, UnrestoredSearch};
 use node_domain::State;
@@ -13,7 +13,8 @@ use std::time::Duration;
 /// A backup location that is down must not hold back the leaver's other exposures.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Adds what the audit backup shows. It may lack the last records, so answers state the restore as a gap in any case.
+/// Adds to `known` the values that `names` read according to the audit backup. The backup may lack the last records, so results
+/// always report the restore as a coverage gap.
 pub(super) async fn add_reads(services: &ServiceContext, names: &BTreeSet<PrincipalName>, known: &mut KnownValues) {
     if services.view().state.recovery().timelines().is_empty() {
         return;
@@ -41,6 +42,6 @@ fn read_values(state: &State, leaf: &[u8]) -> Option<Vec<ValueId>> {
     let leaf = Leaf::decode(leaf).ok()?;
     let is_read = leaf.outcome == Outcome::Done && Access::from_operation(leaf.operation) == Some(Access::Read);
     let version = state.stored_version(&EnvironmentName::parse(leaf.environment).ok()?, SecretId(leaf.secret), leaf.version)?;
-    // The new timeline gives out the ids of lost secrets again.
+    // After a restore, the ids of lost secrets are reused. A version created after the read is therefore a different value.
     (is_read && version.created.0 <= leaf.stamp_us).then(|| ValueId::all_in(SecretId(leaf.secret), version).collect())
 }

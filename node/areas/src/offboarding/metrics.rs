@@ -14,7 +14,7 @@ pub(super) const METRICS: &[Metric] = &[gauge(
     "Routes, stores, connections, schedules and pipelines that are not paused, by the state of their owner: active, disabled, deleted or unknown",
 )];
 
-/// Every node reports them, so an alert rule does not depend on which one leads.
+/// Updates the gauges on every node, so that alert rules do not depend on which node is the leader.
 pub(super) async fn update_gauges(context: FeatureContext) {
     loop {
         report(&context.services.view().state);

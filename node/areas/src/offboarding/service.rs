@@ -76,7 +76,7 @@ impl OffboardingService {
             ("pause", "") => Action::Pause,
             ("revoke" | "pause", _) => return Err(Rejection::invalid("only a transfer has a new owner: omit new_owner")),
             ("transfer", "") => return Err(Rejection::invalid("a transfer needs new_owner")),
-            // The rules refuse it, whoever is named.
+            // This kind of item cannot be transferred. The domain rejects the command, so there is no need to resolve the owner.
             ("transfer", owner) if !item.kind.actions().contains(&"transfer") => Action::Transfer(people::as_principal(owner)?),
             ("transfer", owner) => {
                 self.authorize(caller, name.as_str()).await?;
@@ -87,7 +87,8 @@ impl OffboardingService {
         Ok(OffboardingCommand::Apply { name, item, action })
     }
 
-    /// A caller learns whom a name means only with the permission on that name, or on the person's principal.
+    /// Resolves `name` to principals. The caller learns the result only with permission on that name, or on the person's
+    /// principal.
     async fn resolve_names(&self, caller: &Caller, name: &str) -> Result<LeaverNames, Rejection> {
         let found =
             match (people::resolve(&self.0, caller, |state| LeaverNames::resolve(state, name)).await, PrincipalName::parse(name))
@@ -109,20 +110,21 @@ impl OffboardingService {
         self.0.authorize(caller, Capability::Identities, (None, name)).await
     }
 
-    /// Whether a principal without a login has left an item or an audit record.
+    /// Whether a principal without a current login still has an inventory item or appears in the audit log.
     async fn has_traces(&self, state: &State, name: &PrincipalName, depth: SearchDepth) -> bool {
         !state.inventory(&state.leaver(name)).is_empty() || people::has_acted(&self.0, name, depth).await == Some(true)
     }
 }
 
-/// The principals by which the rules find a person.
+/// The principal names that identify the person being offboarded.
 #[derive(Clone)]
 struct LeaverNames {
-    /// `State::leaver` expands it to all their logins.
+    /// The principal that `State::leaver` expands to all of the person's logins.
     main: PrincipalName,
-    /// The name in the request, if `main` does not include it. A token or a deleted user may have it.
+    /// The requested name taken literally as a principal, if it was not chosen as `main`. A token or a deleted user may have that
+    /// name.
     literal: Option<PrincipalName>,
-    /// False if the name is nobody's today.
+    /// False if no current identity has this name.
     is_known: bool,
 }
 
@@ -143,7 +145,7 @@ impl LeaverNames {
     }
 }
 
-/// Any login of a person can own an object for them.
+/// Resolves the new owner to one principal. Any of a person's logins will do, and an enabled one is preferred.
 fn new_owner(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
     if let Some(exact) = people::exact_login(state, name) {
         return Ok(exact);

@@ -79,7 +79,8 @@ impl PipelinesService {
                 Err(Refusal::KeysUnavailable) => Err(KEYS_UNAVAILABLE.to_owned()),
                 Err(Refusal::Busy) => return Err(AttemptError::Busy),
             },
-            // The leader refuses the version, or says that there is no such pipeline.
+            // This node does not know the pipeline. The leader answers with a version conflict, which is retried, or with "not
+            // found".
             None => Err(String::new()),
         };
         let version = stored.map_or(0, |pipeline| pipeline.version);

@@ -11,7 +11,7 @@ pub(super) const METRICS: &[Metric] = &[
     counter("holdfast_pipeline_begins_total", "result", "Requests for a pipeline run that this node answered: opened or refused"),
 ];
 
-/// Every node reports them, so an alert rule does not depend on which one leads.
+/// Updates the gauges on every node, so that alert rules do not depend on which node is the leader.
 pub(super) async fn update_gauges(context: FeatureContext) {
     loop {
         let view = context.services.view();

@@ -1,4 +1,4 @@
-//! The leader records the end of runs whose token has expired. Their access has ended by then without this task.
+//! The leader records the end of runs with an expired token. They lose access on expiry even without this task.
 
 use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};

@@ -21,13 +21,13 @@ use storage::journal::JournalError;
 use storage::journal_index::RecordFilter;
 
 const PERIOD_MS_DEFAULT: u64 = 90 * DAY_MS;
-/// Principals of one answer, and proposals.
+/// Maximum principals, and maximum proposals, in one response.
 const LISTED_MAX: usize = 1_000;
 
 #[derive(Clone)]
 struct Selection {
     policy: Option<PolicyName>,
-    /// The name of a person, and the logins that it means.
+    /// The requested person's name, and the logins that it resolves to.
     person: Option<(String, people::Logins)>,
     within_ms: u64,
 }
@@ -112,7 +112,8 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
     })
 }
 
-/// Records the allowed requests since then, and returns the time from which this node has all of them.
+/// Adds the authorized requests since `since` to `review`. Returns the start of the period covered, which is later if this node's
+/// journal starts later.
 fn count_requests(services: &ServiceContext, since: Stamp, review: &mut AccessReview<'_>) -> Result<Stamp, JournalError> {
     let (first, from) = (services.journal.first_seq(), services.index.first_since(since.0)?);
     // A request that was refused for a conflict or a missing secret has passed its permission check, and so needs the permission.

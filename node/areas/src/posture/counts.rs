@@ -10,7 +10,7 @@ use node_services::health::indicators::{pass, warn};
 
 const INDICATOR: &str = "expiry";
 
-/// The fields are those of `ExpiryStatus` in the contract.
+/// The fields are those of `ExpiryStatus` in the API.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Counts {
     pub(super) secrets: u64,
@@ -54,7 +54,9 @@ impl Counts {
     }
 }
 
-/// A large cluster always has expiring secrets, so only overdue ones are a warning. It never fails: they stay readable.
+/// Builds the health indicator. Only overdue secrets cause a warning, because a large cluster always has expiring ones.
+///
+/// The indicator never fails, because overdue secrets stay readable.
 pub(super) fn indicator(counts: Option<Counts>) -> Indicator {
     let Some(Counts { expiring, overdue, pending_rotations, .. }) = counts else {
         return pass(INDICATOR, "the secrets have not been counted yet".to_owned());

@@ -1,4 +1,4 @@
-//! When the end of a lifetime is near enough for a person to act.
+//! Decides when an expiry is near enough to need attention.
 
 use node_domain::areas::posture::limits::{DAY_MS, LEAD_MS_DEFAULT};
 use node_domain::guard::Severity;
@@ -6,10 +6,10 @@ use node_domain::ids::{ClockTime, Stamp};
 use proto_time::duration::approximate;
 use std::ops::Range;
 
-/// What is valid for at most this long is meant to be temporary, or is renewed by a program.
+/// Anything with at most this lifetime is meant to be temporary, or is renewed automatically.
 const TEMPORARY_MS_MAX: u64 = 7 * DAY_MS;
 
-/// A lifetime and the present, all by the same clock.
+/// A validity period and the current time, in milliseconds by the same clock.
 #[derive(Clone, Copy)]
 pub(super) struct Deadline {
     start: u64,
@@ -18,7 +18,7 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// For what the cluster itself expires.
+    /// For expiries that the cluster enforces, in log time.
     pub(super) fn by_log(start: Stamp, end: Stamp, now: Stamp) -> Deadline {
         Deadline { start: start.as_ms(), end: end.as_ms(), now: now.as_ms() }
     }
@@ -52,12 +52,13 @@ impl Deadline {
         self.is_within(LEAD_MS_DEFAULT)
     }
 
-    /// Programs usually renew when a third is left, so the lead time is at most a quarter of the lifetime.
+    /// Whether at most `lead_ms` remains. The lead time is capped at a quarter of the lifetime, because clients usually renew
+    /// when a third is left.
     pub(super) fn is_within(self, lead_ms: u64) -> bool {
         self.end.saturating_sub(self.now) <= lead_ms.min(self.lifetime_ms() / 4)
     }
 
-    /// Critical on the last day, or correspondingly later in a short lifetime.
+    /// Returns `Critical` from the last day or the last thirtieth of the lifetime, whichever is shorter, and `Warning` before.
     pub(super) fn severity(self) -> Severity {
         if self.is_within(DAY_MS.min(self.lifetime_ms() / 30)) { Severity::Critical } else { Severity::Warning }
     }

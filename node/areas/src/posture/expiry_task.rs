@@ -1,4 +1,5 @@
-//! Scans the secrets for their dates. Every node updates its counts; the leader also requests rotations and raises notices.
+//! Scans secrets for due dates and expiries. Every node updates its counts; the leader also requests rotations and raises
+//! notices.
 
 use super::counts::Counts;
 use super::metrics;
@@ -52,7 +53,7 @@ pub(super) async fn run(shared: Arc<PostureContext>) {
     }
 }
 
-/// One step for the environment's rotations, and one for each owner and stage.
+/// Plans an environment's commands: one that rotates expiring secrets, and one notice per owner and expiry stage.
 fn steps(viewer: &Viewer, env: &Environment) -> Vec<PostureSystemCommand> {
     let (state, environment, now) = (viewer.state(), &env.metadata.name, viewer.now);
     let capacity = EXPIRY_ROTATIONS_MAX.saturating_sub(state.rotation().environment(environment).queued.len());

@@ -1,4 +1,5 @@
-//! The health indicators that summarize findings. They only warn. Any valid token sees their details, so those name no secret or token.
+//! The health indicators that summarize findings. At worst they warn. Their details are visible to any valid token, so they never
+//! name a secret or token.
 
 use super::findings::{Finding, Kind};
 use node_domain::guard::Severity;
@@ -11,7 +12,8 @@ pub(super) const ROOT_TOKEN: &str = "root-token";
 pub(super) const ROLE_IDS: &str = "role-ids";
 const ROLES_NAMED_MAX: usize = 10;
 const EXPOSURES: &str = "exposures";
-/// An ordinary search, after an offboarding or an upgrade, ends sooner.
+/// How long the search for exposures may run before health warns. A normal search, after an offboarding or an upgrade, finishes
+/// sooner.
 const SEARCH_GRACE: Duration = Duration::from_secs(45);
 
 /// `gap` says why exposures may be missing, and how long the search for them has lasted.
@@ -46,7 +48,7 @@ fn incomplete_search(why: &str, lasted: Duration) -> Indicator {
     indicator.with_value(0.0, "findings")
 }
 
-/// Unauthenticated clients are not told that there is a root token.
+/// Does not reveal to unauthenticated clients that there is a root token.
 fn root_token(count: usize) -> Indicator {
     if count == 0 {
         return pass(ROOT_TOKEN, "no root token is overdue to be revoked".to_owned());

@@ -47,7 +47,7 @@ fn find(state: &State, id: u64) -> Reply<v1::PlannedMaintenance> {
     Ok(maintenance_to_proto(state.areas().posture.window(id).ok_or_else(|| Rejection::not_found("planned maintenance", id))?))
 }
 
-/// Empty for a time beyond the calendar, which the domain refuses.
+/// Formats a time to the minute. Returns an empty string for an out-of-range time, which the domain then rejects.
 fn format_minute(at: Stamp) -> String {
     let moment = i64::try_from(at.0).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
     moment.map(|moment| moment.strftime("%Y-%m-%d %H:%M").to_string()).unwrap_or_default()

@@ -38,7 +38,8 @@ pub(super) fn set_findings(findings: &[Finding]) {
     }
 }
 
-/// Every node reports them, so an alert rule does not depend on which one leads.
+/// Sets the gauges of the last completed cycle. Every node does so, so that alert rules do not depend on which node is the
+/// leader.
 pub(super) fn set_cycle(state: &State) {
     let completed = state.areas().posture.cycles().rev().find(|cycle| cycle.phase() == Phase::Act);
     let Some((cycle, after)) = completed.and_then(|cycle| Some((cycle, cycle.after.as_ref()?))) else { return };

@@ -1,4 +1,5 @@
-//! Computes the list of open work in the background. Every node updates its health and metrics from it; the leader also raises alerts.
+//! Computes the open findings in the background. Every node updates its health and metrics from them; the leader also raises
+//! alerts.
 
 use super::findings::{self, Kind, Scope};
 use super::notices::Notices;

@@ -1,6 +1,6 @@
-//! Decides which findings need an alert: each gets one while it is open, and another when its severity rises.
+//! Decides which findings need an alert. An open finding gets one alert, and another when its severity rises.
 //!
-//! Every node follows the findings and the alerts, so a new leader repeats none.
+//! Every node tracks the findings and their alerts, so a new leader does not repeat them.
 
 use super::findings::{Finding, Kind};
 use node_core::alert::NodeAlert;
@@ -11,21 +11,25 @@ use node_domain::redaction::mask_tokens;
 use node_domain::{State, limits};
 use std::collections::BTreeMap;
 
-/// More new findings of one kind and severity share one alert.
+/// Above this count, new findings of one kind and severity share one alert.
 const SEPARATE_MAX: usize = 5;
 const MANUAL: &str = "posture.md#open-work";
 
 #[derive(Default)]
 pub(super) struct Notices {
-    /// `None` before the first scan. Each finding has the time from which an alert is about it, or `None` once there was one.
+    /// The open findings by subject and severity, or `None` before the first scan.
+    ///
+    /// A value of `Some(time)` means that the finding still needs an alert raised after `time`. It becomes `None` once there is
+    /// one.
     open: Option<BTreeMap<(String, Severity), Option<Stamp>>>,
     scanned: Stamp,
 }
 
 impl Notices {
-    /// The alerts that are missing. A finding must be in two scans in a row, because the leader resolves some by itself after a start.
+    /// Returns the alerts to raise. A finding must appear in two consecutive scans, because the leader resolves some
+    /// automatically after it starts.
     pub(super) fn due(&mut self, state: &State, findings: &[Finding]) -> Vec<NodeAlert> {
-        // After a restart, it is not known since when a finding is open.
+        // The first scan after a restart cannot tell when a finding opened, so accept any alert within the default lead time.
         let new_since =
             if self.open.is_some() { self.scanned } else { Stamp(state.stamp().0.saturating_sub(LEAD_MS_DEFAULT * 1000)) };
         let (before, mut open) = (self.open.take().unwrap_or_default(), BTreeMap::new());
@@ -67,7 +71,8 @@ fn build_alerts((alert, kind, severity): (AlertKind, Kind, Severity), findings: 
     vec![new_alert(shared_subject(kind), text)]
 }
 
-/// It has only characters that an alert stores unchanged, so that it finds that alert again.
+/// Returns the alert subject for a finding. It is sanitized and truncated here, so that it equals the stored subject when the
+/// alert is looked up later.
 fn subject(found: &Finding) -> String {
     // The subject of a capacity finding names its limit.
     let text = if found.kind == Kind::Capacity {

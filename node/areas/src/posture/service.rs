@@ -61,7 +61,7 @@ impl PostureContext {
         self.context.clock.log_time(state)
     }
 
-    /// Runs `work` off the async threads. It keeps its place even if its caller stops waiting.
+    /// Runs `work` off the async threads. It holds its permit even if the caller stops waiting.
     pub(super) async fn scan<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Reply<T> {
         let permit = self.scans.clone().acquire_owned().await;
         let scanned = raft::offload(move || {
@@ -76,7 +76,7 @@ pub(super) fn posture(command: PostureCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Posture(command)))
 }
 
-/// The id of the cycle or window that a request created, also when it was repeated.
+/// Returns the id of the cycle or maintenance window that a request created. A retried request gets the same id.
 pub(super) fn new_id(committed: &Committed) -> Reply<u64> {
     match committed.reply {
         CommandReply::Written { version, .. } => Ok(version),

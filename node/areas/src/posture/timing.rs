@@ -15,13 +15,13 @@ use std::collections::{HashMap, HashSet};
 /// What decides when a secret's current value is replaced. The stage is `None` before the lead time.
 #[derive(Clone, Copy)]
 pub(super) enum Timing {
-    /// Its schedule rotates it then. The flag says whether that rotation is late.
+    /// The time of the next scheduled rotation, and whether that rotation is late.
     Scheduled(Stamp, bool),
     /// The certificate or JWT in it expires soon, or has expired.
     Embedded(Deadline),
-    /// It becomes unreadable then.
+    /// The time at which the value's TTL expires and it becomes unreadable.
     Expires(Stamp, Option<Stage>),
-    /// Its type makes it due then.
+    /// The due date that follows from the rotation period of the secret's type.
     Dated(Stamp, Option<Stage>),
     Undated,
 }
@@ -33,7 +33,7 @@ pub(super) struct Timings<'a> {
     rotation: &'a EnvironmentRotations,
     now: Stamp,
     dates: &'a ValueDates,
-    /// What Holdfast itself logs in or signs with, without a read in the audit log.
+    /// The secrets that Holdfast itself logs in or signs with. Such use leaves no read in the audit log.
     pub(super) internal: HashSet<&'a SecretPath>,
     calendars: HashMap<&'a Target, Option<Calendar>>,
 }
@@ -98,11 +98,13 @@ impl<'a> Timings<'a> {
 #[derive(Default)]
 pub(crate) struct RotationCounts {
     pub(crate) overdue: usize,
-    /// Secrets in use about whose lifetime nobody has decided. A TTL of `0s` and the schedule `never` are decisions.
+    /// Secrets in use without a configured lifetime. A TTL of `0s` and the schedule `never` are explicit choices, and are not
+    /// counted.
     pub(crate) undated: usize,
 }
 
-/// Canaries are never rotated, and the settings of the Vault API are not secrets of users.
+/// Counts an environment's overdue and undated secrets. Skips canaries, which are never rotated, and Vault API settings that are
+/// stored as secrets.
 pub(crate) fn rotation_counts(state: &State, dates: &ValueDates, env: &Environment, now: Stamp) -> RotationCounts {
     let (mut timings, mut counts) = (Timings::new(state, dates, &env.metadata.name, now), RotationCounts::default());
     let secrets = env

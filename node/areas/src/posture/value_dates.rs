@@ -40,7 +40,7 @@ impl ValueDates {
         ValueDates { engine: services.engine.clone(), clock: services.authn.clock.clone(), cache: Mutex::default() }
     }
 
-    /// The deadline of a period that other systems judge.
+    /// The deadline of a validity period that other systems check against their clocks.
     pub(super) fn deadline(&self, validity_ms: Range<u64>) -> Deadline {
         Deadline::by_clock(validity_ms, self.clock.now())
     }
@@ -64,7 +64,7 @@ impl ValueDates {
         Some(self.deadline(validity_ms?))
     }
 
-    /// Forgets the values that were not asked for since the last call.
+    /// Evicts the cache entries that were not used since the last sweep.
     pub(super) fn sweep(&self) {
         self.cache.lock().retain(|_, entry| std::mem::take(&mut entry.is_used));
     }

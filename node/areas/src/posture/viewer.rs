@@ -1,4 +1,4 @@
-//! Who a report is for. It contains only what they may see.
+//! The viewer of a report, which contains only what they may see.
 
 use super::service::PostureContext;
 use super::value_dates::ValueDates;
@@ -44,7 +44,7 @@ impl Viewer {
         self.caller.is_none()
     }
 
-    /// No environment is the system.
+    /// Checks a permission. Without an environment, it is a system permission.
     pub(super) fn may(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
         self.access_context().is_none_or(|access| self.state().evaluate(&access, capability, environment, subject).is_allowed())
     }
@@ -71,20 +71,22 @@ impl Viewer {
         })
     }
 
-    /// The secrets with a current value that the viewer may list or audit. Settings of the Vault API are stored as secrets, but are none.
+    /// The secrets with a current value that the viewer may list or audit, excluding the Vault API settings that are stored as
+    /// secrets.
     pub(super) fn secrets<'a>(&'a self, env: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
         let (name, is_listed, is_visible) = (&env.metadata.name, self.may_list(&env.metadata.name), self.secret_filter(env));
         let all = env.secrets.values().take_while(move |_| is_listed);
         all.filter(move |secret| secret.live().is_some() && !is_setting(name, &secret.path) && is_visible(secret))
     }
 
-    /// Tells whether the viewer may list or audit a secret.
+    /// Returns a predicate for whether the viewer may list or audit a secret.
     pub(super) fn secret_filter<'a>(&'a self, env: &'a Environment) -> impl Fn(&Secret) -> bool {
         let (state, name) = (self.state(), &env.metadata.name);
         let is_listed = self.may_list(name) && state.keys().sealed(name).is_none();
         let visibility =
             self.access_context().map(|access| state.list_filter(&access, name)).filter(|visibility| !visibility.allows_all(""));
-        // Canaries are meant to go unused. Leaving them out for everybody would show an intruder which they are.
+        // Canaries are meant to go unused, so omit them, but only for viewers who may list canaries. For anyone else, the
+        // omission would reveal which secrets are canaries.
         let knows_canaries = self.may(Capability::Governance, None, CANARIES_PATH);
         let is_auditor = self.is_auditor();
         move |secret: &Secret| {

@@ -1,4 +1,6 @@
-//! The Merkle tree of a checkpoint that an old primary signed after the fork: the live journal up to the fork, then the branch.
+//! The Merkle tree of a checkpoint that an old primary signed after its journal forked from that of the promoted standbys.
+//!
+//! Its leaves are the live journal up to the fork, followed by the branch: the records that only the old primary had.
 
 use super::records::{Records, offload};
 use node_core::archive::{Archive, BranchReader};
@@ -10,7 +12,7 @@ use proto_proof::TreeHead;
 use proto_proof::merkle::{self, Hash, leaf_hash};
 use std::ops::Range;
 
-/// Their hashes are held in memory: 32 MiB.
+/// Maximum leaves after the shared tiles. Their hashes are held in memory: 32 MiB.
 const LEAVES_MAX: u64 = 1 << 20;
 
 pub(super) struct BranchTree {
@@ -23,7 +25,7 @@ pub(super) struct BranchTree {
     leaves: Vec<Hash>,
 }
 
-/// The branch in which a checkpoint ends.
+/// Returns the branch that contains the checkpoint's last record, if any.
 pub(super) fn branch_of<'a>(state: &'a State, head: &TreeHead) -> Option<(&'a Failover, &'a Branch)> {
     let failback = state.recovery().failback_from(u32::try_from(head.origin.epoch).ok()?)?;
     let branch =

@@ -1,4 +1,7 @@
 //! Requests checkpoints, on demand and on the schedule, and converts the state to the public formats.
+//!
+//! A round is one request for the voters to sign the Merkle root. A timeline is the history that begins with a restore or a
+//! standby promotion.
 
 use super::tile_groups::TileGroups;
 use super::{metrics, witnesses};
@@ -36,7 +39,7 @@ pub(super) struct Checkpoints {
     /// Why signing or publishing fails on this node, by task.
     pub(super) problems: Mutex<BTreeMap<String, String>>,
     pub(super) groups: Arc<TileGroups>,
-    /// Concurrent calls share a round.
+    /// Held while a round is being requested, so that concurrent calls share that round.
     request_lock: tokio::sync::Semaphore,
 }
 
@@ -122,7 +125,7 @@ impl Checkpoints {
             return Ok(());
         }
         let requested = self.submit(ProofsSystemCommand::Request { first }).await;
-        // Another node may have been faster.
+        // Ignore an error if a new round exists anyway: another node may have requested it first.
         if round_id(&self.context.services.view()) == round_id(&view) { requested } else { Ok(()) }
     }
 
@@ -172,7 +175,7 @@ impl Checkpoints {
                 Err(refused) => Err(refused),
             };
             if requested.is_err() {
-                // Each refusal is a record.
+                // Back off, because each rejected request adds an audit record.
                 sleep(SUBMIT_TIMEOUT).await;
             }
             self.record_result("schedule", requested.map_err(|refused| refused.to_string()));
@@ -216,7 +219,8 @@ pub(super) fn key_file(state: &State) -> KeyFile {
     let mut quorums: Vec<Quorum> = Vec::new();
     let mut history = proofs.voters().peekable();
     while let Some(voters) = history.next() {
-        // Checkpoints from after the point of a restore are not in this state, and stay valid: the last voters of an epoch have no end.
+        // Leave the range of each epoch's last voter set open-ended. Checkpoints signed after a restore point are missing from
+        // this state, but must still verify.
         let to = history.peek().filter(|next| next.epoch == voters.epoch).map(|_| voters.to);
         let (needed, nodes) = (voters.nodes.len() as u64 / 2 + 1, voters.nodes.clone());
         quorums.push(Quorum { needed, epoch: voters.epoch.into(), from: voters.from, to, nodes });

@@ -1,7 +1,8 @@
-//! The tests of a report that need the state, because counts of records cannot answer them. `ops/cli/report/controls.toml` refers to
-//! them by name. Their sentences name only what the journal shows to a caller who may audit it.
+//! The checks of a compliance report that need the state, because record counts cannot answer them.
+//! `ops/cli/report/controls.toml` refers to them by name. Their messages reveal only what an auditor can see in the journal.
 //!
-//! Each starts from everything that its assertion is about. What it cannot judge goes into `not_covered`, so that it never passes unseen.
+//! Each check considers every item that its assertion covers. Items that it cannot assess are reported in `not_covered`, so that
+//! they never pass silently.
 
 use super::leavers;
 use crate::posture::{ValueDates, rotation_counts};
@@ -23,7 +24,7 @@ const FAILURES_MAX: usize = 20;
 /// PCI DSS 8.3.4.
 const LOCKOUT_MS_MIN: u64 = 30 * 60 * 1000;
 
-/// The state includes the record of the request, so its time is the present.
+/// Runs all checks. `state` includes the record of this request, so its stamp serves as the current time.
 pub(super) fn run(state: &State, access: &AccessContext<'_>, dates: &ValueDates, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
     let scope = Scope { state, period, now: state.stamp() };
     let exposures = ExposureView::for_caller(state, access);
@@ -80,7 +81,7 @@ impl Scope<'_> {
         let results = known.chain(forgotten).map(|(id, open)| {
             (open > 0).then(|| format!("Break-glass request {id} exposed values that are still in use: {open}."))
         });
-        // The review of a root token ends the tracking of what it read.
+        // Values read with a root token are no longer tracked after its review, so report the unresolved ones as not covered.
         let reviewed = self.grants().filter(|item| item.review.as_ref().is_some_and(|review| review.at >= self.period.start));
         let gaps = reviewed.filter(|item| self.state.open_exposures(item) == 0).filter_map(|grant| {
             let untracked = self.state.areas().break_glass.activity(grant.id())?.unresolved.len();
@@ -108,7 +109,8 @@ impl Scope<'_> {
 
     fn alert_delivery(&self) -> v1::ControlCheck {
         self.alerts("alert-delivery", |alert| {
-            // The state does not say who received an alert, but a sink that has received nothing did not.
+            // The state does not record which sink received an alert. But if no matching sink has ever received anything, this
+            // alert was not delivered.
             let delivered = self.state.guard().outbox.sinks_for(alert.kind, alert.severity).map(|sink| sink.delivered).max();
             delivered.map_or(Some("has no sink"), |delivered| {
                 (delivered == 0 || !alert.is_delivered()).then_some("has not been delivered")

@@ -5,7 +5,8 @@ use proto::v1;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// By environment, store, route and state. The journal shows all of these names to a caller who may audit it.
+/// Counts copies by environment, store, route and state. No filtering is needed, because an auditor sees all of these names in
+/// the journal.
 pub(super) fn count(state: &State) -> Vec<v1::StoreCopyCount> {
     let mut counts = BTreeMap::<[&str; 4], u64>::new();
     for (environment, stores) in state.areas().stores.environments() {

@@ -1,4 +1,5 @@
-//! The check `leavers` of a report: whether people who have left, however they logged in, have left something active or know a value in use.
+//! The compliance check `leavers`: whether offboarded people, of any auth method, still have active items or know a value that is
+//! in use.
 
 use super::checks::check;
 use node_domain::State;
@@ -10,7 +11,7 @@ use node_services::api::leavers::{self, known_logins, leftover_warning};
 use proto::v1;
 use std::collections::BTreeSet;
 
-/// Each needs a pass over all tokens.
+/// Maximum leavers tested. Each one needs a pass over all tokens.
 const LEAVERS_MAX: usize = 1_000;
 
 pub(super) fn test(state: &State, exposures: &ExposureView<'_>) -> v1::ControlCheck {
@@ -50,7 +51,8 @@ fn caveat(state: &State, exposures: &ExposureView<'_>) -> String {
     }
 }
 
-/// A provider does not say when someone leaves. That matters for those whose access would outlast their login.
+/// Returns a coverage gap if users of an identity provider have credentials or integrations that outlast a login. The provider
+/// does not notify Holdfast when they leave.
 fn provider_gap(state: &State, known: &BTreeSet<PrincipalName>) -> Option<String> {
     let enabled = known.iter().filter(|name| state.display_name(name.as_str()).is_some() && state.can_log_in(name));
     let everyone = Leaver { principals: enabled.cloned().collect(), entity: None };

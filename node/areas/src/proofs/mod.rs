@@ -1,4 +1,7 @@
-//! Signed checkpoints of the journal, proofs, and the counts behind reports. The rules of signing are in `node-domain`.
+//! Signed checkpoints of the journal, Merkle proofs, and the counts behind compliance reports. The rules of signing are in
+//! `node-domain`.
+//!
+//! A round is one request for the voters to sign the Merkle root. A tile is a subtree of `TILE_RECORDS` consecutive records.
 //!
 //! Nothing here runs on the commit path, and nothing is hashed or recorded before the first checkpoint is requested.
 

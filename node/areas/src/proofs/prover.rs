@@ -1,4 +1,8 @@
-//! Builds proofs from the tile hashes in the state and the records of one or two tiles. Each proof is verified before it is returned.
+//! Builds Merkle proofs from the tile hashes in the state and the records of one or two tiles. Each proof is verified before it
+//! is returned.
+//!
+//! A tile is a subtree of `TILE_RECORDS` records, and the tail is the incomplete last tile. A branch holds the records of an old
+//! primary that the live journal lacks.
 
 use super::branch_tree::{BranchTree, branch_of};
 use super::checkpoints::{Checkpoints, key_file};
@@ -93,7 +97,10 @@ impl<'a> Prover<'a> {
         Ok((checkpoint.clone(), signers.iter().map(|key| key.public).collect()))
     }
 
-    /// Keys and voters become known by signing. A restore or promotion loses those of later checkpoints, which may well be genuine.
+    /// Builds the error for a checkpoint that fails signature verification.
+    ///
+    /// The state learns keys and voters only when they sign. After a restore or promotion it may therefore lack the signers of a
+    /// genuine later checkpoint.
     fn signature_error(&self, head: &TreeHead, why: &Invalid) -> Refused {
         let (epoch, last) = (head.origin.epoch, head.last());
         let knows_signers =
@@ -160,7 +167,7 @@ impl<'a> Prover<'a> {
         Ok(merkle::root(&self.leaves[&(first, count)][(range.start - start) as usize..(range.end - start) as usize]))
     }
 
-    /// A signed checkpoint that this node's journal does not lead to.
+    /// The error for a signed checkpoint that does not match this node's journal.
     fn mismatch_error(&self, head: &TreeHead) -> Refused {
         let mut timelines = self.state.recovery().timelines().iter();
         match timelines.find(|timeline| u64::from(timeline.epoch) > head.origin.epoch && timeline.after.0 < head.last()) {

@@ -78,7 +78,8 @@ async fn store(location: &BackupLocation, note: &Checkpoint) -> Result<(), Strin
     Ok(())
 }
 
-/// The body is signed, so the receiver needs no shared secret. The URL may contain one, and is in no error.
+/// Posts the checkpoint to the webhook. The body is signed, so the receiver needs no shared secret. Errors omit the URL, which
+/// may contain a secret.
 async fn post(outgoing: &Outgoing, config: &CheckpointsConfig, note: &Checkpoint) -> Result<(), String> {
     let request = outgoing.client(|builder| builder)?.post(config.webhook.as_deref().unwrap_or_default());
     let sent = request.header("content-type", "text/plain; charset=utf-8").body(note.to_string()).send().await;

@@ -23,7 +23,7 @@ impl Records {
         Records { services: services.clone(), archive: Reader::new(services.archive.clone()) }
     }
 
-    /// The first records of a range that is not empty: at least one.
+    /// Reads the first records of a non-empty range: at least one.
     pub(super) async fn read(&mut self, range: Range<u64>) -> Result<Vec<Bytes>, Refused> {
         let range = range.start..range.end.min(range.start + READ_RECORDS);
         let (journal, wanted) = (self.services.journal.clone(), range.clone());
@@ -61,7 +61,7 @@ impl Records {
     }
 }
 
-/// Runs work off the threads that serve.
+/// Runs blocking work off the async threads.
 pub(super) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refused> {
     raft::offload(work).await.map_err(|error| Refused::fault("read the journal", &error))
 }

@@ -63,7 +63,7 @@ impl ProofsService {
     async fn get_keys(&self, call: Call<v1::GetCheckpointKeysRequest>) -> Reply<v1::CheckpointKeys> {
         let (caller, message) = self.services.receive(call, Operation::AuditKeys);
         let committed = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ReadKeys))).await?;
-        // Keys become known by signing, so today's voters must have had a round.
+        // A node's key enters the state only when it signs, so request a checkpoint if the current voters have not signed one.
         if !committed.view.state.has_checkpoint_of_voters() {
             self.checkpoints.cover(committed.index).await?;
         }
@@ -111,7 +111,8 @@ impl ProofsService {
         let committed = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ProveConsistency))).await?;
         let old = Checkpoint::parse(&message.old_checkpoint).map_err(|why| unusable(&why))?;
         let (given, mut view) = (parse_optional(&message.new_checkpoint)?, committed.view);
-        // The caller asks about the journal as it is now, and the newest checkpoint may be their own.
+        // Sign a fresh checkpoint: the proof should reach the current journal, and the latest existing checkpoint may be the one
+        // that the caller sent.
         if given.is_none() {
             view = self.checkpoints.cover(committed.index).await?;
         }

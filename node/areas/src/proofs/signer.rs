@@ -1,4 +1,7 @@
-//! Every node hashes its own copy of the journal behind the commit path, and signs the root when a round asks for it.
+//! Every node hashes its own copy of the journal in the background, and signs the Merkle root in each round (request for a
+//! checkpoint).
+//!
+//! Records are hashed in tiles: subtrees of `TILE_RECORDS` records. The tail is the incomplete last tile.
 
 use super::checkpoints::Checkpoints;
 use super::records::{Records, offload};
@@ -11,10 +14,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The pause between two looks at the state, so that a busy node does not wake this task for each commit.
+/// The pause between state checks, so that a busy node does not wake this task for each commit.
 const PAUSE: Duration = Duration::from_millis(20);
 const RETRY: Duration = Duration::from_secs(2);
-/// Most tiles that are hashed ahead of a round before the task looks at the state again.
+/// Maximum tiles hashed ahead of a round before the state is checked again.
 const FOLLOW_TILES: u64 = 16;
 
 pub(super) async fn sign_rounds(checkpoints: Arc<Checkpoints>) {
@@ -90,7 +93,8 @@ impl Tiles {
         signed: Option<Tree>,
     ) -> Result<ProofsSystemCommand, Refused> {
         let start = |tile: u64| round.first + tile * TILE_RECORDS;
-        // A node that signs late finds the round's own checkpoint here, and states its own root whether that agrees or not.
+        // If a majority has already signed, the stored checkpoint is from this round. Skip the comparison then: a late node
+        // reports its own root even if it differs.
         let previous = signed.as_ref().map(|tree| &tree.checkpoint).filter(|checkpoint| checkpoint.round != round.id);
         if let Some((count, tail)) = previous.and_then(|checkpoint| Some((checkpoint.size % TILE_RECORDS, checkpoint.tail?)))
             && root(&records.hashes(start(round.base)..start(round.base) + count).await?) != tail

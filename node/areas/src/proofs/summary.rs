@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A page ends after this long, well within the deadline of a call.
+/// The time budget of one page, well within the deadline of a call.
 const PAGE_TIME: Duration = Duration::from_secs(2);
 const ACTORS_MAX: usize = 1_000;
 const NEWEST_MAX: usize = 20;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// Room for several post-quantum cosignatures beside the one that is used.
+/// Enough for several post-quantum cosignatures beside the one that is used.
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
 
 /// Reads the witnesses of `checkpoints.witnesses`.
@@ -45,7 +45,8 @@ pub(super) enum WitnessReply {
     Refused(WitnessRefusal),
 }
 
-/// An error means that the witness gave no usable answer. The URL may contain a secret, and is in no error.
+/// Submits a checkpoint to a witness. Fails if the witness gives no usable response. Errors omit the URL, which may contain a
+/// secret.
 pub(super) async fn add_checkpoint(
     outgoing: &Outgoing,
     witness: &Witness,

@@ -79,7 +79,7 @@ struct Exchange<'a> {
 }
 
 impl Exchange<'_> {
-    /// Whether the witness has cosigned.
+    /// Sends the checkpoint and returns whether the witness cosigned it.
     async fn send(&self) -> Result<bool, String> {
         let latest = self.latest;
         let cosigned = last_cosigned(self.state, self.witness)
@@ -105,7 +105,10 @@ impl Exchange<'_> {
         }
     }
 
-    /// To a witness, a new epoch is a new log. So this asks how far it had followed the earlier one, and records what the restore lacks.
+    /// After a restore, reports records that the witness cosigned but that the restored journal lacks.
+    ///
+    /// A witness treats each epoch as a separate log, so this resubmits the old epoch's last cosigned checkpoint to learn how far
+    /// that log had grown.
     async fn report_discarded(&self) -> Result<(), String> {
         let old = last_cosigned(self.state, self.witness);
         let replaced = self.state.recovery().fork().and_then(|fork| fork.supersedes.last().copied());

@@ -1,6 +1,7 @@
 //! The leader feeds new journal records to the detector, and reports its findings. No request waits for this.
 //!
-//! Baselines live in memory only. A new leader learns them again from the journal, and reports what its predecessor had not.
+//! Baselines are kept in memory only. A new leader rebuilds them from the journal, and reports recent findings that the previous
+//! leader did not record.
 
 use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};
@@ -18,20 +19,21 @@ use tokio::time::Instant;
 const PERIOD: Duration = Duration::from_secs(1);
 /// A new leader learns from this many of the newest records.
 const WARM_UP_RECORDS: u64 = 5_000_000;
-/// It reports no finding that was older than this when it began.
+/// Findings that are already older than this when the detector starts are not reported.
 const REPORT_AGE_MS_MAX: u64 = 15 * 60 * 1000;
-/// If it has not seen the journal from its start, every busy service looks new. So peaks are only learned for this long.
+/// The learning period of a detector that starts mid-journal, to which every busy service looks new. `Volume` and `NewSecrets`
+/// findings in this period are dropped.
 const LEARNING_MS: u64 = 60 * 60 * 1000;
-/// About so many records are read before the findings are reported.
+/// Approximate number of records read before the findings are reported.
 pub(super) const PASS_RECORDS: u64 = 50_000;
 
 struct JournalFollower {
     detector: Detector,
     /// The next record to read.
     next: u64,
-    /// Findings at or before this record and time belong to the past.
+    /// Findings at or before this record or this time are not reported.
     cutoff: (u64, Stamp),
-    /// Until when peaks are only learned; `None` until the first record has been read.
+    /// The end of the learning period (see `LEARNING_MS`), or `None` until the first record has been read.
     learning_until: Option<Stamp>,
     pending: VecDeque<Finding>,
 }
@@ -81,7 +83,7 @@ async fn run_pass(engine: &Arc<Engine>, mut follower: JournalFollower, last: u64
     pass.await.ok()
 }
 
-/// Gives the records from `next` to `last` to the detector. Returns the time of the first.
+/// Feeds the records from `next` to `last` on this node's disk to the detector. Returns the time of the first.
 pub(super) fn observe_local(
     engine: &Engine,
     detector: &mut Detector,
@@ -139,7 +141,7 @@ impl JournalFollower {
         self.pending.extend(findings);
     }
 
-    /// Returns whether every pending finding is recorded. One that fails is retried, and the state refuses it a second time.
+    /// Returns whether every pending finding is recorded. A failed one is retried, and the state rejects duplicates.
     async fn report(&mut self, engine: &Engine) -> bool {
         while let Some(finding) = self.pending.front().cloned() {
             let rule = finding.rule.word();

@@ -1,4 +1,4 @@
-//! The health indicator `protection`. It only warns: a measure is no fault of a node.
+//! The health indicator `protection`. It only warns: a protective measure is not a node failure.
 
 use node_domain::State;
 use node_domain::ids::Stamp;
@@ -6,7 +6,7 @@ use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
 
 const NAME: &str = "protection";
-/// Most measures that the indicator names.
+/// Maximum number of measures that the indicator lists.
 const LISTED_MAX: usize = 5;
 
 /// `None` in a cluster that has never had a measure. Names appear only in the details, which need a token.

@@ -20,7 +20,7 @@ pub(super) const METRICS: &[Metric] = &[
     gauge("holdfast_protection_measures_active", "action", "Protective measures that apply now"),
 ];
 
-/// Every node reports them, so an alert rule does not depend on which one leads.
+/// Updates the gauges on every node, so that alert rules do not depend on which node is the leader.
 pub(super) async fn update_gauges(context: FeatureContext) {
     loop {
         let view = context.services.view();

@@ -1,4 +1,4 @@
-//! Runs a detector over past records, from this node's disk and from the archive. It raises nothing.
+//! Runs a detector over past records, from this node's disk and from the archive. It raises no alerts and imposes no measures.
 
 use super::follower::{PASS_RECORDS, observe_local};
 use super::rules::parse_change;
@@ -19,7 +19,7 @@ use proto::v1;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Each takes a core, and the memory of a detector.
+/// Maximum concurrent replays per node. Each uses a core and the memory of a detector.
 pub(super) const REPLAYS_MAX: usize = 2;
 /// Events that wait for a slow client.
 const QUEUE_MAX: usize = 64;
@@ -29,7 +29,7 @@ struct Replay {
     caller: Caller,
     /// In the order of [`RuleKind::ALL`].
     rules: Vec<Rule>,
-    /// The time whose findings are shown.
+    /// Only findings in this period are returned.
     period: Range<Stamp>,
     sender: mpsc::Sender<Reply<v1::ReplayDetectionEvent>>,
 }
@@ -57,7 +57,8 @@ impl DetectionService {
     }
 }
 
-/// Today's rules; or, if the request names one, that rule alone with its changes.
+/// Returns the rules to replay: the stored ones, or, if the request names a rule, that rule with the requested changes and all
+/// others disabled.
 fn rules(state: &State, message: &v1::ReplayDetectionRequest) -> Result<Vec<Rule>, Rejection> {
     if message.to_ms > 0 && message.to_ms <= message.from_ms {
         return Err(Rejection::invalid("the end of a replay must be later than its start"));
@@ -121,7 +122,8 @@ impl Replay {
         Ok(())
     }
 
-    /// The first record at or after a time. In the archive only whole segments are told apart: `rounds_up` takes the later boundary.
+    /// Returns the first record at or after a time. The archive resolves only to segment boundaries: `rounds_up` takes the later
+    /// one.
     async fn first_since(&self, since: Stamp, rounds_up: bool) -> Result<u64, Refused> {
         let index = self.services.index.clone();
         let found = raft::offload(move || index.first_since(since.0)).await;

@@ -12,7 +12,7 @@ use node_services::api::{convert, people};
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
 
-/// Every rule alerts, so this word in a list of actions adds nothing. Alone, it removes the others.
+/// The implicit action of every rule. It is ignored in a list of actions, so a list with only this word clears the other actions.
 const ALERT: &str = "alert";
 
 impl DetectionService {
@@ -59,7 +59,7 @@ impl DetectionService {
         if !principal.is_empty() && !principal.contains('*') && matches!(committed.view.state.find_person(&principal), Ok(None)) {
             caller.warn(format!("no login or token has the name {principal} today: check it, unless that job has yet to run"));
         }
-        // A retried request has a later record than its silence.
+        // Find the silence by its target. Its id is its record number, which is below `index` if this request was a retry.
         let state = &committed.view.state;
         let same = state.areas().protection.silences(state.stamp()).filter(|silence| {
             let target = (silence.rule.word(), &silence.principal, &silence.secrets);
@@ -68,8 +68,10 @@ impl DetectionService {
         Ok(silence_to_proto(same.last().ok_or_else(|| Rejection::not_found("silence", committed.index))?))
     }
 
-    /// A person's name becomes the login that it means. A pattern stays as it is, and so does the name of a job, which can be silenced
-    /// before its first run. An unknown email address is a mistake.
+    /// Resolves `name` to the principal pattern of a silence. A person's name becomes their login.
+    ///
+    /// Patterns and unknown names are returned unchanged, so that a job can be silenced before its first run. An unknown email
+    /// address is an error.
     async fn pattern_for(&self, caller: &Caller, name: &str) -> Result<String, Rejection> {
         if name.is_empty() || name.contains(['*', '/']) {
             return Ok(name.to_owned());

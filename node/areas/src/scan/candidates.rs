@@ -1,4 +1,5 @@
-//! Which parts of a stored value are indexed, and by which window.
+//! Selects the parts of a stored value that are indexed for scanners. Each part is indexed by one window: a substring of
+//! `WINDOW_BYTES` bytes.
 
 use super::token_formats;
 use node_services::rotation::password_in;
@@ -11,9 +12,9 @@ use zeroize::Zeroizing;
 
 /// Scanners read their input in chunks, and a value must fit into the overlap of two.
 const VALUE_BYTES_MAX: usize = 8 << 10;
-/// The most entries for one version.
+/// Maximum index entries for one version.
 const CANDIDATES_MAX: usize = 64;
-/// A random window of hexadecimal digits has fewer different characters once in 30,000 times.
+/// Minimum distinct characters in a window that looks random. Only one in 30,000 random hexadecimal windows has fewer.
 const DISTINCT_CHARACTERS_MIN: usize = 8;
 /// Fields that are stored beside a credential, and that programs and their logs contain for good reasons.
 const PUBLIC_FIELDS: [&str; 12] = [
@@ -34,21 +35,24 @@ const PUBLIC_FIELDS: [&str; 12] = [
 /// What is known about the origin of a value.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Origin<'a> {
-    /// Its password was generated, after this fixed prefix.
+    /// If the password was generated, the fixed prefix that precedes its random part.
     pub(super) generated_prefix: Option<&'a str>,
-    /// Its owner allows indexing, however it was chosen.
+    /// Whether the owner allows indexing even if the value may be guessable.
     pub(super) has_consent: bool,
 }
 
-/// A value, a field or a token in one, with the only window of it that is ever exported. Overlapping windows would let the holder of one
-/// extend it byte by byte.
+/// An indexable text (a value, a field, or a token inside either) and the offset of its window.
+///
+/// Only one window per text is ever exported. With overlapping windows, an attacker who knows one could recover the rest byte by
+/// byte.
 pub(super) struct Candidate {
     pub(super) text: Zeroizing<String>,
     pub(super) offset: usize,
 }
 
 impl Candidate {
-    /// Its window is the end of the longest run of printable characters, where tokens have their random part.
+    /// Places the window at the end of the longest run of printable characters, where tokens have their random part. Returns
+    /// `None` for unsuitable text.
     fn new(text: &str) -> Option<Candidate> {
         // The public part of a key or certificate would cause false alerts, and a window across its edge would reveal private bytes.
         if text.len() > VALUE_BYTES_MAX || text.contains("-----BEGIN ") {
@@ -64,7 +68,8 @@ impl Candidate {
         Some(Candidate { text: Zeroizing::new(text.to_owned()), offset: end - WINDOW_BYTES })
     }
 
-    /// Moves the window over a short password in a connection string, whose end alone is no secret and would match sample configuration.
+    /// Moves the window over a short password in a connection string. The string's end alone is not secret, and would match
+    /// sample configuration.
     fn cover_password(mut self, password: Option<&str>) -> Candidate {
         let end = password
             .filter(|password| !password.is_empty())
@@ -78,7 +83,8 @@ impl Candidate {
         self.text.as_bytes()[self.offset..].first_chunk().expect("the window was chosen inside the text")
     }
 
-    /// Rejects placeholders, and alphabets as small as the digits, of which a window has fewer than 96 bits. It proves nothing by itself.
+    /// A heuristic that rejects placeholders, and windows without a letter, since digits alone give fewer than 96 bits. Passing
+    /// it does not prove randomness.
     fn may_be_random(&self) -> bool {
         let characters = self.window().iter().fold(0_u128, |seen, byte| seen | (1_u128 << *byte));
         characters.count_ones() as usize >= DISTINCT_CHARACTERS_MIN && self.window().iter().any(u8::is_ascii_alphabetic)
@@ -98,7 +104,7 @@ pub(super) fn candidates(plaintext: &SecretBytes, structured: bool, origin: Orig
     let consented = password.into_iter().chain(texts.iter().map(|text| text.trim())).filter(|_| origin.has_consent);
     let mut found: Vec<Candidate> = Vec::new();
     for candidate in strong.chain(consented.filter_map(Candidate::new).map(|whole| whole.cover_password(password))) {
-        // A text that contains an indexed part is found by that part.
+        // Skip a text that contains an already indexed part: a scanner will match that part anyway.
         if !found.iter().any(|known| candidate.text.contains(known.text.as_str())) {
             found.push(candidate);
         }

@@ -8,7 +8,8 @@ use storage_crypto::hex;
 use storage_crypto::key::Key;
 use storage_crypto::scan_tags::ScanKey;
 
-/// How long further pages are exported under the same key. Without an end, a scanner could keep one key and precompute guesses for it.
+/// How long further pages are exported under the same key. Without this limit, a scanner could keep one key and precompute
+/// guesses for it.
 const PAGING_MS_MAX: u64 = 10 * 60 * 1000;
 /// How far the node that exported the first page may have been ahead of this one.
 const SKEW_MS_MAX: u64 = 60 * 1000;
@@ -30,7 +31,8 @@ impl ExportKeys {
         ExportKeys { id, tags, handles: root.derive("holdfast/v1/scan-handles", &[]) }
     }
 
-    /// Hides which version an entry belongs to. It needs no authentication: an altered handle leads to a value that the proof does not fit.
+    /// Encrypts a secret id and version into an opaque handle. It needs no MAC, because an altered handle resolves to a value
+    /// that does not match the scanner's proof.
     pub(super) fn handle(&self, secret: SecretId, version: u64, entropy: &dyn Entropy) -> Vec<u8> {
         let salt: [u8; 8] = random(entropy);
         let hidden = ((u128::from(secret.0) << 64) | u128::from(version)) ^ self.pad(&salt);

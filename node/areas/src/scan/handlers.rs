@@ -1,4 +1,4 @@
-//! The handlers of the gRPC service `Scan`. Values are opened only after the request's record has committed.
+//! The handlers of the gRPC service `Scan`. Values are decrypted only after the request's record has committed.
 
 use super::export_keys::{Cursor, ExportId, ExportKeys};
 use super::values::{Leak, Values};
@@ -18,7 +18,7 @@ use proto::v1;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Pages and reports of one principal on one node.
+/// The rate limit for index pages and match reports, per principal and node.
 const RATE_LIMIT: Rate = Rate { burst: 60.0, per_second: 1.0 };
 const PRINCIPALS_MAX: usize = 10_000;
 const MATCHES_MAX: usize = 100;
@@ -150,7 +150,7 @@ impl ScanService {
             ScanCommand::RecordLeak { environment: environment.clone(), path: secret.path.clone(), version, is_current };
         let recorded =
             self.services.try_submit(&caller.follow_up().with_operation(Operation::ScanLeak), request, Ok(scan(command))).await?;
-        // The rejection would name the path.
+        // Replace the rejection, which would reveal the secret's path.
         recorded.map_err(|_| Refused::failed_precondition("a secret or a permission changed during the report: scan again"))?;
         let verdict = v1::ScanVerdict { confirmed: true, current: is_current, ..Default::default() };
         if !state.list_filter(&values.access, environment).allows(secret.path.as_str()) {

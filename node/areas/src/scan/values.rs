@@ -1,4 +1,4 @@
-//! Opens the values that a caller may scan, to index them and to verify proofs. No plaintext leaves this module.
+//! Decrypts the values that a caller may scan, to index them and to verify proofs. No plaintext leaves this module.
 
 use super::candidates::{Candidate, Origin, candidates};
 use super::export_keys::{Cursor, ExportKeys};
@@ -16,7 +16,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// A page ends with the secret that takes it past one of these.
+/// Soft limits of one page. The secret that reaches a limit is still included.
 const PAGE_VERSIONS_MAX: usize = 5_000;
 const PAGE_ENTRIES_MAX: usize = 20_000;
 const PAGE_PLAINTEXT_BYTES_MAX: usize = 32 << 20;
@@ -31,7 +31,7 @@ pub(super) struct Values<'a> {
     pub(super) keys: ExportKeys,
 }
 
-/// A version whose value a scanner has proved to know.
+/// A version with a value that a scanner has proved to know.
 pub(super) struct Leak<'a> {
     pub(super) secret: &'a Secret,
     pub(super) version: u64,
@@ -62,7 +62,8 @@ impl<'a> Values<'a> {
         Ok(page)
     }
 
-    /// The version that a match proves, if any. Only what an export would index is compared, so this confirms no guess of another value.
+    /// Verifies a reported match, and returns the leaked version. Only parts that an export would index are compared, so this
+    /// cannot be used to test guesses of other values.
     pub(super) async fn verify(&self, reported: &v1::ScanMatch) -> Result<Option<Leak<'a>>, Rejection> {
         let view: &'a View = self.view;
         let Some((id, number)) = self.keys.open_handle(&reported.handle) else { return Ok(None) };
@@ -75,7 +76,8 @@ impl<'a> Values<'a> {
         if !candidates(&plaintext, version.seal.structured, self.origin(secret, version)).iter().any(is_proved) {
             return Ok(None);
         }
-        // The value is proved, so it may be compared with any part of the newest version, such as a copy that a rollback wrote.
+        // The scanner has proved that it knows the value, so comparing it with the newest version needs no consent. A rollback
+        // may have copied the value there.
         let mut is_current = number == secret.newest;
         if let Some(newest) = secret.live().filter(|_| !is_current)
             && let Some(plaintext) = self.decrypt(secret, newest).await?
@@ -135,7 +137,8 @@ impl<'a> Values<'a> {
         Origin { generated_prefix: by_client.or(by_rotation), has_consent }
     }
 
-    /// `None` if the version is destroyed, even since the request was recorded.
+    /// Decrypts a version. Returns `None` if the caller may not scan it, or if it is destroyed, which may have happened after the
+    /// request was recorded.
     async fn decrypt(&self, secret: &Secret, version: &Version) -> Result<Option<SecretBytes>, Rejection> {
         let Some(clearance) = self.clearance(secret, version) else { return Ok(None) };
         match self.services.decrypt_version(self.view, &self.environment, secret.id, version, clearance).await {

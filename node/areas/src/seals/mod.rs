@@ -24,7 +24,7 @@ use tokio::time::Instant;
 const NAME: &str = "seals";
 /// How soon a rekey is noticed.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The first retry comes before the indicator raises an alert, so that one refused request raises none.
+/// The first retry happens before the health indicator raises an alert, so a single failed KMS request causes no alert.
 const RETRY: Backoff = Backoff::from_millis(4000, 60_000);
 
 pub(crate) struct Seals(Arc<SealMonitor>);
@@ -89,8 +89,11 @@ fn rotation_warning(why: String) -> Indicator {
     warn(NAME, "the seal cannot follow its KMS key's rotation: keep the key's old versions enabled".to_owned()).with_details(why)
 }
 
-/// A wrong key stops the next start, unless a KMS key opens the seal. Without a key file, the node waits to be unsealed.
-/// A staged key is not enough: beside a bind-mounted key file, it is lost with the container.
+/// Warns if the key file does not open the seal, which would stop the next start.
+///
+/// There is no warning if the seal also has a KMS key, or if the file is missing: the node then waits to be unsealed. A key
+/// staged next to the key file is ignored, because if only the key file is bind-mounted, the staged key is lost with the
+/// container.
 async fn check_key_file(manager: &SealKms, file: &SealFile) -> Option<Indicator> {
     if file.kind() != SealKind::KeyFile || file.has_kms() {
         return None;
@@ -103,7 +106,8 @@ async fn check_key_file(manager: &SealKms, file: &SealFile) -> Option<Indicator>
     )
 }
 
-/// A node whose own key works does not test those of other regions, which it may be unable to reach.
+/// Tests the KMS keys, and returns the indicator and the failures. If this node's own key works, the keys of other regions are
+/// skipped, because they may be unreachable.
 async fn check(manager: &SealKms, file: &SealFile) -> (Option<Indicator>, Vec<String>) {
     let own = file.kms_seals().into_iter().find(|seal| manager.is_own(seal));
     if let Some(own) = own
@@ -130,7 +134,7 @@ async fn failures(manager: &SealKms, file: &SealFile) -> Vec<String> {
     failures
 }
 
-/// Only authenticated callers see the names of keys and what the services said.
+/// Only authenticated callers see the key names and the KMS errors.
 fn indicator(file: &SealFile, failures: &[String]) -> Indicator {
     let (total, failed) = (file.kms_seals().len(), failures.len());
     let summary = format!("{} of {total} KMS keys opened the seal at the last test", total - failed);

@@ -21,7 +21,8 @@ pub(super) fn kind_of(store: &Store) -> stores::StoreKind {
     }
 }
 
-/// The kind of a route's first store, in whose alphabet a pull route keeps its names. `None` if it has been deleted meanwhile.
+/// The kind of a route's primary store, which determines the character set of a pull route's names. `None` if it has been
+/// deleted.
 pub(super) fn primary_kind(env: &EnvironmentStores, route: &Route) -> Option<stores::StoreKind> {
     env.stores.get(&route.store).map(|store| kind_of(store))
 }
@@ -35,7 +36,7 @@ pub(super) fn settings(store: &Store) -> Result<StoreSettings, String> {
     StoreSettings::parse(kind_of(store), &store.options).map_err(|error| error.to_string())
 }
 
-/// Nothing is sent yet. The caller sees to it that the use of the credential is on record before the first request.
+/// Creates the client without sending anything. The caller must record the use of the credential before the first request.
 pub(super) async fn connect(
     context: &FeatureContext,
     view: &View,

@@ -7,7 +7,7 @@ use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
 
 const NAME: &str = "stores";
-/// Most problems that the indicator names.
+/// Maximum number of problems that the indicator lists.
 const LISTED_MAX: usize = 5;
 
 /// `None` in a cluster without routes. Names appear only in the details, which need a token.

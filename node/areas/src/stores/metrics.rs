@@ -35,7 +35,7 @@ struct Gauges {
     secrets: BTreeMap<CopyState, u64>,
 }
 
-/// Every node reports them, so an alert rule does not depend on which one leads.
+/// Updates the gauges on every node, so that alert rules do not depend on which node is the leader.
 pub(super) async fn update_gauges(context: FeatureContext) {
     let mut reported: Vec<(String, String)> = Vec::new();
     loop {

@@ -14,13 +14,15 @@ pub(super) fn remote_prefix(route: &Route, kind: StoreKind) -> String {
     }
 }
 
-/// The name in a pull route's other store, given the one in the store of the kind `from`.
+/// Translates a secret's name between a pull route's primary and backup store, from the naming rules of kind `from` to those of
+/// kind `to`.
 pub(super) fn counterpart(route: &Route, name: &str, from: StoreKind, to: StoreKind) -> String {
     let rest = name.get(remote_prefix(route, from).len()..).unwrap_or_default();
     to.existing_prefix(&format!("{}{rest}", route.remote_prefix))
 }
 
-/// The path to which a pull route copies a name of the store. `None` if it is too long, or the name cannot be read.
+/// Returns the Holdfast path for a pulled name. Returns `None` if the name is invalid, is outside the route's prefix, is too
+/// long, or contains a token.
 pub(super) fn pulled_path(route: &Route, kind: StoreKind, name: &str) -> Option<SecretPath> {
     kind.check_name(name).ok()?;
     let prefix = remote_prefix(route, kind);
@@ -33,7 +35,8 @@ pub(super) fn pulled_path(route: &Route, kind: StoreKind, name: &str) -> Option<
     parse(rest).or_else(|| parse(&escape(rest))).filter(|path| !contains_token(name) && !contains_token(path.as_str()))
 }
 
-/// Percent-encoding with `~`, which paths allow and no cloud does. A slash is encoded where it would leave a segment empty.
+/// Percent-encodes a name, with `~` in place of `%`: paths allow `~`, and no cloud store does. A slash is encoded where it would
+/// leave a segment empty.
 fn escape(name: &str) -> String {
     let (mut escaped, mut segments) = (String::new(), name.split('/').peekable());
     while let Some(segment) = segments.next() {

@@ -13,7 +13,8 @@ use flate2::write::GzEncoder;
 use std::io::Write;
 use std::sync::LazyLock;
 
-/// URL path, content type and contents. The names carry no hash, so nodes of different releases can stand behind one load balancer.
+/// URL path, content type and contents. File names have no content hash, so nodes of different releases can run behind one load
+/// balancer.
 const FILES: [(&str, &str, &[u8]); 6] = [
     ("/ui/", "text/html; charset=utf-8", include_bytes!("../../../../ops/web/dist/index.html")),
     ("/ui/app.js", "text/javascript; charset=utf-8", include_bytes!("../../../../ops/web/dist/app.js")),

@@ -101,7 +101,7 @@ impl Sessions {
         Some(URL_SAFE_NO_PAD.encode(ciphertext))
     }
 
-    /// Log time, so that a session which has timed out stays so when the clocks go back.
+    /// Returns the log time, which never decreases, so that an expired session stays expired if the clocks go back.
     fn now(&self) -> Stamp {
         self.context.clock.log_time(&self.context.services.view().state)
     }

@@ -1,5 +1,5 @@
-//! The work that moves old records: the leader, or a node that is low on space, uploads them. Every node deletes its own once
-//! it has verified the copy.
+//! The background task that archives old records. The leader, or a node that is low on space, uploads them. Every node deletes
+//! its own once it has verified the copy.
 
 use super::commit::{describe_segment, read_stamp};
 use super::{Archive, ArchiveError};
@@ -17,30 +17,31 @@ use storage::Identity;
 use storage::journal::{JournalError, JournalSpan};
 use storage::journal_index::{RecordFilter, Search};
 
-/// How often it is looked whether records are old enough.
+/// How often to check whether records are old enough.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// How long to wait between two segments: others read and write as well.
+/// The pause between two segments, which leaves I/O capacity for other work.
 const PAUSE: Duration = Duration::from_millis(20);
 const RETRY: Backoff = Backoff::from_millis(10_000, 3_600_000);
 /// How long archiving waits for the audit backup.
 const COPY_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a removal first waits for running counts. It doubles after each timeout, so that overlapping counts cannot stop archiving.
+/// How long a removal first waits for running queries. It doubles after each timeout, so that overlapping queries cannot stop
+/// archiving.
 const PIN_WAIT: Duration = Duration::from_secs(1);
 
-/// What one node knows while it works.
+/// The state of the task on one node.
 struct Archiver {
     archive: Arc<Archive>,
     replica: Replica,
-    /// The last record of the segment that leaves next, and its stamp.
+    /// The last record of the next segment to archive, and its stamp.
     next: Option<(u64, Stamp)>,
-    /// Up to this record the store was seen to hold what this node has.
+    /// The archive was verified against this node's journal up to this record.
     verified_through: u64,
     pin_wait: Duration,
-    /// Records before this one leave for lack of space, whatever their age and retention. 0 if there is enough space.
+    /// Records before this one are archived for lack of space, whatever their age and retention. 0 if there is enough space.
     excess_end: u64,
 }
 
-/// Moves what is old, for as long as the node runs. Returns at once unless archiving is configured.
+/// Archives old records for as long as the node runs. Returns at once unless archiving is configured.
 pub async fn run_archiver(archive: Arc<Archive>, replica: Replica) {
     if !archive.config.archives() || !archive.has_location() {
         return;
@@ -67,7 +68,7 @@ pub async fn run_archiver(archive: Arc<Archive>, replica: Replica) {
 }
 
 impl Archiver {
-    /// Moves one segment; whether there was one.
+    /// Uploads or deletes one segment. Returns whether there was one.
     async fn step(&mut self) -> Result<bool, String> {
         let view = self.archive.engine.view();
         if view.state.members().level() < ARCHIVE_LEVEL {
@@ -89,7 +90,7 @@ impl Archiver {
         Ok(!is_low && self.delete_oldest(&view.state).await?)
     }
 
-    /// Whether a record leaves, by the time of the log: one that idles has no new records either.
+    /// Whether a record is old enough to archive, by log time. That stops on an idle cluster, but so does the journal's growth.
     fn is_old(&self, stamp: Stamp, state: &State) -> bool {
         self.archive.archives_by_age() && stamp.plus_ms(self.archive.config.keep_ms) <= state.stamp()
     }
@@ -135,7 +136,7 @@ impl Archiver {
         search.await
     }
 
-    /// Brings a segment to the store, and says so once it was read back from there.
+    /// Uploads a segment, reads it back, and then commits it to the Raft log.
     async fn upload(&self, span: &JournalSpan, stamp: Stamp) -> Result<(), String> {
         let (archive, number) = (&self.archive, span.segment);
         archive.check_location().await?;
@@ -156,21 +157,22 @@ impl Archiver {
             store.put_file(&temp_file.0, &segment.file()).await.map_err(message)?;
         }
         drop(temp_file);
-        // As everybody else will read it.
+        // Read it back the way other nodes will.
         archive.open(segment).await.map_err(message)?;
         self.back_up(segment.last.0).await;
         // If the outcome is unknown, the next look at the state shows it.
         archive.commit(segment).await.map_err(message)?
     }
 
-    /// The audit backup can get records only while they are on the leader. It reports its own failures.
+    /// On the leader, copies records to the audit backup while they are still on its disk. Errors are ignored, because the audit
+    /// backup reports them itself.
     async fn back_up(&self, through: u64) {
         if self.replica.is_leader() {
             let _ = tokio::time::timeout(COPY_TIMEOUT, self.archive.copy_new(through)).await;
         }
     }
 
-    /// Lets go of the oldest segment here, once all of its records are old and lie in the store as they lie here; whether it did.
+    /// Deletes the oldest local segment once all its records are due and verified in the archive. Returns whether it did.
     async fn delete_oldest(&mut self, state: &State) -> Result<bool, String> {
         let (journal, index) = (self.archive.engine.journal.clone(), self.archive.engine.index.clone());
         let span = journal.spans().into_iter().next();
@@ -186,14 +188,14 @@ impl Archiver {
             }
             at = segment.last.0 + 1;
         }
-        // The state must first know who has read what in these records.
+        // Exposure tracking must first have indexed who read what in these records.
         let is_summarized =
             state.members().level() < MAINTENANCE_LEVEL || state.areas().exposures.progress().through.0 + 1 >= next;
         if !is_summarized || (!is_excess && self.is_retained(first..next, state).await?) {
             return Ok(false);
         }
         if is_excess {
-            // A follower may have archived them.
+            // A follower may have archived these records, in which case they may not be in the audit backup yet.
             self.back_up(next.saturating_sub(1)).await;
         }
         let Some(removal) = self.archive.engine.journal_pins.lock_for_removal(self.pin_wait).await else {
@@ -214,7 +216,8 @@ impl Archiver {
         is_deleted.await
     }
 
-    /// Holds a file of the store against the log, and the log against this node's own records. A link stands for all before it.
+    /// Verifies an archived file against the Raft log, and the log against this node's journal. One chain hash covers all earlier
+    /// records.
     async fn verify(&self, segment: ArchivedSegment) -> Result<(), String> {
         self.archive.open(segment).await.map_err(|error: ArchiveError| error.to_string())?;
         let (journal, next) = (self.archive.engine.journal.clone(), segment.last.0 + 1);

@@ -59,7 +59,7 @@ impl Archive {
             return Ok(());
         }
         let store = self.location.store().await?;
-        // Files that were put back must not wait for their turn.
+        // Recheck known faults first, so that a restored file is noticed without waiting for a full pass.
         let faulty: Vec<u64> = self.faults.lock().keys().copied().take(files_per_check(&store)).collect();
         for last in faulty {
             let Ok(segment) = self.segment(last) else { continue };

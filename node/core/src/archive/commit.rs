@@ -30,7 +30,8 @@ impl Archive {
         Ok(Ok(()))
     }
 
-    /// Refuses a follower that has a backup location of its own, as a standby may: other nodes would not find its files.
+    /// Fails on a follower whose backup location differs from the cluster's, as a standby's may. Other nodes would not find its
+    /// files.
     pub(super) async fn check_location(&self) -> Result<(), String> {
         let own = self.location.name().await.map_err(|error| error.to_string())?;
         let view = self.engine.view();

@@ -1,12 +1,12 @@
-//! The archive of the journal: old records that lie in the backup store, so that nodes may let go of theirs.
+//! The journal archive: old audit records move to the backup store, so that nodes can delete their local copies.
 //!
-//! The node that leads copies a segment out once it is old enough, reads it back, and says on the log what lies in the store. Every node holds that
-//! file against the log and against its own records before it removes them ([`moving`]). Whoever asks for older records gets them from
-//! the store ([`reading`], [`search`]). A file that is missing or changed is reported ([`check`]), and its records are read from
-//! the audit backup instead.
+//! The leader uploads a segment once it is old enough, reads it back, and records it in the Raft log. Every node verifies that
+//! file against the log and its own records before it deletes them ([`archiver`]). Older records are then read from the store
+//! ([`reader`], [`search`]). A missing or changed file is reported ([`check`]), and its records are read from the audit backup
+//! instead.
 //!
-//! Any node that is low on disk space uploads segments itself, whatever their age ([`space`]). A paused node commits them after it
-//! has resumed ([`pending`]).
+//! Any node that is low on disk space uploads segments itself, whatever their age ([`space`]). A paused node commits them after
+//! it has resumed ([`pending`]).
 
 mod archiver;
 pub(crate) mod backup;
@@ -45,26 +45,25 @@ use storage_backup::Store;
 use storage_crypto::key::Key;
 use tokio::sync::Semaphore;
 
-/// Streams that read from the store at once: each has a file of it on this node's disk.
+/// The limit on concurrent readers of the store. Each keeps one downloaded file on this node's disk.
 const READERS_MAX: usize = 8;
 
-/// The archive, as one node reaches it.
+/// One node's access to the archive.
 pub struct Archive {
     engine: Arc<Engine>,
     location: Arc<BackupLocation>,
     disk: Arc<dyn Disk>,
-    /// Where the node keeps its data.
     data_dir: PathBuf,
-    /// Opens what any member has sealed.
+    /// Decrypts the files that any member has written.
     identity_key: Key,
     config: JournalConfig,
     segment_bytes: u64,
     backup: backup::Backup,
     readers: Arc<Semaphore>,
     temp_file_count: AtomicU64,
-    /// Why old records do not leave.
+    /// Why the last attempt to archive failed.
     last_error: Mutex<Option<String>>,
-    /// What is wrong with segments in the store, by their last records.
+    /// The errors of missing or damaged segments, keyed by each segment's last record.
     faults: Mutex<BTreeMap<u64, String>>,
 }
 
@@ -89,24 +88,24 @@ pub enum ArchiveError {
     Journal(String),
 }
 
-/// A file of the store that was held against what the log says of it, on this node's disk for as long as somebody reads it.
+/// A downloaded segment that was verified against the Raft log. Its file is deleted on drop.
 struct OpenSegment {
     copy: CopyReader,
     _temp_file: TempFile,
 }
 
-/// A file that goes with its owner. What a crash leaves is swept at the next start.
+/// A file that is deleted on drop. Leftovers of a crash are removed at the next start.
 struct TempFile(PathBuf);
 
 impl Drop for TempFile {
     fn drop(&mut self) {
-        // Best effort: the next start sweeps.
+        // Best effort: the next start removes leftovers.
         let _ = std::fs::remove_file(&self.0);
     }
 }
 
 impl Archive {
-    /// `scratch` is for files on their way in or out, and lies in `data`.
+    /// Temporary files for uploads and downloads are created below `data_dir`.
     pub fn new(
         engine: Arc<Engine>,
         location: Arc<BackupLocation>,
@@ -142,7 +141,7 @@ impl Archive {
         self.engine.view().state.areas().archive.oldest_before(first_local).0
     }
 
-    /// Whether records are to leave once they are old.
+    /// Whether archiving by age is configured.
     pub fn archives_by_age(&self) -> bool {
         self.config.keep_ms > 0
     }
@@ -157,12 +156,12 @@ impl Archive {
         self.config.stream_directory.clone().unwrap_or_else(|| self.data_dir.join("streams"))
     }
 
-    /// Whether they can.
+    /// Whether a backup location is configured.
     pub fn has_location(&self) -> bool {
         self.location.setting().is_some()
     }
 
-    /// Why old records do not leave, where they should.
+    /// Why the last attempt to archive failed, if it did.
     pub fn last_error(&self) -> Option<String> {
         self.last_error.lock().clone()
     }
@@ -171,13 +170,13 @@ impl Archive {
         self.engine.backup.replica.is_leader()
     }
 
-    /// The file of the store that holds a record, as the log names it.
+    /// The archived segment that contains a record, according to the Raft log.
     fn segment(&self, record: u64) -> Result<ArchivedSegment, ArchiveError> {
         let view = self.engine.view();
         view.state.areas().archive.segment_of(Revision(record)).copied().ok_or(ArchiveError::NotFound(record))
     }
 
-    /// Fetches a file, and holds it against what the log says of it.
+    /// Downloads a segment, verifies it against the Raft log, and records any fault.
     async fn open(&self, segment: ArchivedSegment) -> Result<OpenSegment, ArchiveError> {
         let opened = self.fetch(segment).await;
         self.note_fault(&segment, opened.as_ref().err());
@@ -207,7 +206,7 @@ impl Archive {
         Ok(OpenSegment { copy, _temp_file: temp_file })
     }
 
-    /// A name for a file on its way in or out, beside snapshots that are on theirs.
+    /// Returns a new temporary file name, in the directory that also holds temporary snapshots.
     fn temp_file(&self) -> TempFile {
         let number = self.temp_file_count.fetch_add(1, Ordering::Relaxed);
         TempFile(self.data_dir.join("backups").join(format!("{number:08}.segment")))

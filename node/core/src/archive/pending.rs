@@ -82,7 +82,7 @@ impl Archive {
         serde_json::from_slice(&contents).map(Some).map_err(|error| format!("{name} is damaged: {error}"))
     }
 
-    /// Manifests are not authenticated, so each is compared with its segment, which is.
+    /// Verifies a manifest against its segment, because only the segment is authenticated.
     async fn verify_pending(&self, pending: PendingSegment) -> Result<(), String> {
         let PendingSegment { segment, chain_before } = pending;
         let opened = self.fetch(segment).await.map_err(|error| error.to_string())?;

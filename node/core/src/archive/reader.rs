@@ -1,4 +1,4 @@
-//! Reading records that lie in the store, one after another.
+//! Reads archived records from the backup store.
 
 use super::{Archive, ArchiveError, OpenSegment};
 use bytes::Bytes;
@@ -11,13 +11,13 @@ use tokio::sync::OwnedSemaphorePermit;
 /// Records of the audit backup that one read returns.
 const PAGE_RECORDS: usize = 512;
 
-/// Reads from the store for one caller. It keeps the file that it read from last, and fetches each file anew: whoever verifies the journal is
-/// told what lies there now.
+/// Reads archived records for one caller. Only the current file is cached and each is downloaded afresh, so that a journal
+/// verification sees what the store contains now.
 pub struct Reader {
     archive: Arc<Archive>,
     file: Option<(ArchivedSegment, Source)>,
     is_strict: bool,
-    /// Taken with the first file, and kept.
+    /// Acquired with the first file, and held until `release`.
     permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -28,20 +28,21 @@ enum Source {
 }
 
 impl Reader {
-    /// The records of a segment that cannot be read are taken from the audit backup, if they lead to the segment's chain hash.
+    /// Creates a reader that falls back to the audit backup if a segment cannot be read. The fallback records must match the
+    /// segment's chain hash.
     pub fn new(archive: Arc<Archive>) -> Reader {
         Reader { archive, file: None, is_strict: false, permit: None }
     }
 
-    /// A reader that fails instead, for callers who verify the archive.
+    /// Creates a reader without the fallback to the audit backup, for callers that verify the archive.
     pub fn strict(archive: Arc<Archive>) -> Reader {
         Reader { is_strict: true, ..Reader::new(archive) }
     }
 
-    /// A record and some of its neighbours, in their order.
+    /// Reads a record and some of its neighbours, in order.
     ///
     /// # Errors
-    /// When the store does not give the file that holds it, or the file is not what was put there.
+    /// If its file cannot be downloaded, or was changed or damaged.
     pub async fn read_around(&mut self, record: u64) -> Result<Vec<StoredRecord>, ArchiveError> {
         let cached = self.file.clone().filter(|(segment, _)| (segment.first.0..=segment.last.0).contains(&record));
         let (segment, source) = match cached {
@@ -61,13 +62,13 @@ impl Reader {
         if records.is_empty() { Err(ArchiveError::NotFound(record)) } else { Ok(records) }
     }
 
-    /// Nothing more is read for now.
+    /// Releases the cached file and the reader permit.
     pub fn release(&mut self) {
         (self.file, self.permit) = (None, None);
     }
 
     async fn next_file(&mut self, record: u64) -> Result<(ArchivedSegment, Source), ArchiveError> {
-        // One at a time on this node's disk.
+        // Keep at most one file per reader on disk.
         self.file = None;
         if self.permit.is_none() {
             self.permit = Some(self.archive.readers.clone().try_acquire_owned().map_err(|_| ArchiveError::Busy)?);

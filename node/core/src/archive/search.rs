@@ -1,4 +1,4 @@
-//! Finding records that lie in the store. There is no index of them: each file that may hold some is fetched and read through.
+//! Searches archived records. They have no index, so each file that may contain a match is downloaded and scanned.
 
 use super::{Archive, ArchiveError, Reader};
 use bytes::Bytes;
@@ -8,20 +8,20 @@ use std::ops::Range;
 use std::sync::Arc;
 use storage::journal_index::RecordFilter;
 
-/// A search that goes on where it was left.
+/// A resumable search of the archive.
 pub struct ArchiveSearch {
     archive: Arc<Archive>,
     reader: Reader,
-    /// A record must fit one of these.
+    /// A record must match one of these.
     filters: Vec<RecordFilter>,
-    /// What was not looked at yet.
+    /// The records that are not scanned yet.
     remaining: Range<u64>,
     stamps_us: Range<u64>,
     oldest_first: bool,
 }
 
 impl ArchiveSearch {
-    /// A search among the records `range` of the store, of which only those count that have such stamps.
+    /// Starts a search of the archived records in `range` whose stamps are in `stamps_us`.
     pub fn new(
         archive: Arc<Archive>,
         filters: Vec<RecordFilter>,
@@ -37,10 +37,10 @@ impl ArchiveSearch {
         self.remaining = if self.remaining.is_empty() { records } else { self.remaining.start..records.end };
     }
 
-    /// The next records that fit, at most so many; perhaps none yet. `None` at the end.
+    /// Returns up to `limit` more matching records, possibly none yet. `None` at the end.
     ///
     /// # Errors
-    /// When some of the records that are to be looked at cannot be read.
+    /// If records in the range cannot be read.
     pub async fn next(&mut self, limit: usize) -> Result<Option<Vec<(u64, Bytes)>>, ArchiveError> {
         if self.remaining.is_empty() {
             self.reader.release();
@@ -72,7 +72,7 @@ impl ArchiveSearch {
         Ok(Some(found))
     }
 
-    /// All up to this record is done with.
+    /// Moves the cursor past this record, in the direction of the search.
     fn advance_past(&mut self, record: u64) {
         if self.oldest_first {
             self.remaining.start = record + 1;
@@ -81,11 +81,11 @@ impl ArchiveSearch {
         }
     }
 
-    /// Leaves files in which nothing can count, by the time that was asked about; whether the one with this record was such.
+    /// Skips segments outside the time range. Returns whether the one with this record was skipped.
     fn skip_by_time(&mut self, record: u64) -> Result<bool, ArchiveError> {
         let segment = self.archive.segment(record)?;
         if segment.stamp.0 < self.stamps_us.start {
-            // What is before it is older still.
+            // Earlier segments are older still.
             if self.oldest_first {
                 let last = self.archive.engine.view().state.areas().archive.last_before(Stamp(self.stamps_us.start));
                 self.advance_past(last.max(segment.last).0);
@@ -96,7 +96,7 @@ impl ArchiveSearch {
         }
         let before = self.archive.segment(segment.first.0.saturating_sub(1)).ok();
         let Some(before) = before.filter(|before| before.stamp.0 >= self.stamps_us.end) else { return Ok(false) };
-        // What is behind that record is newer still.
+        // Later records are newer still.
         if self.oldest_first {
             self.remaining = 0..0;
         } else {

@@ -30,7 +30,7 @@ impl Archive {
         self.shortfall_bytes().await > 0
     }
 
-    /// The record before which all must leave this node to restore its reserve; 0 if none must.
+    /// The record before which all must be archived to restore this node's free space reserve; 0 if none must.
     pub(super) async fn excess_end(&self) -> u64 {
         let bytes = if self.config.archives_on_low_space() { self.shortfall_bytes().await } else { 0 };
         if bytes == 0 {

@@ -15,13 +15,13 @@ use storage_backup::{CONTINUOUS_FILES_MAX, Entry, EntryKind, RestoreTarget};
 use storage_crypto::hex;
 use tokio::time::{Instant, timeout};
 
-/// So many files are merged into one, while they have at most `MERGE_BYTES_MAX` together.
+/// This many files are merged into one, if they have at most `MERGE_BYTES_MAX` together.
 const MERGE_FILES: usize = 16;
 const MERGE_BYTES_MAX: u64 = 4 << 20;
 /// At either of these sizes the next snapshot is taken early, before the Raft log that it needs is purged.
 const SNAPSHOT_FILES: usize = CONTINUOUS_FILES_MAX / 3;
 const SNAPSHOT_BYTES: u64 = 256 << 20;
-/// So many records are uploaded even if none is a change, so that the next change does not wait behind them.
+/// This many records are uploaded even if none is a change, so that the next change does not wait behind them.
 const UNCHANGED_RECORDS_MAX: u64 = 10_000;
 /// How long an upload waits for its audit records, without which a restore to it cannot reattach the audit log.
 const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -76,7 +76,8 @@ impl BackupManager {
         }
     }
 
-    /// Saves every record of this node, within seconds or not at all. It uploads them itself if the leader does not, as when all nodes stop.
+    /// Tries, for a few seconds, to get all of this node's records backed up. If the leader does not upload them, as when all
+    /// nodes are stopping, this node does.
     pub async fn flush(&self) {
         let stamp = self.engine.view().state.stamp();
         if !self.engine.backup.save_through(stamp).await && timeout(STOP_TIMEOUT, self.upload_changes(stamp)).await.is_err() {
@@ -132,7 +133,7 @@ impl BackupManager {
             return Ok(tail);
         }
         let store = self.writable_store().await?;
-        // A directory whose volume was unmounted still takes files.
+        // Check that the previous file still exists: writes to a directory succeed even after its volume was unmounted.
         if self.location.was_claimed_since(tail.listed) || !store.contains(tail.head()).await.map_err(BackupError::from)? {
             tail = self.load_tail(recorded).await?;
             if !self.is_due(tail.head(), awaited) {
@@ -185,7 +186,7 @@ impl BackupManager {
         let snapshots =
             set.filtered(|entry| !entry.is_continuous).usable_plan(RestoreTarget::Newest).map_err(IncrementError::NeedsFull)?;
         let base = snapshots.last().clone();
-        // Plans start at a full snapshot, so the base stands in for one.
+        // Plans start at a full snapshot, so the base is treated as one.
         let mut following = set.filtered(|entry| entry.is_continuous);
         following.entries.insert(0, Entry { kind: EntryKind::Full, ..base.clone() });
         let files = following.usable_plan(RestoreTarget::Newest).map_err(IncrementError::NeedsFull)?.increments;

@@ -1,4 +1,4 @@
-//! Makes a snapshot file on this node, checks it, and writes its entry.
+//! Creates a snapshot file on this node, verifies it, and signs its entry.
 
 use super::increment::{self, IncrementBase, IncrementError};
 use super::{BackupError, BackupTracker, create_error};
@@ -15,12 +15,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use storage::{Disk, SnapshotHeader, SnapshotWriter};
 use storage_backup::Entry;
 
-/// A link to the newest snapshot may come too late when others are made at the same time.
+/// A concurrent snapshot may replace the newest one before it is hard-linked.
 const LINK_TRIES: usize = 3;
-/// Bytes that a copy of a snapshot leaves free. The log grows on the same disk, and a node that cannot write it ends.
+/// The space that must stay free after copying a snapshot. The log grows on the same disk, and a node that cannot write it stops.
 const FREE_BYTES_MIN: u64 = 256 << 20;
 
-/// What makes snapshots for backup sets on one node.
+/// Creates snapshot files for backup sets on one node.
 pub struct Backups {
     pub tracker: Arc<BackupTracker>,
     platform: Platform,
@@ -33,24 +33,24 @@ pub struct Backups {
     file_count: AtomicU64,
 }
 
-/// A file that was made, with its entry. The file goes with it.
+/// A temporary snapshot file with its signed entry. The file is deleted on drop.
 pub struct StagedSnapshot {
     pub path: PathBuf,
     pub entry: Entry,
     pub signed: Vec<u8>,
-    /// Why it is a full one though an increment was asked for; empty where there is nothing to say.
+    /// A warning for the user, such as why a full snapshot replaced a requested increment. May be empty.
     pub note: String,
 }
 
 impl Drop for StagedSnapshot {
     fn drop(&mut self) {
-        // Best effort: the next start sweeps.
+        // Best effort: the next start removes leftovers.
         let _ = std::fs::remove_file(&self.path);
     }
 }
 
 impl Backups {
-    /// What makes them, in `directory`, from which goes what a crash left behind.
+    /// Uses `directory` for temporary files, and removes those that a crash left there.
     pub fn new(
         platform: &Platform,
         directory: PathBuf,
@@ -73,7 +73,7 @@ impl Backups {
         &self.barrier
     }
 
-    /// Makes a snapshot of the state as it is now: the increment after `after` where that can be, a full one else.
+    /// Creates a snapshot of the current state: an increment on `base` if possible, otherwise a full one.
     pub async fn create(self: Arc<Self>, base: Option<IncrementBase>) -> Result<StagedSnapshot, BackupError> {
         self.published.check_live()?;
         let mut note = String::new();
@@ -101,7 +101,7 @@ impl Backups {
         self.directory.join(format!("{:08}.making", self.file_count.fetch_add(1, Ordering::Relaxed)))
     }
 
-    /// The node's own snapshot of now, under another name, so that it stays while it is sent.
+    /// Triggers a Raft snapshot and links it under a temporary name, so that it outlives the upload.
     async fn create_full(&self) -> Result<PathBuf, BackupError> {
         let mut last_error = None;
         for _ in 0..LINK_TRIES {
@@ -125,8 +125,7 @@ impl Backups {
         self.write_increment(base, &header, &view)
     }
 
-    /// The increment that leads from `after` to where a full snapshot stands that was made since: without it no point between them could be
-    /// restored.
+    /// Creates the increment from `base` to a later full snapshot. Without it, no point between the two could be restored.
     pub(crate) async fn create_bridge(
         self: Arc<Self>,
         base: IncrementBase,
@@ -158,7 +157,7 @@ impl Backups {
         self.finish(path, Some(index), String::new()).map_err(IncrementError::Failed)
     }
 
-    /// Reads what was written once more, as whoever gets it would, and signs an entry for it.
+    /// Reads the file back to verify it, and signs an entry for it.
     fn finish(&self, path: PathBuf, log_index: Option<u64>, note: String) -> Result<StagedSnapshot, BackupError> {
         let result = self.verify_file(&path, log_index);
         if result.is_err() {
@@ -180,7 +179,7 @@ impl Backups {
     }
 }
 
-/// Gives a snapshot another name; where the two lie on different disks, or on one that knows no second names, it is copied.
+/// Hard-links a snapshot, or copies it if that fails, as it does across file systems or on one without hard links.
 fn link_or_copy(snapshot: &Path, to: &Path) -> io::Result<()> {
     match std::fs::hard_link(snapshot, to) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -190,7 +189,7 @@ fn link_or_copy(snapshot: &Path, to: &Path) -> io::Result<()> {
                 check_free_space(disk.f_bavail * disk.f_frsize, std::fs::metadata(snapshot)?.len())?;
             }
             std::fs::copy(snapshot, to).map(drop).inspect_err(|_| {
-                // Best effort: the next start sweeps.
+                // Best effort: the next start removes leftovers.
                 let _ = std::fs::remove_file(to);
             })
         }
@@ -206,7 +205,7 @@ fn check_free_space(free: u64, bytes: u64) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::StorageFull, why))
 }
 
-/// Removes the files that a node makes here for a moment, each under a number, and no others: setting `backup.to` may name this directory, too.
+/// Removes only the node's numbered temporary files, because `backup.to` may name this directory too.
 fn remove_temp_files(disk: &dyn Disk, directory: &Path) -> io::Result<()> {
     let is_temporary = |name: &str| {
         let (number, rest) = name.split_once('.').unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Finds files of this epoch that are not of this cluster's history, and sets them aside.
+//! Finds files of this epoch that belong to a diverged history, and marks them as abandoned.
 //!
 //! Reverted disks and cloned machines give the same record numbers to other records, so only the chain hash tells the two apart.
 
@@ -75,7 +75,7 @@ impl LocationWriter<'_> {
             paths.remove(&entry.path());
         }
         paths.extend(foreign.iter().cloned());
-        // Those that have records of this history are copied again from the journal.
+        // Audit backup files after the fork are all abandoned. Any valid records in them are copied again from the journal.
         paths.extend(self.audit.paths_after(&self.store, shared).await?);
         let (name, paths) = (self.random_name(), Vec::from_iter(paths));
         let foreign_plan =

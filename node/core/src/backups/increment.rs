@@ -1,4 +1,4 @@
-//! An increment: the batches that lead from one state to another, out of the log.
+//! Incremental snapshots: the Raft log batches that lead from one state to another.
 
 use super::{BackupError, create_error};
 use crate::engine::View;
@@ -25,24 +25,24 @@ pub struct IncrementBase {
     pub key_version: Option<u32>,
 }
 
-/// Why there is no increment.
+/// Why an increment could not be created.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum IncrementError {
-    /// A full snapshot has to take its place.
+    /// A full snapshot is needed instead.
     #[error("{0}")]
     NeedsFull(String),
-    /// Nothing can be made.
+    /// Any other failure.
     #[error(transparent)]
     Failed(#[from] BackupError),
 }
 
 impl IncrementBase {
-    /// What the header of an increment says that leads from here to the state of a full snapshot.
+    /// Builds the header of an increment from this base to the state of a full snapshot.
     pub(super) fn header_up_to(&self, full: &SnapshotHeader) -> SnapshotHeader {
         SnapshotHeader { contents: Contents::Increment { revision: self.revision, chain: self.chain }, ..full.clone() }
     }
 
-    /// What the header of an increment says that leads from here to `view`.
+    /// Builds the header of an increment from this base to `view`.
     pub(super) fn header(&self, view: &View, created_ms: u64, position: Vec<u8>) -> SnapshotHeader {
         SnapshotHeader {
             format: snapshot_format(&view.state),
@@ -75,7 +75,8 @@ impl IncrementBase {
     }
 }
 
-/// Writes the batches that lead from `after` to the state `at`, and returns the index of the last of them. `view` is of the same timeline.
+/// Writes the batches that lead from `base` to the state `at`, and returns the log index of the last. `view` must be of the same
+/// timeline.
 pub(super) fn write(
     log: &LogPayloads,
     base: &IncrementBase,
@@ -113,7 +114,7 @@ pub(super) fn write(
     Ok(index)
 }
 
-/// The batch, where there is one and it was folded in at this revision.
+/// Decodes the entry's batch, if it has one that is based on `revision`.
 fn batch_based_on(payload: Option<Bytes>, revision: u64) -> Result<Option<(Bytes, Batch)>, IncrementError> {
     let Some(payload) = payload else { return Ok(None) };
     let batch: Batch = codec::decode(Kind::Batch, &payload).map_err(|error| IncrementError::Failed(create_error(error)))?;

@@ -11,25 +11,25 @@ use storage_backup::Store;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::Instant;
 
-/// How long a place may take to answer. A directory whose file server is away says nothing at all, for as long as that is away.
+/// How long the location may take to respond. A directory hangs for as long as its file server is down.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Where setting `backup.to` says.
+/// The location that `backup.to` names.
 pub struct BackupLocation {
     setting: Option<String>,
-    /// For messages and records.
+    /// The setting without credentials, for messages and records.
     redacted: Option<String>,
-    /// It, once it could be opened.
+    /// Set once the store has been opened.
     store: OnceLock<Store>,
-    /// Whoever asks the place holds it until there is an answer: a place that hangs takes one thread, however often somebody asks.
+    /// Held until a probe returns, so that a hung location blocks only one thread, however many callers there are.
     probe_lock: Arc<Mutex<()>>,
     pub(super) claim: Mutex<Claim>,
     /// When this node last claimed the location.
     pub(super) claimed: watch::Sender<Option<Instant>>,
-    /// Has fencing read the succession records again.
+    /// Notifies the fencing task to reread the succession records, which say which epoch has replaced which.
     pub(crate) timelines_changed: Notify,
     takeover: Option<(u32, Takeover)>,
-    /// Dates the owner object.
+    /// Timestamps the owner object.
     pub(super) clock: Option<Arc<dyn Clock>>,
 }
 
@@ -62,7 +62,7 @@ impl BackupLocation {
         self.takeover.as_ref().filter(|noted| noted.0 == epoch).map(|noted| &noted.1)
     }
 
-    /// Whether this timeline began with an explicit takeover. A promotion is one.
+    /// Whether this timeline began with an explicit takeover of the location, or with a standby promotion, which implies one.
     pub(crate) fn is_taken_over(&self, state: &State) -> bool {
         self.takeover(state.epoch()) == Some(&Takeover::Explicit) || state.recovery().failback_into(state.epoch()).is_some()
     }
@@ -76,12 +76,12 @@ impl BackupLocation {
         *self.claimed.borrow() > Some(listed)
     }
 
-    /// As the setting has it, but without credentials.
+    /// The configured location, without credentials.
     pub(crate) fn setting(&self) -> Option<&str> {
         self.redacted.as_deref()
     }
 
-    /// As the journal has it. Only the first to ask waits for the place.
+    /// The location's name as the journal records it. This waits for the location only until it has been opened once.
     pub async fn name(&self) -> Result<String, BackupError> {
         match self.store.get() {
             Some(store) => Ok(store.location().to_owned()),
@@ -89,7 +89,7 @@ impl BackupLocation {
         }
     }
 
-    /// The store, if it answers now.
+    /// Opens the store on first use. Later calls check that a directory still responds.
     pub async fn store(&self) -> Result<Store, BackupError> {
         let setting = self.setting.as_deref().ok_or(BackupError::NoLocation)?;
         let probe = async {
@@ -98,7 +98,7 @@ impl BackupLocation {
             raft::offload(move || {
                 let _guard = guard;
                 let Some(store) = opened else { return Store::open(&location) };
-                // An error is an answer, too. The work that follows meets it again, and reports it.
+                // An error is a response too. The caller's next operation hits it again, and reports it.
                 drop(store.local_path("").map(std::fs::read_dir));
                 Ok(store)
             })

@@ -1,4 +1,4 @@
-//! Puts snapshots into the store that this node is set up with, and tells the journal.
+//! Uploads snapshots to the configured backup store, prunes them, and records both in the journal.
 
 use super::continuous::Tail;
 use super::create::{Backups, StagedSnapshot};
@@ -18,9 +18,9 @@ use storage_backup::{BackupSet, Entry, EntryKind, Restorable, RestoreTarget, Ret
 use storage_crypto::hex;
 use tokio::sync::Mutex;
 
-/// Where a snapshot went that was made for a caller, as the journal has it.
+/// The destination that the journal records for a snapshot that was sent to the caller.
 pub const TO_CALLER: &str = "the caller";
-/// How long the journal may take to hear of a snapshot.
+/// How long recording a snapshot in the journal may take.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How soon a new seal or a new leader's settings are saved.
 const SETTINGS_POLL: Duration = Duration::from_millis(500);
@@ -34,7 +34,7 @@ pub trait AuditBackup: Send + Sync {
     /// Copies all records up to `through` to the backup store.
     fn copy_through(&self, through: u64) -> BoxFuture<'_, Result<(), String>>;
 
-    /// The same without listing the store again, for the leader, which knows what it has copied.
+    /// Like `copy_through`, but reuses the cached listing. For the leader, which knows what it has copied.
     fn copy_new(&self, through: u64) -> BoxFuture<'_, Result<(), String>>;
 
     /// Number and chain hash of this epoch's newest copied record, if it can be read.
@@ -44,7 +44,7 @@ pub trait AuditBackup: Send + Sync {
     fn paths_after<'a>(&'a self, store: &'a Store, revision: u64) -> BoxFuture<'a, Result<Vec<String>, StoreError>>;
 }
 
-/// Saves and deletes snapshots of this node's store, one thing at a time.
+/// Saves and deletes snapshots in this node's store, one operation at a time.
 pub struct BackupManager {
     pub backups: Arc<Backups>,
     pub engine: Arc<Engine>,
@@ -78,12 +78,12 @@ impl BackupManager {
         }
     }
 
-    /// Where snapshots of this node go, as the setting has it.
+    /// The configured backup location, without credentials.
     pub fn location(&self) -> Option<&str> {
         self.location.setting()
     }
 
-    /// Its name as the journal has it.
+    /// The location's name as the journal records it.
     pub async fn location_name(&self) -> Result<String, BackupError> {
         self.location.name().await
     }
@@ -96,7 +96,7 @@ impl BackupManager {
         self.location.writable_store(&self.engine, &*self.audit).await
     }
 
-    /// Makes a snapshot and puts it into the store: the increment after the newest there where that can be and is wanted.
+    /// Creates and uploads a snapshot. It is an increment on the newest stored one if that is requested and possible.
     pub async fn save(&self, incremental: bool) -> Result<(SavedSnapshot, Entry), BackupError> {
         self.engine.check_live()?;
         let _guard = self.operation_lock.lock().await;
@@ -169,7 +169,7 @@ impl BackupManager {
             .await;
     }
 
-    /// Puts what was made where it should lie, and tells the journal.
+    /// Uploads a snapshot, and records it in the journal.
     async fn upload(&self, store: &Store, staged: &StagedSnapshot) -> Result<SavedSnapshot, BackupError> {
         self.writable_store().await?;
         store.put(&staged.path, &staged.entry, staged.signed.clone(), |_| ()).await?;
@@ -179,7 +179,8 @@ impl BackupManager {
         Ok(saved)
     }
 
-    /// Saves what leads from the newest snapshot of the set to a full one that follows it; where nothing can, the full one says so.
+    /// Saves the increment from the newest stored snapshot to a new full one. If it cannot be created, the full one's note
+    /// reports the gap.
     async fn save_bridge(&self, store: &Store, newest: IncrementBase, full: &mut StagedSnapshot) -> Result<(), BackupError> {
         if newest.epoch != full.entry.epoch || newest.revision >= full.entry.revision {
             return Ok(());
@@ -201,7 +202,7 @@ impl BackupManager {
         }
     }
 
-    /// What this cluster has saved in its place.
+    /// The snapshots that this cluster has saved in its location.
     pub async fn own_set(&self) -> Result<BackupSet, BackupError> {
         Ok(self.filter_own(self.store().await?.set().await?))
     }
@@ -225,7 +226,7 @@ impl BackupManager {
         set.filtered(|entry| entry.epoch == epoch)
     }
 
-    /// Deletes what need not stay. Returns the deleted snapshots, and what the rest restores.
+    /// Deletes the snapshots that `keep` does not retain. Returns them, and what the rest restores.
     pub async fn prune(&self, keep: RetentionPolicy, dry_run: bool) -> Result<(Vec<Entry>, Restorable), BackupError> {
         if !dry_run {
             self.engine.check_live()?;
@@ -255,7 +256,7 @@ impl BackupManager {
         Ok((prunable, restorable))
     }
 
-    /// Tells the journal what became of a snapshot.
+    /// Records a backup event in the journal.
     pub async fn record(&self, system_command: RecoverySystemCommand) -> Result<(), BackupError> {
         let command = Command::System(Box::new(SystemCommand::Recovery(system_command)));
         let result = self.engine.submit_system("backup", command, RECORD_TIMEOUT).await;
@@ -264,13 +265,13 @@ impl BackupManager {
     }
 }
 
-/// Where the next increment goes on.
+/// The base for an increment that follows this entry.
 pub(super) fn increment_base(newest: &Entry) -> Option<IncrementBase> {
     let chain = hex::decode(&newest.chain).ok()?.try_into().ok()?;
     Some(IncrementBase { epoch: newest.epoch, revision: newest.revision, chain, log_index: newest.log_index, key_version: None })
 }
 
-/// What the journal keeps of a snapshot.
+/// Builds the journal's description of a snapshot.
 pub fn describe_snapshot(staged: &StagedSnapshot, location: &str) -> SavedSnapshot {
     let entry = &staged.entry;
     SavedSnapshot {

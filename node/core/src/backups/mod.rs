@@ -1,7 +1,7 @@
-//! Snapshots for disaster recovery: making them on this node, and putting them where they should lie.
+//! Snapshots for disaster recovery: creates them on this node, and uploads them to the backup location.
 //!
-//! A full one is the node's own Raft snapshot: the same file. An increment is read from the log: the batches that were committed after the
-//! state where another snapshot stands, which prove their place because they lead to the chain that the state has now.
+//! A full snapshot is the node's own Raft snapshot file. An increment consists of the log batches committed since another
+//! snapshot. It is valid if they lead to the state's current chain hash.
 //!
 //! Between two snapshots the leader uploads changes every few seconds (`continuous`), and checks what the location restores
 //! (`verification`). The rest of the cluster learns the results from the [`BackupTracker`].
@@ -30,19 +30,19 @@ pub use settings::{SealSource, SettingsBackup};
 pub(crate) use settings_record::{RecordName, SavedSettings, SealParts, SettingsExport, SettingsRecord};
 pub use takeover::Takeover;
 
-/// Why there is no snapshot.
+/// Why a backup operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// It could not be made.
+    /// The snapshot could not be created.
     #[error("cannot create a snapshot: {0}")]
     Create(String),
-    /// It could not be put where it should lie.
+    /// A request to the backup store failed.
     #[error(transparent)]
     Store(#[from] storage_backup::StoreError),
-    /// Its place does not answer, such as a directory whose file server is away.
+    /// The location does not respond, such as a directory whose file server is down.
     #[error("{0} does not respond: check that its file server is up (`findmnt` shows which one)")]
     Unresponsive(String),
-    /// The journal does not say so.
+    /// The result could not be recorded in the journal.
     #[error("the snapshot was saved, but could not be recorded in the journal: {0}")]
     Journal(String),
     /// This cluster may not write backups.
@@ -51,10 +51,10 @@ pub enum BackupError {
     /// The location is not this cluster's.
     #[error("{0}")]
     NotOwner(String),
-    /// This node cannot tell now whose the location is.
+    /// This node cannot currently determine who owns the location.
     #[error("{0}")]
     OwnerUnknown(String),
-    /// Nobody said where.
+    /// No backup location is configured.
     #[error("no backup location is configured: set backup.to, or save to a directory (holdfast snapshot save --to DIR)")]
     NoLocation,
 }

@@ -1,8 +1,9 @@
 //! Decides whether this node may write to the backup location.
 //!
-//! The leader claims the location once in each term, and reads the owner object again before each write. Directories have no conditional
-//! write, so two clusters can both believe for a moment that they own it. The earlier one then claims it back and sets the other's files
-//! aside (`divergence`), and the later one stops writing.
+//! The owner object is a signed lease in the location that names the node that writes there. The leader claims the location once
+//! in each term, and reads the owner object again before each write. Directories have no conditional write, so two clusters can
+//! briefly both act as the owner. The earlier claimant then takes the location back and marks the other's files as abandoned
+//! (`divergence`), and the later one stops writing.
 
 use super::{AuditBackup, BackupError, BackupLocation, Takeover};
 use crate::engine::Engine;
@@ -18,10 +19,10 @@ const CATCH_UP: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct Claim {
     term: u64,
-    /// The object that this node renews.
+    /// The owner object that this node renews.
     pub(super) own: Option<Owner>,
     pub(super) lock: Option<OwnerLock>,
-    /// The owner that it took over from, which stays the newest while renewals fail.
+    /// The previous owner. Its object remains the newest in the store for as long as this node's renewals fail.
     pub(super) previous: Option<Owner>,
     /// The last renewal failed.
     pub(super) is_unwritten: bool,
@@ -132,7 +133,8 @@ impl LocationWriter<'_> {
         if claim.own.is_none() {
             claim.own = Some(self.new_owner(found.as_ref()));
         }
-        // The checks above take time, in which another writer may have used the next name.
+        // Read the owner again: the checks above take time, and another writer may meanwhile have used the next owner object's
+        // name.
         self.owner().await?;
         // The directory may have been replaced, and its lock file with it.
         (claim.previous, claim.lock) = (found, None);
@@ -168,7 +170,8 @@ impl LocationWriter<'_> {
         is_running
     }
 
-    /// A new timeline takes the location from a running predecessor only by an explicit takeover.
+    /// Checks that this timeline (the cluster since a restore or recovery) may replace its predecessor as the owner. If the
+    /// predecessor is still running, that needs an explicit takeover or an existing succession record.
     async fn check_succession(&self, claim: &mut Claim, found: Option<&Owner>) -> Result<(), BackupError> {
         let view = self.engine.view();
         let Some(fork) = view.state.recovery().fork() else { return Ok(()) };

@@ -18,7 +18,7 @@ const RENEW_EVERY_MIN: Duration = Duration::from_secs(1);
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl BackupManager {
-    /// Keeps the location while this node leads a quorum.
+    /// Renews ownership of the location while this node leads a quorum.
     pub async fn keep_ownership(self: Arc<Self>) {
         let tracker = &self.engine.backup;
         let mut role = tracker.replica.watch_role();
@@ -36,7 +36,7 @@ impl BackupManager {
             } else {
                 is_owner = true;
             }
-            // It runs during the pause, so that a slow deletion never delays a renewal.
+            // Pruning runs during the pause, so that a slow deletion never delays a renewal.
             let pruning = async {
                 if let Err(error) = self.prune_owner_records().await {
                     tracing::debug!(%error, "old owner records were not deleted");
@@ -62,7 +62,7 @@ impl BackupManager {
             writer.owner().await.ok()?.filter(|found| found.writer == own.writer)?;
             writer.put_owner(&Owner { is_released: true, ..own }).await.ok()
         };
-        // Without it, the lease runs out.
+        // Best effort: if the release fails, the lease expires.
         let _ = timeout(RELEASE_TIMEOUT, releasing).await;
     }
 
@@ -104,7 +104,7 @@ impl LocationWriter<'_> {
 
     async fn put_owner(&self, owner: &Owner) -> Result<(), StoreError> {
         let (level, signer) = (self.engine.view().state.members().level(), self.engine.barrier.signer());
-        // Up to this level, a member may run 0.4.0. A cluster that was just founded has level 0.
+        // Up to this level, a member may run 0.4.0. A cluster that was just initialized has level 0.
         if (1..=MAINTENANCE_LEVEL).contains(&level) {
             Box::pin(self.store.put_legacy_owner(owner, &signer)).await
         } else {

@@ -1,4 +1,4 @@
-//! The leader keeps its seal file and its common settings in the backup location, and exports them for invitations.
+//! Saves the leader's seal file and cluster-wide settings in the backup location, and exports them for new nodes.
 
 use super::settings_record::{FILE_BYTES_MAX, RecordName, SavedSettings, SealParts, SettingsExport, SettingsRecord};
 use super::{BackupError, create_error};
@@ -100,14 +100,16 @@ impl SettingsBackup {
     }
 }
 
-/// Leads a restore from the former location to the new one. A restored copy must not redirect the restores of its original.
+/// Also writes the record to the former backup location, so that a restore from there finds the new one. Skipped unless this
+/// epoch already has a record there: a restored copy must not redirect restores of the original cluster.
 async fn record_move(former: String, record: &SettingsRecord, epoch: u32, generation: u64) -> Option<()> {
     let store = raft::offload(move || Store::open_existing(&former)).await.ok()?.ok()?;
     RecordName::list(&store).await.ok()?.iter().find(|name| name.cluster == record.cluster && name.epoch == epoch)?;
     record.append(&store, epoch, generation).await.ok().map(drop)
 }
 
-/// A restore names each file that is missing here.
+/// Reads the public files that settings refer to. Unreadable or oversized files are omitted, and a restore reports them as
+/// missing.
 fn public_files(common: &CommonSettings) -> BTreeMap<String, String> {
     let read = |(name, path): (&str, &str)| {
         std::fs::metadata(path).ok().filter(|found| found.len() <= FILE_BYTES_MAX)?;

@@ -1,7 +1,8 @@
 //! The seal file and the common settings, as backups and invitations carry them.
 //!
-//! The seal file is encrypted with the seal key. So a backup gives nobody a passphrase to guess or a KMS ciphertext to decrypt, and
-//! whoever can unseal needs no copy of each new root key. The settings are encrypted with the root key, like the snapshots.
+//! The seal file is encrypted with the seal key. So a backup gives nobody a passphrase to guess or a KMS ciphertext to decrypt,
+//! and operators who can unseal need no copy of each new root key. The settings are encrypted with the root key, like the
+//! snapshots.
 //!
 //! ```text
 //! settings/CLUSTER-SEQUENCE-EPOCH-GENERATION      a `SettingsRecord` as JSON
@@ -17,13 +18,13 @@ const FOLDER: &str = "settings";
 const KEY_CONTEXT: &str = "holdfast/v1/settings record";
 /// A larger file that a setting names is not saved.
 pub(super) const FILE_BYTES_MAX: u64 = 512 << 10;
-/// Five such files, twice in hexadecimal.
+/// Enough for five such files, hex-encoded twice.
 const BYTES_MAX: u64 = 11 << 20;
 
 /// An opened seal.
 pub(crate) type SealParts = (SealFile, SealKey, Keyring);
 
-/// Unknown fields are ignored.
+/// The encrypted seal file and settings of a cluster. Unknown fields are ignored when it is read.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SettingsRecord {
     /// In hexadecimal, as are the encrypted parts.
@@ -39,12 +40,12 @@ pub(crate) struct SavedSettings {
     pub(crate) common: CommonSettings,
     /// The contents of the public files, by setting, in hexadecimal.
     pub(crate) files: BTreeMap<String, String>,
-    /// The leader's [`Config::endpoints`]. They are not copied, but a node that lacks one is told.
+    /// The leader's [`Config::endpoints`]. They are not copied, but a node that lacks one gets a notice.
     pub(crate) endpoints: BTreeMap<String, String>,
 }
 
 impl SavedSettings {
-    /// Without the files.
+    /// Leaves `files` empty.
     pub(crate) fn from_config(config: &Config) -> SavedSettings {
         SavedSettings { common: config.common(), files: BTreeMap::new(), endpoints: config.endpoints() }
     }
@@ -54,7 +55,7 @@ impl SavedSettings {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SettingsExport {
     pub(crate) record: SettingsRecord,
-    /// For a kit that has no key.
+    /// The settings without credentials, unencrypted, for a kit that has no key.
     pub(crate) plain: CommonSettings,
     /// The settings that `plain` omits.
     pub(crate) withheld: Vec<String>,
@@ -88,12 +89,12 @@ impl SettingsRecord {
         Ok(earlier)
     }
 
-    /// `None` unless this is the seal key.
+    /// Decrypts the seal file. `None` unless `key` is the seal key.
     pub(crate) fn seal_file(&self, key: &Key) -> Option<SealFile> {
         SealFile::parse(&self.decrypt(key, &hex::decode(&self.seal).ok()?)?).ok()
     }
 
-    /// `None` unless the keyring has the root key of that time.
+    /// Decrypts the settings. `None` unless the keyring has the root key version that encrypted them.
     pub(crate) fn settings(&self, keyring: &Keyring) -> Option<SavedSettings> {
         let blob = hex::decode(&self.settings).ok()?;
         serde_json::from_slice(&self.decrypt(keyring.root(storage_crypto::key_version(&blob).ok()?)?, &blob)?).ok()
@@ -112,7 +113,7 @@ pub(crate) struct RecordName {
     sequence: u64,
     pub(crate) cluster: String,
     pub(crate) epoch: u32,
-    /// Of the seal file.
+    /// The generation of the seal file.
     pub(crate) generation: u64,
 }
 

@@ -1,4 +1,4 @@
-//! What a restore or recovery tells the first leader of its timeline about the previous owner of the backup location.
+//! A marker file in which a restore or recovery tells the new cluster's first leader why it may take over the backup location.
 
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -14,9 +14,9 @@ const FILE: &str = "takeover";
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Takeover {
-    /// The operator has asked for it, even if the owner runs.
+    /// The operator requested the takeover, even if the owner is still running.
     Explicit,
-    /// There was no owner, or this one had stopped.
+    /// There was no owner (`None`), or the given owner had stopped.
     OwnerGone(Option<Owner>),
 }
 

@@ -15,15 +15,16 @@ use storage_crypto::hex;
 use tokio::time::{Instant, timeout};
 
 const RETRY: Duration = Duration::from_secs(3);
-/// A failure raises an alert once it has lasted for so many retries.
+/// A failure raises an alert once it has lasted for this many retries.
 const ALERT_AFTER_RETRIES: u32 = 3;
 /// How soon a new leader or a new root key leads to a check.
 const TICK: Duration = Duration::from_secs(1);
 /// Bounds the checks that requests can cause.
 const PAUSE: Duration = Duration::from_millis(100);
-/// A merged file stays for so many upload periods, because a restore or a copy may just have listed it.
+/// A merged file stays for this many upload periods, because a restore or a copy may just have listed it.
 const GRACE_PERIODS: u32 = 10;
-/// One request lists so many snapshots with their manifests. More of them are checked less often, so that the cost stays the same.
+/// One request lists this many snapshots with their manifests. Larger sets are checked less often, so that the cost stays the
+/// same.
 const SNAPSHOTS_PER_PAGE: usize = 500;
 
 /// One check of the location.
@@ -78,7 +79,7 @@ impl BackupManager {
         }
     }
 
-    /// Raises one alert for each lasting failure. It is a task of its own, because uploads and checks may hang.
+    /// Raises one alert for each persistent failure. It is a separate task, because uploads and checks may hang.
     pub async fn alert_on_failure(self: Arc<Self>) {
         let tracker = &self.engine.backup;
         let tolerated = tracker.config.continuous_every().map_or(RETRY, |every| every.clamp(TICK, RETRY)) * ALERT_AFTER_RETRIES;
@@ -134,7 +135,7 @@ impl BackupManager {
     pub(super) async fn verify(&self) -> Result<LocationCheck, BackupError> {
         let verified = self.verify_once().await?;
         if self.engine.backup.replica.is_leader() && has_foreign_file(&self.engine, &verified.set).await {
-            // A new claim sets it aside.
+            // Claiming the location again marks that file as abandoned.
             self.location.claim.lock().await.is_checked = false;
             return self.verify_once().await;
         }
@@ -192,7 +193,8 @@ impl BackupManager {
         let grace = self.engine.backup.config.continuous_every().map_or(CHECK_EVERY, |every| every.saturating_mul(GRACE_PERIODS));
         let since = |entry: &Entry| known.get(&entry.file).copied().unwrap_or_else(Instant::now);
         let expired: Vec<&Entry> = merged.iter().rev().filter(|entry| since(entry).elapsed() >= grace).collect();
-        // Expired files get one attempt. Those that stay are not listed again once a snapshot follows them.
+        // Deletion is attempted once per expired file. Files that cannot be deleted are no longer listed once a newer snapshot
+        // exists.
         let waiting = merged.iter().filter(|entry| !expired.contains(entry)).map(|entry| entry.revision);
         self.listed_from.store(waiting.fold(snapshot_revision(&verified.set), u64::min), Ordering::Relaxed);
         for entry in expired {

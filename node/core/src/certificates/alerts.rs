@@ -1,4 +1,4 @@
-//! Has people know before a certificate expires, and when files cannot be used.
+//! Raises alerts before a certificate expires, and when new TLS files cannot be used.
 
 use super::renewal::CA;
 use super::{Certificates, Lifetimes};
@@ -10,26 +10,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often it is looked whether one expires soon.
+/// How often expiry is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// What revocation lists are called in health and alarms.
+/// The name of the CRLs in health and alerts.
 pub const REVOCATIONS: &str = "client-revocations";
 /// Sections of the manual that help when a certificate expires, and when new files are not used.
 const EXPIRING: &str = "alerts.md#certificates-expire";
 const CA_EXPIRING: &str = "alerts.md#the-cluster-ca-expires";
 const UNUSED: &str = "alerts.md#new-certificates-are-not-used";
-/// Days left at which an alarm is raised, and how much it matters then.
+/// The remaining days at which an alert is raised, and its severity.
 const STAGES: [(f64, Severity); 4] =
     [(0.0, Severity::Critical), (1.0, Severity::Critical), (7.0, Severity::Warning), (30.0, Severity::Warning)];
-/// Days for which a certificate is made that should be replaced a month before its end.
+/// Certificates that are valid for fewer days have proportionally shorter alert stages.
 const LONG_LIVED_DAYS: f64 = 120.0;
 
-/// How long a certificate is still good for.
+/// The remaining and total validity of a certificate.
 #[derive(Clone, Copy, Debug)]
 pub struct Validity {
-    /// In days; negative once it has expired.
+    /// The days left; negative once it has expired.
     pub days: f64,
-    /// The days for which it was made.
+    /// The total validity in days.
     pub total_days: f64,
 }
 
@@ -39,8 +39,8 @@ impl Validity {
         self.stage().is_some()
     }
 
-    /// The first stage that it has reached. A certificate that is made for a day or a week is replaced when a third of that time is left, and
-    /// nobody need know: its stages begin when a quarter is.
+    /// The most urgent stage that it has reached. Short-lived certificates are routinely renewed with a third of their validity
+    /// left, so their alerts begin only at a quarter.
     fn stage(self) -> Option<usize> {
         let scale = (self.total_days / LONG_LIVED_DAYS).clamp(f64::EPSILON, 1.0);
         STAGES.iter().position(|(limit, _)| self.days <= limit * scale)
@@ -48,7 +48,7 @@ impl Validity {
 }
 
 impl Certificates {
-    /// Raises an alarm when a certificate expires soon, once for each stage of it, and when files cannot be used.
+    /// Raises an alert once for each expiry stage of a certificate, and when files cannot be used.
     pub async fn watch_expiry(self: Arc<Self>, engine: Arc<Engine>, clock: Arc<dyn Clock>) {
         let mut raised = BTreeMap::new();
         let mut interval = tokio::time::interval(CHECK_INTERVAL);
@@ -85,7 +85,7 @@ async fn raise(engine: &Engine, name: &str, severity: Severity, text: String, ma
     NodeAlert { kind: AlertKind::Node, severity, subject, text, manual }.raise(engine, "certificates").await
 }
 
-/// What there is to say of a certificate with so many days left.
+/// Describes the expiry of a certificate with this many days left.
 pub fn describe_expiry(days: f64) -> String {
     match days {
         days if days < 0.0 => format!("expired {:.0} days ago", -days),
@@ -94,7 +94,7 @@ pub fn describe_expiry(days: f64) -> String {
     }
 }
 
-/// What there is to say of a revocation list with so many days left, which are less than none.
+/// Describes an outdated CRL. `days` is the time left, and so negative.
 pub fn describe_outdated_crl(days: f64) -> String {
     let days = -days;
     format!(

@@ -1,4 +1,4 @@
-//! Whose certificates clients may show: those of an authority, but for the ones that it has revoked.
+//! Verifies client certificates (mTLS) against the configured CAs and revocation lists (CRLs).
 
 use super::{certificates, roots};
 use crate::config::TlsConfig;
@@ -14,14 +14,14 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 use x509_parser::revocation_list::CertificateRevocationList;
 
-/// The files as they lay there at one moment.
+/// The contents of `tls.client_ca` and `tls.client_crl`.
 pub(super) struct ClientTrust {
     pub(super) authorities: Vec<u8>,
     pub(super) crl_file: Option<Vec<u8>>,
 }
 
 impl ClientTrust {
-    /// Nothing where clients show no certificates.
+    /// Returns `None` if client certificates are not enabled.
     pub(super) fn read(files: &TlsConfig) -> Result<Option<ClientTrust>, BootError> {
         let Some(path) = &files.client_ca else { return Ok(None) };
         let authorities = platform::read_setting_file("tls.client_ca", path)?;
@@ -29,8 +29,8 @@ impl ClientTrust {
         Ok(Some(ClientTrust { authorities, crl_file }))
     }
 
-    /// A client may show a certificate and need not. One that is shown has to lead to an authority, and every certificate on the way there
-    /// has to be held against a list, where there are lists.
+    /// A client certificate is optional. If presented, it must chain to a trusted CA, and if there are CRLs, every certificate in
+    /// the chain must be covered by one.
     pub(super) fn verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, BootError> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(roots("tls.client_ca", &self.authorities)?, provider);
@@ -39,14 +39,14 @@ impl ClientTrust {
         verifier.with_crls(crls).allow_unauthenticated().build().map_err(boot_error("settings tls.client_ca and tls.client_crl"))
     }
 
-    /// When the first of the lists is outdated, in seconds since 1970; nothing where none is ever.
+    /// The earliest `nextUpdate` of the CRLs, in Unix seconds, if any has one.
     pub(super) fn crl_expiry(&self) -> Result<Option<i64>, BootError> {
         let crls = self.crls()?;
         let parsed = crls.iter().map(parse_crl).collect::<Result<Vec<_>, _>>()?;
         Ok(parsed.iter().filter_map(|crl| crl.next_update()).map(|end| end.timestamp()).min())
     }
 
-    /// Authorities publish a list as it is, people put several into one file as PEM.
+    /// Parses either one DER list, as CAs publish it, or several in PEM.
     fn crls(&self) -> Result<Vec<CertificateRevocationListDer<'static>>, BootError> {
         let Some(file) = &self.crl_file else { return Ok(Vec::new()) };
         if CertificateRevocationList::from_der(file).is_ok() {
@@ -61,7 +61,7 @@ impl ClientTrust {
         Ok(read)
     }
 
-    /// Refuses lists by which every client would be sent away: damaged ones, and those of other authorities only.
+    /// Rejects CRL files that would lock out every client: damaged ones, and those with no list from a trusted CA.
     fn check_signers(&self, crls: &[CertificateRevocationListDer<'_>]) -> Result<(), BootError> {
         let invalid = |cause: String| boot_error("setting tls.client_crl")(cause);
         let authorities = certificates("tls.client_ca", &self.authorities)?;
@@ -72,7 +72,7 @@ impl ClientTrust {
             let mut named =
                 authorities.iter().filter(|authority| authority.subject().as_raw() == crl.issuer().as_raw()).peekable();
             if named.peek().is_none() {
-                // Of an authority in between, which a client shows with its certificate.
+                // Assumed to be from an intermediate CA, which clients send with their certificate.
                 continue;
             }
             if !named.any(|authority| is_signed_by(&crl, authority)) {
@@ -105,7 +105,7 @@ fn is_signed_by(crl: &CertificateRevocationList<'_>, authority: &X509Certificate
         .any(|algorithm| algorithm.verify_signature(key, crl.tbs_cert_list.as_ref(), &crl.signature_value.data).is_ok())
 }
 
-/// Makes sure that a chain which a client has shown lets it in now.
+/// Verifies a client's certificate chain at the current time.
 pub(super) fn check(verifier: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
     let (leaf, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
     verifier.verify_client_cert(leaf, intermediates, UnixTime::now()).map(drop)

@@ -1,5 +1,5 @@
-//! TLS for a node that calls the client port of another. What that port presents to clients may be from any CA, so the node asks for the
-//! peer certificate, which is always from the cluster's.
+//! TLS for a node that connects to another node's client port. The certificate that this port presents to clients may be from any
+//! CA, so the node requests the peer certificate, which is always from the cluster's CA.
 
 use super::resolver::alternative_names;
 use super::validation;

@@ -1,4 +1,4 @@
-//! Who renews each certificate of a node, and how far a replacement of the CA has come.
+//! Determines how each certificate of a node is renewed, and the progress of a CA replacement.
 
 use super::{Validity, certificates, describe_expiry};
 use proto::tls::{FROM_ANOTHER_CA, KIT_CA_NAME};
@@ -23,7 +23,7 @@ pub enum CaStep {
 }
 
 impl CaStep {
-    /// As `--replace-ca` takes it.
+    /// The step's name as an argument of `--replace-ca`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -82,7 +82,7 @@ impl Renewal {
         }
     }
 
-    /// What to run where the kit is. `None` for a certificate of another CA.
+    /// The renewal command, to run on the host that has the kit (bootstrap bundle). `None` for a certificate from another CA.
     #[must_use]
     pub fn command(&self, name: &str) -> Option<String> {
         let flags = match self.ca_step {

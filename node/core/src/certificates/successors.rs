@@ -1,15 +1,17 @@
-//! Renewal without a signing key on the node.
+//! Renews certificates without a signing key on the node.
 //!
-//! The kit issues a certificate's successors ahead, each with its own key, and appends them to the key file. The node serves the one that
-//! fits its clock. That needs no quorum, no open seal and no writable directory, and it is undone when a clock that was ahead returns.
+//! The kit (bootstrap bundle) issues future certificates in advance, each with its own key, and appends these successors to the
+//! key file. The node serves the one that matches its clock. That needs no quorum, no unsealing and no writable directory, and it
+//! reverts if a clock that was ahead is corrected.
 //!
-//! The key file has sections of a key and its certificate. Other programs and older releases read only the first key.
+//! The key file consists of sections, each with a key and its certificate. Other programs and older releases read only the first
+//! key.
 
 use super::{certificates, earliest_expiry};
 
 /// The line before each successor.
 pub(crate) const SEPARATOR: &str = "# holdfast: the next key and certificate";
-/// Days between the ends of two certificates.
+/// Days between the expiries of two consecutive certificates.
 pub(crate) const INTERVAL_DAYS: i64 = 240;
 /// Days left when the successor takes over. Clients accept a node whose clock is behind by less.
 pub(crate) const RENEW_AT_DAYS: i64 = 60;
@@ -20,7 +22,7 @@ pub(super) fn select(certificate: &mut Vec<u8>, key: &mut Vec<u8>, day: i64) -> 
     let Ok(text) = std::str::from_utf8(key) else { return false };
     let sections: Vec<&[u8]> = text.split(SEPARATOR).map(str::as_bytes).collect();
     let leaf = |pem: &[u8]| certificates("tls", pem).ok()?.into_iter().next();
-    // Another CA may have certified the first key. That certificate is its owner's to renew.
+    // If the certificate is not the kit's first one, another CA may have issued it, and the operator must renew it.
     if sections.len() == 1 || leaf(certificate).is_none_or(|own| Some(own) != leaf(sections[0])) {
         return false;
     }

@@ -1,4 +1,4 @@
-//! Whether others will believe what a node shows: a node that nobody believes would come up and wait for ever.
+//! Validates a node's own certificates. A node that no peer trusts would otherwise start and wait forever.
 
 use super::{certificates, roots};
 use crate::platform::{BootError, boot_error};
@@ -15,13 +15,13 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 use x509_parser::prelude::FromDer;
 
-/// Holds both certificates against the cluster's authority.
+/// Verifies the peer and client-port certificates against the cluster's CA.
 ///
-/// The hour does not matter: that has an alarm of its own, and clocks may be wrong. What clients are shown may be another authority's, and
-/// then is for clients to judge.
+/// Expiry is ignored: it has its own alert, and clocks may be wrong. The client-port certificate may be from another CA, and is
+/// then left for clients to verify.
 ///
 /// # Errors
-/// When the authority did not make the one for other nodes, or a bit of a certificate has turned.
+/// If the CA did not issue the peer certificate, or a certificate is corrupt.
 pub(super) fn check(peer: &PeerCredentials, client: &[u8]) -> Result<(), BootError> {
     let verifier = verifier(&peer.ca_pem)?;
     let chain = certificates("tls.peer_certificate", &peer.cert_pem)?;
@@ -48,8 +48,8 @@ pub(super) fn check(peer: &PeerCredentials, client: &[u8]) -> Result<(), BootErr
     }
 }
 
-/// The purpose that a certificate for other nodes lacks, where its authority has limited its purposes. Between nodes each is client and
-/// server, so it needs both.
+/// The extended key usage that a peer certificate lacks, if it has that extension. Each node is both client and server, so it
+/// needs both.
 pub fn missing_key_usage(pem: &[u8]) -> Option<&'static str> {
     let chain = certificates("tls.peer_certificate", pem).ok()?;
     let (_, leaf) = X509Certificate::from_der(&chain[0]).ok()?;
@@ -58,8 +58,8 @@ pub fn missing_key_usage(pem: &[u8]) -> Option<&'static str> {
     needed.into_iter().find_map(|(is_present, purpose)| (!is_present).then_some(purpose))
 }
 
-/// Whether a certificate says by whose key it is signed, and that key is one of these authorities'. Names alone do not tell: those of
-/// two authorities may be alike.
+/// Whether the certificate's authority key identifier matches one of these CAs, or it cannot be parsed. Issuer names are not
+/// enough, because two CAs may share one.
 fn claims_issuer(certificate: &CertificateDer<'_>, authorities: &[u8]) -> Result<bool, BootError> {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return Ok(true) };
     let signed_by = certificate.extensions().iter().find_map(|extension| match extension.parsed_extension() {
@@ -83,10 +83,10 @@ pub(super) fn verifier(authorities: &[u8]) -> Result<Arc<WebPkiServerVerifier>, 
         .map_err(boot_error("setting tls.ca"))
 }
 
-/// Why a chain is not believed, whatever its name and the hour.
+/// Returns why a chain is not trusted, ignoring its names, key usage and the current time.
 fn chain_error(verifier: &WebPkiServerVerifier, chain: &[CertificateDer<'_>]) -> Option<rustls::Error> {
     use CertificateError::{InvalidPurpose, InvalidPurposeContext, NotValidForName, NotValidForNameContext};
-    // Names come after signatures: which one is asked for does not matter.
+    // Names are checked after signatures, so any name will do.
     let name = ServerName::from(Ipv4Addr::LOCALHOST);
     let time = valid_from(chain).unwrap_or_else(UnixTime::now);
     match verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], time) {
@@ -98,7 +98,7 @@ fn chain_error(verifier: &WebPkiServerVerifier, chain: &[CertificateDer<'_>]) ->
     }
 }
 
-/// When all certificates of a chain have begun to be good; where one has ended by then, they have never been good together.
+/// The latest `not_before` in a chain. If a certificate has expired by then, the chain was never valid.
 fn valid_from(chain: &[CertificateDer<'_>]) -> Option<UnixTime> {
     let begins = chain.iter().filter_map(|certificate| {
         let (_, parsed) = X509Certificate::from_der(certificate).ok()?;

@@ -1,8 +1,8 @@
-//! The members' time: this node's clock, put right by the others' where it is wrong.
+//! Cluster-agreed time: this node's clock, corrected by the other members' if it is wrong.
 //!
-//! Members read each other's clocks every few seconds. The clock in the middle is right; of an even number, the earlier of the two in the
-//! middle, so that one machine never carries the log's time ahead. A clock that leaps is not believed until the others have been asked.
-//! Once a node has compared, only a majority that agrees changes its time: one other clock alone does not.
+//! Members read each other's clocks every few seconds, and use the median. With an even number it is the earlier of the middle
+//! two, so that one machine never moves log time ahead. A clock jump is ignored until the next comparison. After the first
+//! comparison, only an agreeing majority corrects a node's time: one other clock alone does not.
 
 use super::Clock;
 use super::jumps::Jumps;
@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 /// Clocks that differ by less agree.
 pub const TOLERANCE: Duration = Duration::from_secs(2);
-/// What a member's clock said this long ago says nothing any more.
+/// Older readings of a member's clock are discarded.
 const READING_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// The clock that a node stamps records with.
@@ -26,20 +26,20 @@ pub struct AgreedClock {
     readings: Mutex<Readings>,
     /// Follows committed stamps only, so a clock that was wrong on this node alone leaves no trace in it.
     log: Mutex<Pace>,
-    /// With the moment of their last reading.
+    /// Recent clock jumps, and the instant at which they were last updated.
     jumps: Mutex<(Jumps, Instant)>,
 }
 
 struct Readings {
-    /// By member, what its clock said; none of a member that answers and cannot say.
+    /// The last reading of each member's clock; `None` if it responded without a time.
     others: BTreeMap<u64, (Instant, Option<Reading>)>,
     skew: Skew,
-    /// What the members' time was when they were last compared.
+    /// The agreed time at the last comparison.
     baseline: Reading,
     is_compared: bool,
 }
 
-/// What the members' clocks say together.
+/// The result of comparing this node's clock with the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Skew {
     /// To be added to this node's clock.
@@ -91,12 +91,12 @@ impl AgreedClock {
         self.log.lock().at_least(state.stamp())
     }
 
-    /// What this node's own clock says, right or wrong.
+    /// This node's uncorrected clock time.
     pub fn own(&self) -> ClockTime {
         self.own.now()
     }
 
-    /// Takes down what a member's clock says now; none where it answers and cannot say.
+    /// Records a reading of a member's clock; `None` if it responded without a time.
     pub fn record(&self, member: u64, now: Option<ClockTime>) {
         self.readings.lock().others.insert(member, (Instant::now(), now.map(Reading::new)));
     }
@@ -118,19 +118,19 @@ impl AgreedClock {
         readings.baseline = Reading::new(corrected(now, skew));
     }
 
-    /// Whether a majority was asked since this node started: what it stamps before may be wrong.
+    /// Whether a majority has responded since this node started. Until then, its timestamps may be wrong.
     pub(crate) fn is_compared(&self) -> bool {
         self.readings.lock().is_compared
     }
 
-    /// Whether a member's clock agreed with the members' time when it was last asked.
+    /// Whether the last reading of a member's clock matches the agreed time.
     pub(crate) fn is_in_sync(&self, member: u64) -> bool {
         let (now, readings) = (self.now(), self.readings.lock());
         let reading = readings.others.get(&member).and_then(|(_, reading)| reading.as_ref());
         reading.is_some_and(|reading| reading.extrapolated().0.abs_diff(now.0) <= micros(TOLERANCE))
     }
 
-    /// How far this node's clock is ahead of the others', in seconds, where it is wrong; less than zero where it is behind.
+    /// If this node's clock is wrong, how many seconds it is ahead of the others; negative if it is behind.
     pub fn skew_seconds(&self) -> Option<f64> {
         let skew = self.readings.lock().skew;
         skew.is_wrong.then_some(-(skew.correction_us as f64) / 1e6)
@@ -160,7 +160,7 @@ impl Clock for AgreedClock {
     }
 }
 
-/// What is wrong with a clock that is so far ahead, in words.
+/// Describes a clock that is `ahead_s` seconds ahead, or behind if negative.
 pub fn describe_skew(ahead_s: f64) -> String {
     let (off, direction) = (ahead_s.abs(), if ahead_s > 0.0 { "ahead of" } else { "behind" });
     let off = proto_time::duration::approximate((off.round() * 1000.0) as u64);

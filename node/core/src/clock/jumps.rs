@@ -1,7 +1,7 @@
-//! Recent forward jumps of the clock, which must not make anything old enough to be deleted.
+//! Tracks recent forward jumps of the clock, so that they cannot make anything old enough to be deleted.
 //!
-//! A node cannot tell a wrong clock from a corrected one or from downtime. So it treats all three alike: the skipped time counts only after
-//! the node has run for another week. That delays deletions and loses nothing.
+//! A node cannot tell a wrong clock from a corrected one or from downtime. So in all three cases, retention ignores the skipped
+//! time until the node has run for another week. That only delays deletions.
 
 use node_domain::ids::ClockTime;
 use serde::{Deserialize, Serialize};

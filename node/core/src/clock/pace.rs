@@ -3,7 +3,7 @@
 use node_domain::ids::{ClockTime, Stamp};
 use tokio::time::Instant;
 
-/// What a clock said, and when.
+/// A clock reading, and when it was taken.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading {
     time: ClockTime,

@@ -27,7 +27,7 @@ pub struct BackupConfig {
     pub drill_every_ms: u64,
 }
 
-/// Leaves most of the 10 seconds that a loss may cost for the upload, or for an election.
+/// Leaves most of the 10-second recovery point objective for the upload, or for an election.
 const CONTINUOUS_EVERY_MS: u64 = 3000;
 const MINUTE_MS: u64 = 60_000;
 const DAY_MS: u64 = 24 * 60 * MINUTE_MS;

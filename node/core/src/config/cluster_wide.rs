@@ -1,4 +1,4 @@
-//! The values of the common settings, in a form that another machine can use.
+//! Extracts, compares and applies the common settings: those that should be equal on all nodes (see `scope.rs`).
 
 use super::scope::{Scope, all_settings};
 use super::{Config, ConfigError, LimitsConfig};
@@ -7,9 +7,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
-/// These name files without a secret, which backups carry.
+/// Settings that name a file without secrets. Backups include these files.
 const PUBLIC_FILES: [&str; 5] = ["tls.client_ca", "tls.client_crl", "outgoing.ca", "seal.vault_ca", "checkpoints.witnesses"];
-/// These name files that only the operator can provide.
+/// Settings that name a file or directory that the operator must provide on each machine.
 const LOCAL_FILES: [&str; 6] = [
     "seal.vault_credential_file",
     "seal.azure_credential_file",
@@ -18,7 +18,7 @@ const LOCAL_FILES: [&str; 6] = [
     "seal.pkcs11_pin_file",
     "journal.stream_directory",
 ];
-/// A URL or a shared directory.
+/// Settings that hold a URL or the path of a shared directory.
 const LOCATIONS: [&str; 2] = ["backup.to", "checkpoints.to"];
 
 /// Values by `table.key`; null if not set. Not printable, because a URL may have a password.
@@ -48,7 +48,8 @@ impl CommonSettings {
         (CommonSettings(plain), secret.into_keys().collect())
     }
 
-    /// Values that are equal on nodes that agree. Each node may keep its files in another directory, and the order of a list has no meaning.
+    /// Normalizes the values for comparison between nodes. Paths are reduced to file names, because each node may use another
+    /// directory, and lists are sorted.
     pub(crate) fn comparable(&self) -> BTreeMap<String, String> {
         let comparable = |name: &str, value: &Value| match value {
             Value::String(path) if is_file(name) => path.rsplit('/').next().unwrap_or_default().to_owned(),
@@ -66,7 +67,8 @@ impl CommonSettings {
         self.0.iter().map(|(name, value)| (name.clone(), comparable(name, value))).collect()
     }
 
-    /// The settings that both have, with different values.
+    /// Returns the names of the settings that have different values in `self` and `other`. Settings that only one of them has are
+    /// ignored.
     pub(crate) fn differences(&self, other: &CommonSettings) -> Vec<String> {
         let other = other.comparable();
         let differing = self.comparable().into_iter().filter(|(name, own)| other.get(name).is_some_and(|other| other != own));
@@ -98,7 +100,8 @@ impl Config {
         values.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }
 
-    /// These settings with the values of `common`. A relative path stays if the other node has the same one.
+    /// Returns these settings, overridden by `common`. A relative file path is kept if the absolute path in `common` ends with
+    /// it.
     pub(crate) fn with_common(&self, common: &CommonSettings) -> Result<Config, ConfigError> {
         let invalid = |cause: String| ConfigError::Overlay { origin: "the cluster's settings".into(), cause };
         let mut tables = self.tables();
@@ -143,7 +146,7 @@ impl Config {
     }
 }
 
-/// Only a path that is not UTF-8 fails.
+/// Yields null if serialization fails, which only a path that is not UTF-8 causes.
 fn json(settings: &impl Serialize) -> Value {
     serde_json::to_value(settings).unwrap_or_default()
 }
@@ -156,7 +159,7 @@ fn is_file(name: &str) -> bool {
     PUBLIC_FILES.contains(&name) || LOCAL_FILES.contains(&name)
 }
 
-/// Does not ask the file system, where a mount may hang.
+/// Makes a path absolute and resolves `..` without accessing the file system, where a mount may hang.
 fn absolute(path: &Path) -> PathBuf {
     let mut resolved = PathBuf::new();
     for part in std::path::absolute(path).as_deref().unwrap_or(path).components() {

@@ -1,4 +1,4 @@
-//! Reading the settings of a node, and what is wrong with them.
+//! Loads and validates a node's settings.
 
 use super::{Config, check_level, overlay, text};
 use proto_text::expand_home;
@@ -10,31 +10,31 @@ pub enum ConfigError {
     /// The file cannot be read.
     #[error("read settings {}: {cause}", path.display())]
     Read {
-        /// Which file.
+        /// The settings file.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         cause: std::io::Error,
     },
     /// The file is not TOML, or a key is unknown, missing or of the wrong type.
     #[error("settings {}: {cause}", path.display())]
     Parse {
-        /// Which file.
+        /// The settings file.
         path: PathBuf,
-        /// Where and what.
+        /// The position and the reason.
         cause: String,
     },
-    /// A variable or flag names no key, or its value does not fit.
+    /// A variable or flag names an unknown key, or has a value of the wrong type.
     #[error("{origin}: {cause}")]
     Overlay {
-        /// Which variable or flag.
+        /// The variable or flag.
         origin: String,
         /// What is wrong with it.
         cause: String,
     },
-    /// A value cannot be right.
+    /// A value is invalid.
     #[error("setting {key}: {cause}")]
     Value {
-        /// Which key.
+        /// The setting's name.
         key: &'static str,
         /// What is wrong with it.
         cause: String,
@@ -42,10 +42,10 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// Reads the file and lays environment and flags over it. Relative paths are taken from the file's directory.
+    /// Reads the file, and applies environment variables and flags. Relative paths are resolved from the file's directory.
     ///
     /// # Errors
-    /// When something cannot be read, is unknown, or cannot be right; the error names the key.
+    /// If the file is unreadable, or a setting is unknown or invalid. The error names the key.
     pub fn load(
         path: &Path,
         environment: impl Iterator<Item = (String, String)>,
@@ -238,8 +238,8 @@ impl super::SealConfig {
     }
 }
 
-/// A path as a setting means it: beside the file, or where that is a link to another, beside that one. Earlier releases took `~` for a folder
-/// beside the file: where there is one, it stays that.
+/// Resolves a path relative to the settings file, or else to the target of that file's symlink. Earlier releases treated `~` as a
+/// folder beside the file, so it is expanded only if no such path exists.
 fn resolve_path(settings: &Path, path: &Path) -> PathBuf {
     let directory = settings.parent().unwrap_or(Path::new("."));
     let beside = directory.join(path);

@@ -1,13 +1,13 @@
-//! Which levels of log lines there are.
+//! Validates the `log.level` filter.
 
-/// A misspelt level would be taken for the name of a part, and everything else, errors too, be silent.
+/// Rejects misspelt levels, which would be taken for a log target and silence everything else, including errors.
 ///
 /// # Errors
-/// When a word is neither a level nor says for which part one is.
+/// If a directive is not a level, `TARGET=LEVEL` or a module path.
 pub fn check_level(level: &str) -> Result<(), String> {
     const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "off"];
     let is_level = |word: &str| LEVELS.contains(&word.trim().to_ascii_lowercase().as_str());
-    // After `PART=` the library also takes a number or nothing, and conditions may follow in brackets.
+    // After `TARGET=` the library also accepts a number or nothing, and conditions may follow in brackets.
     let is_other = |word: &str| word.ends_with(']') || word.bytes().all(|byte| byte.is_ascii_digit());
     let is_known = |word: &str| match word.rsplit_once('=') {
         Some((_, level)) => is_level(level) || is_other(level),

@@ -1,4 +1,4 @@
-//! What logging in may cost.
+//! Password hashing and strength settings.
 
 use super::ConfigError;
 use serde::{Deserialize, Serialize};

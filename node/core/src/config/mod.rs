@@ -1,4 +1,4 @@
-//! Settings: from a file, then the environment, then flags, each over the one before. Every error names the key.
+//! Node settings. Environment variables override the file, and flags override both. Every error names the key.
 
 mod backup;
 mod checkpoints;
@@ -335,13 +335,13 @@ impl Default for KeysConfig {
 }
 
 impl Config {
-    /// The file's text.
+    /// Serializes the settings as a TOML file.
     #[must_use]
     pub fn to_toml(&self) -> String {
         toml::to_string(self).expect("settings are plain tables, texts and numbers")
     }
 
-    /// What others reach this node by.
+    /// This node's advertised addresses and zone.
     #[must_use]
     pub fn member(&self) -> raft::Member {
         raft::Member {

@@ -1,4 +1,4 @@
-//! Settings of how a node reaches servers that are not of the cluster.
+//! Proxy and CA settings for outbound requests.
 
 use super::ConfigError;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Laying variables and flags over the settings of a file.
+//! Overrides the settings file with environment variables and flags.
 //!
 //! `HOLDFAST_LISTEN_CLIENT` and `--set listen.client=…` mean the key `client` of the table `listen`.
 
@@ -12,8 +12,8 @@ use toml::{Table, Value};
 
 const PREFIX: &str = "HOLDFAST_";
 
-/// Lays over what variables say. A variable of a table that does not exist is somebody else's (`HOLDFAST_ADDR` is the client's), and so is
-/// one that Kubernetes makes for a Service. An empty variable counts as not set: Compose writes `${X:-}` for that.
+/// Applies environment variables. Ignores those of unknown tables (`HOLDFAST_ADDR` is the client's), and those that Kubernetes
+/// creates for a Service. An empty variable is treated as unset, because Compose's `${X:-}` produces one.
 pub(super) fn apply_variables(table: &mut Table, variables: impl Iterator<Item = (String, String)>) -> Result<(), ConfigError> {
     let schema = settings_schema();
     for (name, value) in variables {
@@ -29,7 +29,7 @@ pub(super) fn apply_variables(table: &mut Table, variables: impl Iterator<Item =
     Ok(())
 }
 
-/// Lays over what flags say: `table.key=value`.
+/// Applies flags of the form `table.key=value`.
 pub(super) fn apply_flags(table: &mut Table, flags: &[String]) -> Result<(), ConfigError> {
     let schema = settings_schema();
     for flag in flags {
@@ -75,13 +75,13 @@ fn set(table: &mut Table, schema: &Table, section: &str, key: &str, text: &str) 
     Ok(())
 }
 
-/// A whole number as it stands in a file (`1_000`), or as charts write a large one (`6.048e+08`).
+/// Parses an integer as TOML writes it (`1_000`), or as Helm charts write a large one (`6.048e+08`).
 fn parse_integer(text: &str) -> Option<i64> {
     let digits = text.replace('_', "");
     digits.parse().ok().or_else(|| digits.parse::<f64>().ok()?.to_string().parse().ok())
 }
 
-/// A table with every key there is, to know names and types by.
+/// A table with every setting, used to look up names and types.
 fn settings_schema() -> Table {
     let text = String::new;
     let config = Config {
@@ -141,7 +141,7 @@ fn settings_schema() -> Table {
         telemetry: TelemetryConfig { otlp: Some(text()) },
     };
     let mut keys = Table::try_from(&config).expect("settings are plain tables, texts and numbers");
-    // What is as it is by default stands in no file; here it is shown all the same.
+    // Serialization omits these while they have their defaults, so add them.
     for (name, section) in [("vault", Table::try_from(VaultConfig::default())), ("ui", Table::try_from(UiConfig::default()))] {
         keys.insert(name.to_owned(), Value::Table(section.expect("settings are plain tables, texts and numbers")));
     }

@@ -1,4 +1,4 @@
-//! How a node replicates.
+//! Raft settings.
 
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +49,7 @@ impl ReplicationConfig {
     pub fn replica(&self, cluster: &str) -> raft::ReplicaConfig {
         let ms = std::time::Duration::from_millis;
         let defaults = raft::ReplicaConfig::default();
-        // As limits they would mean a snapshot each second, and no limit at all a log that fills the disk.
+        // Taken literally, 0 would cause a snapshot every second. As "no limit", it would let the log fill the disk.
         let or_default = |limit: u64, default: u64| if limit == 0 { default } else { limit };
         raft::ReplicaConfig {
             cluster: cluster.to_owned(),

@@ -5,7 +5,7 @@
 pub(crate) enum Scope {
     /// It describes one node or its machine.
     Own,
-    /// New and restored nodes get it from the cluster, and health names members that differ.
+    /// New and restored nodes get it from the cluster, and the health check reports members with a different value.
     Common,
     /// Common, but the standbys may have another value than the primary.
     Regional,

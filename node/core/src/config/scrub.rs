@@ -1,8 +1,8 @@
-//! Settings of what a node does to find damage before what is damaged is needed.
+//! Settings of the background scrub, which finds corruption before the data is needed.
 
 use serde::{Deserialize, Serialize};
 
-/// Reading everything on the disk again and again, and comparing states.
+/// Periodic integrity checks of the disk, and consistency checks between members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ScrubConfig {

@@ -4,7 +4,7 @@ use super::ConfigError;
 use serde::{Deserialize, Serialize};
 
 const CACHE_BYTES: u64 = 128 << 20;
-/// With less, the databases that background tasks use at the same time would keep closing each other.
+/// With a smaller budget, databases that background tasks use concurrently would keep evicting each other.
 const CACHE_BYTES_MIN: u64 = 32 << 20;
 
 /// Memory and disk.

@@ -1,4 +1,4 @@
-//! What a node tells other systems of its requests.
+//! OpenTelemetry tracing settings.
 
 use super::ConfigError;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ impl TelemetryConfig {
     pub(super) fn check(&self) -> Result<(), ConfigError> {
         let is_address = |address: &String| {
             reqwest::Url::parse(address).is_ok_and(|url| {
-                // A password would stand in the open wherever the settings are shown.
+                // A password in the URL would be exposed wherever the settings are shown.
                 ["http", "https"].contains(&url.scheme())
                     && url.has_host()
                     && url.username().is_empty()

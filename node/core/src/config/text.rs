@@ -1,11 +1,11 @@
-//! The text of a settings file, and what is wrong with it in plain words.
+//! Reads a settings file, and explains its parse errors.
 
 use proto_text::{line_column, normalize_newlines, toml_hint, unknown_name};
 use std::io;
 use std::path::Path;
 use zeroize::Zeroizing;
 
-/// The text of a file, however an editor of any system saved it.
+/// Reads a text file, normalizing its encoding and line endings.
 pub(crate) fn read(path: &Path) -> io::Result<Zeroizing<String>> {
     let bytes = std::fs::read(path).map(Zeroizing::new).map_err(|error| match error.kind() {
         kind @ io::ErrorKind::NotFound => io::Error::new(kind, "there is no such file"),
@@ -16,7 +16,7 @@ pub(crate) fn read(path: &Path) -> io::Result<Zeroizing<String>> {
     Ok(Zeroizing::new(normalize_newlines(&text)))
 }
 
-/// Words of the library, and what is to be done about that line. The first that fits counts.
+/// Rewrites of parser errors: the message's prefix, a substring, and the replacement. The first match wins.
 const MESSAGES: [(&str, &str, &str); 7] = [
     ("invalid type: string", "expected u", "this setting is a number: write it without quotes, and durations in milliseconds"),
     ("invalid type: string", "expected a boolean", "this setting is true or false: write it without quotes"),
@@ -27,18 +27,18 @@ const MESSAGES: [(&str, &str, &str); 7] = [
     ("missing field `", "", "a setting is missing in this table: "),
 ];
 
-/// What is wrong with a settings file, with its place. The line itself is not quoted: it may hold the password of a proxy.
+/// Describes an error in a settings file, with its position. The line is not quoted, because it may hold a proxy password.
 pub(super) fn describe_error(text: &str, error: &toml::de::Error) -> String {
     let start = error.span().map_or(0, |span| span.start);
     let (line, column) = line_column(text, start);
-    // What is TOML, and no settings, is told by our own types.
+    // If the text is valid TOML, the error comes from deserializing the settings.
     let is_toml = toml::de::DeTable::parse(text).is_ok();
     let here = text.get(start..).unwrap_or_default();
     let reason = if is_toml { explain(error.message()) } else { toml_hint(error.message(), here).to_owned() };
     format!("line {line}, column {column}: {reason}")
 }
 
-/// What is wrong with what a variable or a flag has laid over a file that reads by itself.
+/// Describes an error that a variable or flag caused in an otherwise valid file.
 pub(super) fn describe_overlay_error(error: &toml::de::Error) -> String {
     let message = error.to_string();
     let key = message.lines().find_map(|line| line.strip_prefix("in `")?.strip_suffix('`'));
@@ -48,7 +48,7 @@ pub(super) fn describe_overlay_error(error: &toml::de::Error) -> String {
 
 fn explain(message: &str) -> String {
     if let Some(rest) = message.strip_prefix("unknown field").or_else(|| message.strip_prefix("unknown variant")) {
-        // The unknown name and all known ones stand in backticks.
+        // The message quotes the unknown name and all known ones in backticks.
         let names: Vec<&str> = rest.split('`').skip(1).step_by(2).collect();
         return names.split_first().map_or_else(|| message.to_owned(), |(name, known)| unknown_name(name, known));
     }

@@ -1,4 +1,4 @@
-//! What clients of Vault may do here.
+//! Settings of the Vault-compatible API.
 
 use serde::{Deserialize, Serialize};
 

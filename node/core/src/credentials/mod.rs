@@ -14,18 +14,18 @@ use serde_json::Value;
 use std::sync::Arc;
 use zeroize::Zeroizing;
 
-/// Of a value with more credentials, the most likely ones are followed.
+/// Maximum credentials tracked per value. The most likely ones are kept.
 const CREDENTIALS_MAX: usize = 255;
 /// A text may hold JSON whose strings hold documents again.
 const NESTED_DOCUMENTS: usize = 3;
 
-/// The most certain first.
+/// How likely a text is to be a credential, the most likely first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     Password,
     Named,
     Random,
-    /// It counts only if the value has nothing better.
+    /// Kept only if the value has no better candidate.
     Possible,
 }
 
@@ -35,7 +35,7 @@ struct Search<'a> {
     account: u64,
 }
 
-/// The fingerprints of a value, by a keyed `hash`.
+/// Computes the fingerprints of a value with a keyed `hash`.
 pub fn fingerprints(plaintext: &[u8], is_structured: bool, hash: &dyn Fn(&[u8]) -> Fingerprint) -> Fingerprints {
     let (whole, mut search) = (hash(plaintext), Search { hash, found: Vec::new(), account: 0 });
     if is_structured {
@@ -63,7 +63,7 @@ impl Search<'_> {
         match value {
             Value::String(text) => self.scan_field(name, Zeroizing::new(text).trim(), depth),
             Value::Number(number) => self.scan_field(name, &Zeroizing::new(number.to_string()), 0),
-            // Each item would otherwise cost as much as the name is long.
+            // Only the suffix is passed on, so that a long name is not scanned again for each item.
             Value::Array(items) => items.into_iter().for_each(|item| self.scan_json(name_suffix(name), item, depth)),
             Value::Object(members) => members.into_iter().for_each(|(name, member)| self.scan_json(&name, member, depth)),
             Value::Null | Value::Bool(_) => {}
@@ -121,7 +121,8 @@ impl Search<'_> {
         self.found.len() > before
     }
 
-    /// One assignment, or else the random words that follow the name of a credential, as in XML, `.netrc` or `Bearer TOKEN`.
+    /// Scans a single assignment, or else the random words that follow the name of a credential, as in XML, `.netrc` or `Bearer
+    /// TOKEN`.
     fn scan_labelled_words(&mut self, text: &str, depth: usize) {
         let is_label = |name: &str| !name.starts_with('/') && !matches!(classify(name), NameKind::Unknown | NameKind::Setting);
         let is_variable =
@@ -183,7 +184,7 @@ impl Search<'_> {
     }
 }
 
-/// Enough of a name to classify it.
+/// Returns the last 32 characters of a name, which are enough to classify it.
 fn name_suffix(name: &str) -> &str {
     name.char_indices().nth_back(31).map_or(name, |(at, _)| &name[at..])
 }

@@ -1,4 +1,4 @@
-//! What a text looks like when no name says what it is.
+//! Classifies a text by its shape, for values that have no descriptive name.
 
 use node_domain::secret::fingerprints::ValueKind;
 use std::net::IpAddr;
@@ -44,7 +44,7 @@ fn tokens_in(url: &str) -> impl Iterator<Item = &str> {
     parts.filter(|part| part.len() >= TOKEN_BYTES_MIN && is_random(part))
 }
 
-/// The rest of a URL.
+/// Returns the part of a URL after `://`.
 fn after_scheme(text: &str) -> Option<&str> {
     let (scheme, rest) = text.split_once("://").filter(|_| !text.contains(char::is_whitespace))?;
     scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-:".contains(&byte)).then_some(rest)

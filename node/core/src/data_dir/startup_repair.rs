@@ -1,4 +1,5 @@
-//! A start from a damaged disk: what can be had from other members is fetched before replication runs, what cannot stops the start.
+//! Repairs a damaged disk at startup: fetches what other members can supply before replication starts, and otherwise fails the
+//! start.
 
 use crate::config::Config;
 use crate::engine::applied_state::AppliedState;
@@ -21,19 +22,19 @@ use storage::snapshot::read_header;
 use storage::wal::Wal;
 use tokio::runtime::Handle;
 
-/// How long other members are asked for a state before the start is given up.
+/// How long to request a snapshot from other members before the start fails.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to wait before they are asked again.
 const RETRY: Duration = Duration::from_millis(500);
-/// Damaged segments that are set aside, one after the other, before the journal is given up.
+/// Maximum damaged segments to quarantine before opening the journal fails.
 const QUARANTINE_MAX: usize = 1024;
 
-/// The way to what a damaged node lacks.
+/// Recovers what a damaged node needs in order to start.
 pub struct StartupRepair {
     disk: Arc<dyn Disk>,
     data: PathBuf,
     channels: PeerChannels,
-    /// What was found on the way.
+    /// The damage found during startup.
     pub repairs: Arc<Repairs>,
 }
 
@@ -64,7 +65,7 @@ impl StartupRepair {
         headers.filter_map(|header| raft::snapshot_members(&header.position).ok()).next().unwrap_or_default()
     }
 
-    /// Opens the journal, without what is damaged of it where somebody else has that: other members, or the log from its beginning.
+    /// Opens the journal. Damaged segments are quarantined if other members, or a replay of the complete log, can restore them.
     pub(crate) fn open_journal(&self, open: impl Fn() -> Result<Journal, JournalError>) -> Result<Journal, BootError> {
         for _ in 0..QUARANTINE_MAX {
             let error = match open() {
@@ -82,7 +83,7 @@ impl StartupRepair {
         Err(BootError { action: "open the journal".into(), cause: "it was found damaged repeatedly".into() })
     }
 
-    /// Whether the state here had come apart from the others': then nothing of it counts.
+    /// Returns the divergence marker, if any, and reports the repair. Fails if all attempts to replace the state are used up.
     pub fn check_divergence(&self) -> Result<Option<DivergenceMarker>, BootError> {
         let action = "restart after this node's state diverged from the cluster's";
         let marker = DivergenceMarker::read(&*self.disk, &self.data).map_err(boot_error(action))?;
@@ -98,7 +99,7 @@ impl StartupRepair {
         Ok(marker)
     }
 
-    /// Another member's state in the place of one that had come apart.
+    /// Replaces a diverged state with another member's.
     pub(crate) fn replace_state(
         &self,
         marker: &DivergenceMarker,
@@ -114,7 +115,8 @@ impl StartupRepair {
         Ok(applied)
     }
 
-    /// A state that reaches the log's first entry, from whichever member gives one that verifies. Blocking; only on a thread that may.
+    /// Installs a snapshot that includes log entry `index_min`, from the first member that supplies a valid one. Must run on a
+    /// blocking thread.
     pub(crate) fn fetch_state(
         &self,
         snapshots: &Snapshots,

@@ -1,4 +1,4 @@
-//! A state with the chain at it, as a snapshot file holds it, and how batches move it on.
+//! A state with its journal chain hash: reads it from a snapshot file, and advances it by decisions.
 
 use crate::engine::values::ValueKey;
 use bytes::Bytes;
@@ -16,17 +16,17 @@ use std::sync::mpsc::sync_channel;
 use std::thread::ScopedJoinHandle;
 use storage::{SnapshotError, SnapshotReader, StatePoint, workers};
 
-/// Records go from one thread to another in bunches of so many bytes, and so many bunches may wait.
+/// Records pass between threads in chunks of this size, with at most `CHUNKS_AHEAD` queued.
 const CHUNK_BYTES: usize = 64 << 10;
 const CHUNKS_AHEAD: usize = 8;
 
-/// A state and the chain at its revision.
+/// A state and the chain hash at its revision.
 pub struct AppliedState {
     pub state: State,
     pub chain: Link,
 }
 
-/// One record of a snapshot file.
+/// One record of a snapshot file: the chain hash, a state row (`Piece`), or an encrypted value.
 #[derive(Serialize, Deserialize)]
 pub enum Record {
     Chain(Link),
@@ -46,19 +46,19 @@ impl Record {
 }
 
 impl AppliedState {
-    /// A cluster that has no record yet.
+    /// Returns the applied state of a cluster that has no records yet.
     pub fn genesis(state: State) -> AppliedState {
         let chain = chain::genesis(state.cluster());
         AppliedState { state, chain }
     }
 
-    /// What can be told of it from outside.
+    /// Returns the revision, time, chain hash and digest that identify this state.
     pub fn point(&self) -> StatePoint {
         point(&self.state, &self.chain)
     }
 
-    /// Reads a snapshot: pieces make the state, values go to `keep`. The whole file has verified when this returns, and the state is the
-    /// one that its header names.
+    /// Reads a snapshot: builds the state from its rows, and passes values to `on_value`. On success, the whole file is verified
+    /// and the state matches its header.
     pub fn read(
         reader: &SnapshotReader,
         path: &Path,
@@ -67,7 +67,7 @@ impl AppliedState {
         AppliedState::read_records(reader, path, |_| true, on_value)
     }
 
-    /// As [`read`](Standing::read), but values are only authenticated and not decoded.
+    /// As [`read`](AppliedState::read), but values are only authenticated and not decoded.
     pub(crate) fn read_state(reader: &SnapshotReader, path: &Path) -> io::Result<AppliedState> {
         AppliedState::read_records(reader, path, |encoded| !Record::is_value(encoded), |_, _, _| Ok(()))
     }
@@ -119,7 +119,7 @@ impl AppliedState {
         Ok(applied)
     }
 
-    /// Reads the values of a snapshot once more, whose state is at hand: no second one is built.
+    /// Reads only the values of a snapshot, for a caller that already has its state.
     pub(crate) fn read_values(
         reader: &SnapshotReader,
         mut on_value: impl FnMut(EnvironmentName, ValueKey, Payload) -> io::Result<()>,
@@ -130,7 +130,7 @@ impl AppliedState {
         })
     }
 
-    /// Folds one decision.
+    /// Applies one decision and extends the chain.
     pub(crate) fn apply(&mut self, decision: &Decision) -> io::Result<()> {
         let before = self.state.revision().0;
         self.state.apply(decision).map_err(|error| io::Error::other(error.to_string()))?;
@@ -145,8 +145,7 @@ fn build_state(loader: StateLoader) -> Result<State, LoadStateError> {
     Ok(state)
 }
 
-/// The wanted records of a snapshot, in order. They are opened and decoded on a thread of their own, while this one does something with those
-/// before.
+/// Visits the wanted records of a snapshot in order. A separate thread decrypts and decodes ahead.
 fn each_record(
     reader: &SnapshotReader,
     is_wanted: fn(&[u8]) -> bool,
@@ -166,12 +165,12 @@ fn each_record(
             let (mut chunk, mut bytes) = (Vec::new(), 0);
             for record in records() {
                 let record = decode(record);
-                // What is wrong ends it.
+                // An error flushes the chunk and ends the stream.
                 bytes += record.as_ref().map_or(CHUNK_BYTES, |(len, _)| *len);
                 let is_last = record.is_err();
                 chunk.push(record.map(|(_, record)| record));
                 if bytes >= CHUNK_BYTES {
-                    // Whoever has had enough hears no more.
+                    // Sending fails if the consumer has stopped.
                     if sender.send(std::mem::take(&mut chunk)).is_err() || is_last {
                         return;
                     }
@@ -185,7 +184,7 @@ fn each_record(
     })
 }
 
-/// What can be told of a state from outside.
+/// Returns the revision, time, chain hash and digest that identify a state.
 pub fn point(state: &State, chain: &Link) -> StatePoint {
     StatePoint { revision: state.revision().0, stamp_us: state.stamp().0, chain: *chain, digest: state.digest() }
 }
@@ -197,12 +196,12 @@ pub(crate) fn chain_decision(decision: &Decision, before: u64, chain: Link, stat
         .fold(chain, |chain, (seq, at)| chain::next(&chain, &decision.leaf(at, Revision(seq), state.cluster(), state.epoch())))
 }
 
-/// All values of a state.
+/// Returns the keys of all values in a state.
 pub(crate) fn values_in(state: &State) -> impl Iterator<Item = ValueKey> + '_ {
     state.environments().flat_map(|env| env.secrets.values()).flat_map(|secret| values_of(secret))
 }
 
-/// Versions that have a value.
+/// Returns the value keys of a secret's versions that are not destroyed.
 pub(crate) fn values_of(secret: &Secret) -> impl Iterator<Item = ValueKey> + '_ {
     let with_value = secret.versions.iter().filter(|version| version.state != VersionState::Destroyed);
     with_value.map(|version| (secret.id, version.number))

@@ -1,4 +1,4 @@
-//! How far the backup has come. The leader's tasks report here, and the other nodes keep a long poll open at the leader.
+//! Tracks backup progress. The leader's tasks report here, and the other nodes long-poll the leader.
 
 use super::PublishedView;
 use crate::config::BackupConfig;
@@ -26,18 +26,18 @@ const ROUND_TRIP: Duration = Duration::from_millis(500);
 const TICK: Duration = Duration::from_secs(1);
 /// Time between the leader's regular checks of the location.
 pub(crate) const CHECK_EVERY: Duration = Duration::from_secs(30);
-/// Health requests to one node cause so many checks in a row, and then one in each `CHECK_EVERY`.
+/// Health requests to one node may trigger this many checks in a burst, and then one per `CHECK_EVERY`.
 const HEALTH_CHECKS_BURST: u32 = 3;
 /// The longest wait of a long poll. The next regular check usually ends it.
 const LONG_POLL: Duration = Duration::from_secs(40);
 /// The recovery point objective.
 const UNSAVED_MS_MAX: u64 = 10_000;
 
-/// What the leader knows of the backup location.
+/// The leader's status of the backup location.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct BackupProgress {
-    /// The result of the last check, if that could read the location.
+    /// How far the backup can be restored, according to the last check that could read the location.
     pub restorable: Option<Restorable>,
     /// Age of the oldest change that is not in the location.
     pub unsaved_ms: u64,
@@ -49,9 +49,9 @@ pub struct BackupProgress {
     pub(crate) upload_error: Option<String>,
     /// Why the last check could not read the location.
     pub check_error: Option<String>,
-    /// A request has waited in vain since the last upload.
+    /// A wait for an upload has timed out since the last upload.
     pub(crate) is_stalled: bool,
-    /// Checks are numbered: the last that began, that ended, and that a request did not get in time.
+    /// Sequence numbers of checks: the last started, the last finished, and the last that a request timed out on.
     pub(crate) check_begun: u64,
     pub(crate) check_ended: u64,
     check_overdue: u64,
@@ -60,7 +60,8 @@ pub struct BackupProgress {
     /// The leader did not answer this node's last request, so the other fields may be out of date.
     #[serde(skip)]
     pub is_unconfirmed: bool,
-    /// The record, and the time in microseconds, in the owner object that the leader wrote last.
+    /// The record number and time (in microseconds) that the leader last wrote to the owner object, the file that marks the
+    /// backup location as in use by this cluster.
     pub(crate) renewed: Option<(u64, u64)>,
     /// Why this cluster must not write to the location.
     pub(crate) refusal: Option<String>,
@@ -83,7 +84,7 @@ impl BackupProgress {
         }
     }
 
-    /// Whether `restorable` is older than a request for it.
+    /// Whether `restorable` may be stale, because a request timed out waiting for a check that has still not finished.
     pub fn is_outdated(&self) -> bool {
         self.check_overdue > self.check_ended
     }
@@ -94,21 +95,21 @@ impl BackupProgress {
     }
 }
 
-/// The progress of the backup as this node knows it, and the way to wait for it.
+/// Holds this node's view of the backup progress, and lets callers wait for uploads.
 pub struct BackupTracker {
     pub(crate) config: BackupConfig,
     pub(crate) replica: Replica,
     channels: PeerChannels,
     published: Arc<PublishedView>,
     pub(crate) progress: watch::Sender<BackupProgress>,
-    /// Records up to this time are awaited.
+    /// Records up to this log time must be uploaded without delay.
     pub(crate) awaited_us: AtomicU64,
     pub(crate) upload_now: Notify,
     pub(crate) check_now: Notify,
     pub(crate) location_warning: Mutex<Option<String>>,
-    /// When health requests have their whole burst of checks again.
+    /// When the burst allowance of health requests is full again.
     health_burst_at: Mutex<Instant>,
-    /// Requests to the schedule: a full snapshot, or any snapshot, that is recorded after this time.
+    /// Tell the backup schedule that a snapshot newer than this time is needed: a full one, or one of any kind.
     pub full_needed_after: Mutex<Option<Stamp>>,
     pub snapshot_needed_after: Mutex<Option<Stamp>>,
 }
@@ -206,7 +207,8 @@ impl BackupTracker {
         is_allowed
     }
 
-    /// Keeps the age of the oldest unsaved change current, even while an upload hangs. A new leader counts on from its predecessor.
+    /// Keeps the age of the oldest unsaved change current, even while an upload hangs. A new leader continues from its
+    /// predecessor's value.
     pub async fn run(self: Arc<Self>) {
         while self.config.to.is_some() {
             let began = Instant::now();
@@ -248,7 +250,7 @@ impl BackupTracker {
         timeout(limit, progress.wait_for(is_done)).await.is_ok()
     }
 
-    /// Ends when this node's role changes.
+    /// Completes when this node's role changes.
     fn role_change(&self) -> impl Future<Output = ()> + use<> {
         let mut role = self.replica.watch_role();
         role.mark_unchanged();
@@ -285,7 +287,8 @@ impl BackupTracker {
         }
         self.progress.send_modify(|progress| match response {
             Some(response) => *progress = response,
-            // There is no leader, or it has no backup location. Known problems stay, and good news is no longer vouched for.
+            // There is no leader, or it has no backup location. Known problems are kept, but a healthy result can no longer be
+            // confirmed.
             None => {
                 progress.restorable.take_if(|restorable| restorable.problem.is_none());
                 progress.is_unconfirmed = true;
@@ -295,7 +298,7 @@ impl BackupTracker {
     }
 }
 
-/// The service on the port for other nodes.
+/// Creates the backup progress service for the peer port.
 pub fn backup_service(tracker: Arc<BackupTracker>) -> BackupServer<BackupTracker> {
     BackupServer::from_arc(tracker)
 }

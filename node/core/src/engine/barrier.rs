@@ -1,7 +1,7 @@
-//! The keys of an unsealed node: what values are sealed and opened with, and what tokens and requests are hashed with.
+//! The encryption barrier: the keys with which an unsealed node encrypts and decrypts values, and hashes tokens and requests.
 //!
-//! The ring comes from the seal; which version of the root key counts, which environments are sealed and which keys there are at all
-//! comes from the state, and is learned from it by [`Sealing::learn`] before anybody sees that state.
+//! The keyring comes from the seal. The active root key version, the sealed environments and the wrapped keys come from the
+//! state, and [`Barrier::sync_keys`] loads them before that state is published.
 
 mod key_wrap;
 mod system;
@@ -27,16 +27,16 @@ use storage_crypto::secret_bytes::SecretBytes;
 use storage_crypto::signing::Signer;
 use storage_crypto::value::{SealedValue, ValueScope};
 
-/// What a token's text starts with.
+/// The prefix of a token.
 pub const TOKEN_PREFIX: &str = "hf_";
-/// What a machine's secret id starts with.
+/// The prefix of a machine's secret id.
 pub const SECRET_ID_PREFIX: &str = "hfs_";
-/// What a wrapping token starts with.
+/// The prefix of a wrapping token.
 pub const WRAP_PREFIX: &str = "hfw_";
 /// Follows each of these prefixes and makes it unique: Hugging Face uses `hf_` too.
 const SCANNER_MARK: &str = "401dfa57";
 
-/// The ring and what is derived from it.
+/// The keyring and the keys derived from it.
 pub struct Barrier {
     cluster: ClusterId,
     keyring: RwLock<Keyring>,
@@ -47,12 +47,12 @@ pub struct Barrier {
     entropy: Arc<dyn Entropy>,
 }
 
-/// What the state says about keys, and the keys that were opened for it.
+/// Key settings from the state, and the keys unwrapped so far.
 #[derive(Default)]
 struct KeyCache {
     /// The version of the root key that new keys are wrapped with.
     root: u32,
-    /// Whether all members can read the fingerprints of credentials.
+    /// Whether the credentials inside values are fingerprinted. All members must support that.
     parses_values: bool,
     system: BTreeMap<u32, Arc<Key>>,
     /// Environments whose keys may not be in memory.
@@ -60,36 +60,36 @@ struct KeyCache {
     unwrapped: HashMap<(EnvironmentId, u32), Arc<Key>>,
 }
 
-/// Why a value cannot be sealed or opened.
+/// Why a value cannot be encrypted or decrypted.
 #[derive(Debug, thiserror::Error)]
 pub enum BarrierError {
     /// The environment has no such key.
     #[error("environment {environment} has no key version {version}")]
     NoKey { environment: EnvironmentName, version: u32 },
-    /// The root key that wraps it is gone, or not there yet.
+    /// The root key that wraps it was removed, or has not arrived yet.
     #[error(
         "key version {version} of environment {environment} is wrapped by version {root} of the root key, which the seal file does not hold"
     )]
     NoRoot { environment: EnvironmentName, version: u32, root: u32 },
-    /// The key does not open: damage, or another cluster's.
+    /// The key cannot be decrypted: it is corrupt, or belongs to another cluster.
     #[error("key version {version} of environment {environment} cannot be decrypted: {cause}")]
     Key { environment: EnvironmentName, version: u32, cause: OpenError },
-    /// The value does not open.
+    /// The value cannot be decrypted.
     #[error("the stored value cannot be decrypted: {0}")]
     Value(OpenError),
-    /// Nobody may read or write there.
+    /// The environment is sealed, so its values cannot be read or written.
     #[error("environment {environment} is sealed: run holdfast env unseal {environment}")]
     Sealed { environment: EnvironmentName },
-    /// The system has no such key, or it does not open.
+    /// The system key is missing or cannot be decrypted.
     #[error("version {version} of the system key is missing or cannot be decrypted")]
     NoSystemKey { version: u32 },
-    /// The bytes are not those that the state names.
+    /// The payload does not match the digest in the state.
     #[error("the stored value does not match its checksum: this copy is damaged")]
     Digest,
 }
 
 impl BarrierError {
-    /// Whether the stored bytes are wrong, rather than a key that is missing or not to be used.
+    /// Whether the stored value is corrupt, as opposed to a key being unavailable.
     pub fn is_damage(&self) -> bool {
         matches!(self, BarrierError::Value(_) | BarrierError::Digest)
     }
@@ -116,7 +116,7 @@ impl Barrier {
         &*self.entropy
     }
 
-    /// The version of the root key that new snapshots and new keys come under.
+    /// The root key version that encrypts new snapshots and wraps new keys.
     pub fn root_version(&self) -> u32 {
         self.cache.read().root
     }
@@ -126,33 +126,33 @@ impl Barrier {
         self.keyring.read().versions().count()
     }
 
-    /// The key of snapshots under a version of the root key, which every node of the cluster opens.
+    /// Derives the cluster-wide snapshot key for a root key version.
     pub(crate) fn snapshot_key(&self, root: u32) -> Option<Key> {
         self.keyring.read().snapshot_key(root, &self.cluster)
     }
 
-    /// What the cluster signs its snapshots with; it never rotates.
+    /// The cluster's snapshot signing key, which never rotates.
     pub fn signer(&self) -> Signer {
         self.keyring.read().snapshot_signer(&self.cluster)
     }
 
-    /// What shows another node that this one holds the ring.
+    /// Answers a challenge, to prove that this node holds the keyring.
     pub(crate) fn prove_membership(&self, challenge: &[u8; CHALLENGE_BYTES]) -> Vec<u8> {
         self.keyring.read().prove_membership(&self.cluster, challenge)
     }
 
-    /// Makes sure that another node holds the ring, too.
+    /// Verifies another node's proof that it holds the keyring.
     pub(crate) fn check_membership(&self, challenge: &[u8; CHALLENGE_BYTES], proof: &[u8]) -> Result<u32, InvalidProof> {
         self.keyring.read().check_membership(&self.cluster, challenge, proof)
     }
 
-    /// Other versions of the root key are held from now on.
+    /// Replaces the keyring after its root key versions have changed.
     pub(crate) fn replace_keyring(&self, keyring: Keyring) {
         *self.keyring.write() = keyring;
     }
 
-    /// Takes over what a state says about keys, before that state is shown to anybody: keys of sealed environments and of versions
-    /// that were retired leave the memory here.
+    /// Updates the keys from a state, before that state is published. Evicts the keys of sealed environments and retired versions
+    /// from memory.
     pub(crate) fn sync_keys(&self, state: &State) {
         let mut cache = self.cache.write();
         if state.is_initialized() {
@@ -177,20 +177,20 @@ impl Barrier {
             }
             match self.open_system_key(version, wrapped) {
                 Ok(key) => drop(cache.system.insert(version, Arc::new(key))),
-                // While the log is replayed, a root key from before may be gone already; and the state may be ahead of the seal file.
-                // What needs the key says so until then.
+                // During log replay an old root key may already be gone, and the state may be ahead of the seal file. Meanwhile,
+                // operations that need this key fail.
                 Err(error) => tracing::warn!(version, %error, "the system key cannot be decrypted yet"),
             }
         }
     }
 
-    /// The hash by which the state knows a token.
+    /// Returns the keyed hash under which a token is stored.
     pub fn token_hash(&self, text: &str) -> TokenHash {
         self.tokens.keyed_hash(text.as_bytes())
     }
 
-    /// The hash by which the state knows a secret id of the machine with this role id. Two machines may have the same where people chose
-    /// them; random ones are told apart by themselves.
+    /// Returns the keyed hash under which a machine's secret id is stored. Custom secret ids may repeat across machines, so they
+    /// are hashed with the role id. Generated ones are unique.
     pub fn secret_id_hash(&self, role_id: &[u8; 16], text: &str) -> TokenHash {
         if text.starts_with(SECRET_ID_PREFIX) {
             return self.token_hash(text);
@@ -198,7 +198,8 @@ impl Barrier {
         self.token_hash(&zeroize::Zeroizing::new(format!("{} {text}", storage_crypto::hex::encode(role_id))))
     }
 
-    /// Tells a repeated request from another one under the same id; says nothing to whoever lacks the key.
+    /// Returns a keyed hash that distinguishes a retry from a different request with the same id. It reveals nothing without the
+    /// key.
     pub fn fingerprint(&self, request: &[u8]) -> u64 {
         let hash = self.fingerprints.keyed_hash(request);
         hash.iter().take(8).fold(0, |sum, byte| sum << 8 | u64::from(*byte))
@@ -209,7 +210,7 @@ impl Barrier {
         self.keyring.read().lookup().derive("holdfast/v1/scan-export", &[self.cluster.as_slice(), export].concat())
     }
 
-    /// The same for one value in every environment; says nothing of the value to whoever lacks the key.
+    /// Returns a keyed hash of a value that is the same in every environment. It reveals nothing without the key.
     fn reuse_fingerprint(&self, plaintext: &[u8]) -> [u8; 16] {
         let hash = self.reuse.keyed_hash(plaintext);
         std::array::from_fn(|at| hash[at])
@@ -220,13 +221,13 @@ impl Barrier {
         crate::credentials::fingerprints(plaintext, structured, &|part| self.reuse_fingerprint(part))
     }
 
-    /// Seals a plaintext for an environment, by its newest key.
+    /// Encrypts a plaintext with an environment's newest key.
     pub fn seal(&self, environment: &EnvironmentMetadata, plaintext: &[u8], structured: bool) -> Result<Sealed, BarrierError> {
         let version = environment.newest_key();
         let key = self.key(environment, version)?;
         let sealed = SealedValue::seal(&key, version, &self.scope(environment.id), plaintext, self.entropy());
         let payload = Payload { wrapped_key: sealed.wrapped_key.into(), ciphertext: sealed.ciphertext.into() };
-        // Sizes are bounded at the door, far below what the field holds.
+        // The API limits sizes to far less than `u32::MAX`.
         let size = u32::try_from(plaintext.len()).unwrap_or(u32::MAX);
         let sealed = Sealed::new(sealed.key_version, sealed.value_id, size, structured, payload);
         let reuse = if self.cache.read().parses_values {
@@ -237,7 +238,7 @@ impl Barrier {
         Ok(Sealed { reuse, ..sealed })
     }
 
-    /// Opens a stored value, after checking that it is the one that the state names.
+    /// Decrypts a stored value, after checking it against the state.
     pub fn open(
         &self,
         environment: &EnvironmentMetadata,
@@ -247,7 +248,7 @@ impl Barrier {
         self.open_with(environment, clearance.seal(), payload, |version| self.key(environment, version))
     }
 
-    /// As [`open`](Sealing::open), for a value out of a snapshot: its key may be one that the cluster has retired, and does not stay.
+    /// Like [`open`](Self::open), for a value from a snapshot. Its key may be retired, and is not cached.
     pub fn open_uncached(
         &self,
         environment: &EnvironmentMetadata,
@@ -287,7 +288,7 @@ impl Barrier {
         }
         let key = Arc::new(self.unwrap_key(environment, version)?);
         let mut cache = self.cache.write();
-        // It may have been sealed since it was looked at: then the key may be used for this once, and not stay.
+        // If the environment was sealed since the check above, use the key this once without caching it.
         if !cache.sealed.contains(&environment.id) {
             cache.unwrapped.insert((environment.id, version), key.clone());
         }
@@ -307,12 +308,12 @@ impl Barrier {
         unwrap_environment_key(root, &self.scope(environment.id), &wrapped).map_err(key_error)
     }
 
-    /// Opens every environment's key, so that a wrong root key is found at start and not at the first read.
+    /// Unwraps every environment's keys, so that a wrong root key is detected at startup and not at the first read.
     pub fn check(&self, view: &View) -> Result<(), BarrierError> {
         for environment in view.state.environments() {
             for (version, _) in &environment.metadata.keys {
                 match self.unwrap_key(&environment.metadata, *version) {
-                    // A snapshot may have met a key between two root keys; the log behind it wraps that key anew.
+                    // The snapshot may date from a root key rotation. Later log entries rewrap this key.
                     Err(error @ BarrierError::NoRoot { .. }) => {
                         tracing::warn!(%error, "an environment key cannot be decrypted yet")
                     }
@@ -323,7 +324,7 @@ impl Barrier {
         Ok(())
     }
 
-    /// As [`check`](Sealing::check), where a key that does not open yet never will: before a state is restored.
+    /// Like [`check`](Self::check), but a missing root key is an error too. Used before a state is restored.
     pub(crate) fn check_all(&self, view: &View) -> Result<(), BarrierError> {
         view.state.environments().try_for_each(|environment| {
             let metadata = &environment.metadata;
@@ -336,8 +337,8 @@ impl Barrier {
     }
 }
 
-/// The version of the environment's key that wraps a value's data key. Where it is a newer one than the state named, the value was
-/// rewrapped since: the same value under the same id, and the cipher says whether it is.
+/// Returns the version of the environment key that wraps a value's data key. If it is newer than the state says, the value has
+/// been rewrapped since, and authenticated decryption verifies it instead of the digest.
 fn payload_key_version(seal: &SealRef, payload: &Payload) -> Result<u32, BarrierError> {
     if payload.digest(seal.key_version, &seal.value_id) == seal.digest {
         return Ok(seal.key_version);
@@ -346,7 +347,7 @@ fn payload_key_version(seal: &SealRef, payload: &Payload) -> Result<u32, Barrier
     if version == seal.key_version { Err(BarrierError::Digest) } else { Ok(version) }
 }
 
-/// The text of a new token.
+/// Generates a token.
 pub fn new_token(entropy: &dyn Entropy) -> zeroize::Zeroizing<String> {
     new_credential(TOKEN_PREFIX, entropy)
 }

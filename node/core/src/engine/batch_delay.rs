@@ -1,42 +1,42 @@
-//! Whether a batch waits for callers who were answered just now.
+//! Decides whether to delay a batch for callers that have just received their replies.
 //!
-//! A batch costs all nodes together as much as a dozen decisions do, however many it holds. Where many callers ask again and again, those who
-//! were answered are back in a moment. So a batch waits until it holds half of all callers, though no longer than the last one took. The other
-//! half is answered while it is under way, and no processor stands still. One caller, or a few, never make a batch wait.
+//! A batch costs the cluster as much as a dozen decisions, whatever its size. When many callers send requests in a loop, they
+//! return right after each reply. So a batch waits until it holds half of all callers, but no longer than the previous batch
+//! took. The other half gets its replies while the batch is in flight, so no CPU is idle. A few callers never delay a batch.
 
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Minimum callers who have yet to come back for a batch to wait for them.
+/// A batch waits only if at least this many callers are expected to return.
 const EXPECTED_MIN: usize = 8;
 /// Maximum time that a batch waits.
 const WAIT_MAX: Duration = Duration::from_millis(4);
 
-/// Callers who ask again and again.
+/// Estimates how many callers are about to send another request.
 #[derive(Debug, Default)]
 pub(crate) struct BatchDelay {
-    /// Callers of the batch that was answered last who have not asked again.
+    /// Callers of the last completed batch that have not sent another request.
     last: usize,
-    /// The same for the batch before it, whose callers may still be reading their answers. Nobody waits for callers who were answered earlier.
+    /// The same for the previous batch, whose callers may still be reading their replies. Older batches are ignored.
     previous: usize,
     /// Until when the next batch waits for them.
     until: Option<Instant>,
 }
 
 impl BatchDelay {
-    /// The callers of a batch were answered now: how many there were, and how long the batch took.
+    /// Records that a batch has completed, with its number of callers and its duration.
     pub(crate) fn record_batch(&mut self, callers: usize, took: Duration) {
         (self.previous, self.last) = (self.last, callers);
         self.until = Some(Instant::now() + took.min(WAIT_MAX));
     }
 
-    /// A caller asks. He counts as one of those who were answered, whoever he is.
+    /// Records a request. Any request is assumed to come from a returning caller.
     pub(crate) fn record_request(&mut self) {
         let expected = if self.previous > 0 { &mut self.previous } else { &mut self.last };
         *expected = expected.saturating_sub(1);
     }
 
-    /// Until when a batch that holds so many decisions waits for more. `None`: it is due now.
+    /// Returns until when a batch of `decisions` should wait for more, or `None` if it is due now.
     pub(crate) fn deadline(&mut self, decisions: usize) -> Option<Instant> {
         let expected = self.previous + self.last;
         if expected < EXPECTED_MIN || decisions >= expected {
@@ -44,7 +44,7 @@ impl BatchDelay {
         }
         let until = self.until.filter(|until| Instant::now() < *until);
         if until.is_none() {
-            // Whoever has not come back by now has nothing more to ask.
+            // Callers that have not returned by now are assumed to be done.
             (self.previous, self.last) = (0, 0);
         }
         until

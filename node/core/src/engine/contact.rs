@@ -1,4 +1,4 @@
-//! Whether this node still hears its cluster. One that does not tells its callers so at once, and they go on to another node.
+//! Tracks whether this node is in contact with its cluster. An isolated node fails requests at once, so that clients fail over.
 
 use raft::{Replica, Role};
 use std::sync::Arc;
@@ -6,29 +6,30 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A silence that no election takes: of those, callers are to notice nothing.
+/// The shortest silence that means lost contact. It exceeds an election, which callers should not notice.
 const SILENCE_MIN: Duration = Duration::from_secs(2);
-/// An election takes the leader's lease, a wait that is as long at most, and the votes. So many of the longest election timeouts are more.
+/// An election takes the leader's lease, a wait of at most the same length, and the vote. This many maximum election timeouts
+/// exceed that.
 const ELECTION_TIMEOUTS: u32 = 3;
-/// How often a node that hears nobody looks whether it does again.
+/// How often an isolated node checks whether contact is back.
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// What a node knows of it.
+/// Whether this node is in contact with its cluster.
 #[derive(Default)]
 pub struct Contact {
     is_lost: AtomicBool,
 }
 
 impl Contact {
-    /// Whether nobody who leads was heard for longer than an election takes.
+    /// Whether there has been no contact with a leader for longer than an election takes.
     pub fn is_lost(&self) -> bool {
         self.is_lost.load(Ordering::Relaxed)
     }
 
-    /// Keeps it current until replication ends.
+    /// Keeps the flag current until replication stops.
     pub async fn monitor(self: Arc<Self>, replica: Replica) {
         let silence_max = SILENCE_MIN.max(replica.config().election_max * ELECTION_TIMEOUTS);
-        // A node that has just started has time to hear of a leader.
+        // A node that has just started gets the full timeout to find a leader.
         let (mut role, mut last_contact) = (replica.watch_role(), Instant::now());
         while !matches!(*role.borrow_and_update(), Role::Stopped { .. }) {
             let silence = tokio::time::timeout(SILENCE_MIN, replica.since_last_contact()).await.ok().flatten();
@@ -41,7 +42,7 @@ impl Contact {
                 break;
             }
         }
-        // What is wrong then, replication itself says.
+        // Once replication has stopped, it reports the error itself.
         self.is_lost.store(false, Ordering::Relaxed);
     }
 }

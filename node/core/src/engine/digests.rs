@@ -1,4 +1,5 @@
-//! What a node remembers of the digests of its state, to compare with what most members had. Who compares, and when: `repair/consistency.rs`.
+//! Keeps a node's recent state digests, for comparison with the majority's. `repair/consistency.rs` schedules the consistency
+//! checks.
 
 use super::divergence::DivergenceMarker;
 use node_domain::Batch;
@@ -13,15 +14,15 @@ use std::time::Duration;
 use storage::Disk;
 use tokio::sync::watch;
 
-/// Batches whose digests are remembered: far more than are folded between a check being made and being folded.
+/// Number of batches whose digests are kept: far more than are applied between starting a check and applying its record.
 const HISTORY_MAX: usize = 16_384;
-/// How long a node that is asked for a digest waits until it has come to that record.
+/// How long a digest request waits for this node to apply the requested record.
 pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The digest of a state.
 pub type Digest = [u8; 32];
 
-/// What one node remembers of its own digests, and what came of comparing them.
+/// A node's recent state digests, and the result of comparing them.
 pub struct Digests {
     history: Mutex<VecDeque<(Revision, Digest)>>,
     newest: watch::Sender<Revision>,
@@ -36,10 +37,10 @@ impl Digests {
         Digests { history: Mutex::default(), newest, agreed, disk, data }
     }
 
-    /// Remembers the digest after a batch.
+    /// Records the digest after a batch.
     pub fn record(&self, revision: Revision, digest: Digest) {
         let mut history = self.history.lock();
-        // A batch without records leaves both where they were.
+        // A batch without records changes neither the revision nor the digest.
         if history.back().is_some_and(|(last, _)| *last == revision) {
             return;
         }
@@ -51,35 +52,35 @@ impl Digests {
         self.newest.send_replace(revision);
     }
 
-    /// The state was replaced: what is remembered was of another one.
+    /// Clears the history, after the state was replaced.
     pub fn clear(&self) {
         self.history.lock().clear();
     }
 
-    /// The digest after a record, where it is remembered.
+    /// Returns the digest at a revision, if it is in the history.
     pub fn at(&self, revision: Revision) -> Option<Digest> {
         let history = self.history.lock();
         let at = history.binary_search_by_key(&revision, |(revision, _)| *revision).ok()?;
         Some(history[at].1)
     }
 
-    /// As [`at`](Digests::at), for a record that may have yet to be folded.
+    /// Like [`at`](Digests::at), but waits briefly for the revision to be applied.
     pub(crate) async fn wait_for(&self, revision: Revision) -> Option<Digest> {
         let mut newest = self.newest.subscribe();
         let reached = newest.wait_for(|newest| *newest >= revision);
-        // Whoever is too late is not counted.
+        // A node that lags too far reports no digest.
         let _ = tokio::time::timeout(CATCH_UP_TIMEOUT, reached).await;
         self.at(revision)
     }
 
-    /// Compares what the batch of log entry `index` says of the past with what is remembered of it.
+    /// Compares the digests recorded in the batch at log `index` with the local history.
     ///
     /// # Errors
-    /// When the state has come apart; the directory is marked then.
+    /// If the state has diverged. The data directory is then marked.
     pub fn compare(&self, index: u64, batch: &Batch) -> Result<(), String> {
         for event in batch.decisions.iter().flat_map(|decision| &decision.events) {
             let Event::Repair(RepairEvent::StateChecked { revision, digest }) = event else { continue };
-            // Nothing is remembered where the node started, or took a snapshot, after that record.
+            // There is no digest if the node started, or installed a snapshot, after that record.
             let Some(own) = self.at(*revision) else { continue };
             if own != *digest {
                 let why = format!(
@@ -97,17 +98,17 @@ impl Digests {
         Ok(())
     }
 
-    /// Whether the state here has come apart from the others'.
+    /// Whether this node is marked as diverged.
     pub fn has_diverged(&self) -> bool {
         DivergenceMarker::read(&*self.disk, &self.data).is_ok_and(|mark| mark.is_some())
     }
 
-    /// Told of each record at which this state was found to agree with the others'.
+    /// Watches the last revision at which this state matched the majority's.
     pub(crate) fn watch_agreed(&self) -> watch::Receiver<Revision> {
         self.agreed.subscribe()
     }
 
-    /// Takes the mark away.
+    /// Removes the divergence marker.
     pub(crate) async fn clear_marker(&self) -> Result<(), String> {
         if !self.has_diverged() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The mark beside a state that is not to be believed, because it had come apart from the others'.
+//! Marks a node whose state has diverged from the other members'.
 
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -8,31 +8,31 @@ use storage::disk::{read_all, replace};
 
 const FILE: &str = "came-apart.json";
 const BYTES_MAX: u64 = 1 << 16;
-/// How often a node takes another member's state; when it comes apart once more, it stays out.
+/// How often a diverged node may copy another member's state. If it diverges once more, it stays out of the cluster.
 const ATTEMPTS_MAX: u32 = 3;
 
-/// What is known of it.
+/// The contents of the divergence marker file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DivergenceMarker {
     pub why: String,
-    /// The entry of the log at which it was noticed: a state that is taken instead reaches it.
+    /// The log index at which the divergence was detected. A replacement state must include it.
     pub index: u64,
-    /// How often the state has come apart since it was last found to agree.
+    /// How often the state has diverged since it last passed a consistency check.
     pub(crate) times: u32,
 }
 
 impl DivergenceMarker {
-    /// The mark in a node's directory, if there is one.
+    /// Reads the marker from a node's data directory, if there is one.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// On an I/O error.
     pub fn read(disk: &dyn Disk, data: &Path) -> io::Result<Option<DivergenceMarker>> {
         let path = data.join(FILE);
         if !disk.exists(&path)? {
             return Ok(None);
         }
         let bytes = read_all(&*disk.open(&path)?, BYTES_MAX)?;
-        // A mark that does not read is a mark all the same.
+        // A corrupt marker still marks the node as diverged.
         let fallback = |_| DivergenceMarker {
             why: "the marker file of an earlier consistency check cannot be read".to_owned(),
             index: 0,
@@ -41,29 +41,29 @@ impl DivergenceMarker {
         Ok(Some(serde_json::from_slice(&bytes).unwrap_or_else(fallback)))
     }
 
-    /// Marks the directory, once more.
+    /// Writes the marker and increments its count.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// On an I/O error.
     pub fn mark(disk: &dyn Disk, data: &Path, index: u64, why: &str) -> io::Result<()> {
         let before = DivergenceMarker::read(disk, data)?.map_or(0, |before| before.times);
         let mark = DivergenceMarker { why: why.to_owned(), index, times: before + 1 };
         replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(&mark)?)
     }
 
-    /// Takes the mark away.
+    /// Removes the marker.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// On an I/O error.
     pub fn clear(disk: &dyn Disk, data: &Path) -> io::Result<()> {
         disk.remove(&data.join(FILE))?;
         disk.sync_dir(data)
     }
 
-    /// Whether another state may be taken once more.
+    /// Checks that the node may copy another member's state again.
     ///
     /// # Errors
-    /// In words, when that was done often enough.
+    /// If all attempts are used up.
     pub(crate) fn check_attempts(&self) -> Result<(), String> {
         if self.times <= ATTEMPTS_MAX {
             return Ok(());
@@ -76,7 +76,6 @@ impl DivergenceMarker {
         ))
     }
 
-    /// Whether this is the last time.
     pub(crate) fn is_last_attempt(&self) -> bool {
         self.times >= ATTEMPTS_MAX
     }

@@ -1,4 +1,5 @@
-//! What each node does with committed batches: fold them into the state, chain their leaves into the journal, publish.
+//! Applies committed batches on each node: folds them into the state, appends their leaves to the journal, and publishes the
+//! view.
 
 use crate::engine::applied_state::AppliedState;
 use crate::engine::digests::Digests;
@@ -29,11 +30,11 @@ use storage::injected_bugs;
 use storage::journal::{Block, Journal};
 use storage_crypto::sealed::key_version;
 
-/// The machine behind raft.
+/// The Raft state machine.
 pub struct Fold {
     current: Mutex<View>,
     published: Arc<PublishedView>,
-    /// The rarest activity since the last published view.
+    /// The highest [`Activity`] level among the events applied since the last published view.
     unpublished: Mutex<Activity>,
     journal: Journal,
     values: Arc<Values>,
@@ -72,11 +73,11 @@ impl Fold {
         }
     }
 
-    /// Puts the bytes of a version back, which another member had, unless the version has gone meanwhile or has newer ones.
+    /// Restores a version's payload from another member, unless the version has since been removed or rewrapped.
     pub(crate) fn restore_payload(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
         let current = self.current.lock();
         let state = &current.state;
-        // Under the lock: a version that is destroyed now must not come back behind its destruction.
+        // Checked under the lock, so that a concurrently destroyed version is not brought back.
         if !can_restore(state, environment, key, &payload) {
             return;
         }
@@ -109,7 +110,7 @@ impl Fold {
         state.apply_batch(&folded).map_err(|error| ApplyError(error.to_string()))?;
         effects.remove_evicted(state);
         self.note_activity(&batch);
-        // An older build that came back just before the others had all been replaced: what follows it might misread.
+        // An older build may have rejoined just before the feature level was raised. It could misread the following records.
         check_level(&self.build, state.members().level()).map_err(ApplyError)?;
         self.digests.record(state.revision(), state.digest());
         if effects.keys_changed || state.members().level() != level {
@@ -138,7 +139,8 @@ impl Fold {
         *unpublished = events.map(Activity::from_event).fold(*unpublished, Ord::max);
     }
 
-    /// Chains the batch's leaves and hands them to the journal; one that is there already, from before a restart, must be the same.
+    /// Chains the batch's leaves and appends them to the journal. A replayed batch is not appended again; if it ends at the
+    /// journal's head, the hashes must match.
     fn chain_batch(&self, state: &State, before: Link, batch: &Batch) -> Result<Link, ApplyError> {
         let mut seq = batch.based_on.0;
         let mut chain = before;
@@ -166,15 +168,15 @@ impl Fold {
     }
 }
 
-/// Whether these bytes may be put back as the value of a version. They may not if it was destroyed, or if the state names a newer key than
-/// the one that wraps them: that one may be retired soon, and nothing would open them then.
+/// Whether `payload` may be restored as a version's value. Not if the version was destroyed, or if the state names a newer key
+/// than the one that wraps the payload: the older key may be retired soon, which would make it undecryptable.
 fn can_restore(state: &State, environment: &EnvironmentName, (secret, version): ValueKey, payload: &Payload) -> bool {
     let stored = state.stored_version(environment, secret, version);
     stored
         .is_some_and(|version| key_version(&payload.wrapped_key).is_ok_and(|payload_key| payload_key >= version.seal.key_version))
 }
 
-/// A batch as it was never decided: a test wants a node whose state comes apart.
+/// Alters a batch, so that a test can make this node's state diverge.
 fn inject_divergence(batch: &Batch) -> Cow<'_, Batch> {
     let mut altered = batch.clone();
     for event in altered.decisions.iter_mut().flat_map(|decision| &mut decision.events) {
@@ -187,18 +189,17 @@ fn inject_divergence(batch: &Batch) -> Cow<'_, Batch> {
     Cow::Owned(altered)
 }
 
-/// The bytes of one version.
+/// The payload of one secret version.
 type StoredValue = (EnvironmentName, ValueKey, Arc<Payload>);
 
-/// What a batch does besides changing the state: values to keep or to drop, and whether keys have to be read again.
+/// A batch's side effects: values to store or remove, and whether keys must be reloaded.
 #[derive(Default)]
 struct Effects {
     /// Records that change the state.
     changes: u64,
     added: Vec<StoredValue>,
-    /// The same values under another key; those that were added in the same batch among them.
+    /// Values rewrapped under another key, including ones added in the same batch.
     rewrapped: Vec<StoredValue>,
-    /// Whether something about keys changed.
     keys_changed: bool,
     removed: Vec<(EnvironmentName, ValueKey)>,
     /// Secrets with new versions: the numbers that each had before, and the first new one.
@@ -224,7 +225,7 @@ impl Effects {
         self.added.is_empty() && self.rewrapped.is_empty() && self.removed.is_empty()
     }
 
-    /// New versions push out others, some of them perhaps of the same batch: `state` is the one after it and tells which are left.
+    /// Marks as removed the versions that new ones evicted, possibly from the same batch. `state` is the one after the batch.
     fn remove_evicted(&mut self, state: &State) {
         for (secret, (environment, before, first)) in std::mem::take(&mut self.grown) {
             let env = state.environment(&environment).ok();
@@ -292,7 +293,7 @@ impl Machine for Fold {
         let (journal, materializer) = (self.journal.clone(), self.materializer.clone());
         let (snapshots, values, published) = (self.snapshots.clone(), self.values.clone(), self.published.clone());
         Box::new(move || {
-            // After this the log may be purged, and journal and databases are all that is left of it.
+            // After this the log may be purged, and only the journal and the databases hold its contents.
             if !injected_bugs::is_active("journal-not-synced") {
                 journal.sync_blocking().map_err(io::Error::other)?;
             }

@@ -1,6 +1,6 @@
-//! Commands that a follower took, on their way to the leader: one standing stream, many commands in a message, many in flight.
+//! Streams commands from a follower to the leader: one long-lived stream, with batched messages and many commands in flight.
 //!
-//! The leader pays about a microsecond for each, whoever took it, so every node can serve reads.
+//! Each forwarded command costs the leader about a microsecond, so every node can serve reads.
 
 use crate::engine::PublishedView;
 use crate::engine::proposer::{Forwarded, Outcome, ReplyTo, Submission, Undecided};
@@ -27,11 +27,11 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-/// Commands in one message.
+/// Maximum commands in one message.
 const BUNDLE_MAX: usize = 256;
-/// With so many commands under way more are about to come, and one message waits until all callers that are ready have had their turn.
+/// With this many commands in flight more are likely to follow, so the sender yields to let ready callers join the message.
 const YIELD_PENDING_MIN: usize = 4;
-/// Bytes of commands in one message, beyond which it goes off.
+/// A message is sent once its contents reach this size.
 const BUNDLE_BYTES: usize = 1 << 20;
 /// The largest message: one command may carry a whole transaction.
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
@@ -39,7 +39,7 @@ const MESSAGE_BYTES_MAX: usize = 16 << 20;
 const QUEUE_MAX: usize = 8192;
 /// How long the leader may take to accept a stream.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// A leader that was cut off never answers, and by then its successor can be asked.
+/// A partitioned leader never responds. After this timeout, its successor can be queried.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
 
 const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX + BUNDLE_BYTES < MESSAGE_BYTES_MAX);
@@ -49,11 +49,11 @@ struct Outgoing {
     reply: oneshot::Sender<Outcome>,
 }
 
-/// The sending side: a stream to whoever leads.
+/// The sending side: keeps a stream to the current leader.
 pub struct LeaderClient {
     channels: PeerChannels,
     replica: Replica,
-    /// The stream to the node that led last.
+    /// The id, term and stream of the most recent leader.
     link: Mutex<Option<(u64, u64, mpsc::Sender<Outgoing>)>>,
 }
 
@@ -69,7 +69,7 @@ impl LeaderClient {
         let (reply, outcome) = oneshot::channel();
         let outgoing = Outgoing { command: codec::encode(Kind::Command, &(request, command)), reply };
         let sent = link.send(outgoing).await;
-        // Whoever waits for an outcome must not keep the stream to a former leader open.
+        // A caller that waits for its outcome must not keep the stream to a former leader open.
         drop(link);
         if sent.is_err() {
             return Err(Undecided::NotHappened(format!("the stream to node {} ended", leader.id)));
@@ -97,10 +97,10 @@ impl LeaderClient {
         let client =
             ForwardClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
-        // The task ends when the stream does, when another node leads, or when the last sender is gone: with this node.
+        // The task ends when the stream closes, the leader changes, or the last sender is dropped at shutdown.
         let (id, replica, mut role) = (leader.id, self.replica.clone(), self.replica.watch_role());
         let deposed = async move {
-            // Replication that ended leads nowhere either.
+            // An error means that replication has stopped, which also ends the stream.
             let _ = role.wait_for(|role| !follows(role, id)).await;
         };
         let on_commit = move |commit: &[u8]| replica.apply_commit_notice(id, commit);
@@ -114,9 +114,9 @@ fn follows(role: &Role, id: u64) -> bool {
     matches!(role, Role::Follower { leader: Some(leader) } | Role::Learner { leader: Some(leader) } if *leader == id)
 }
 
-/// Carries commands and outcomes over one stream until it breaks or its leader is `deposed`; then every command under way is unknown.
-/// A leader that was stopped or cut off answers nothing and closes nothing: without this its commands would wait for the connection to
-/// be found dead, while the next leader could answer them. `hear` is told what has committed.
+/// Exchanges commands and outcomes until the stream breaks or its leader is `deposed`; commands in flight then have an unknown
+/// outcome. A paused or partitioned leader neither replies nor closes the stream, so without `deposed` commands would wait for
+/// the connection to time out although a new leader could serve them. `on_commit` receives the leader's commit notices.
 async fn run_stream(
     mut client: ForwardClient<tonic::transport::Channel>,
     mut queue: mpsc::Receiver<Outgoing>,
@@ -141,7 +141,7 @@ async fn run_stream(
             () = &mut deposed => break,
             answer = inbound.message() => {
                 let Ok(Some(bundle)) = answer else { break };
-                // First: the callers wait until this node has applied their records.
+                // Commit notice first, because the callers wait until this node has applied their records.
                 on_commit(&bundle.committed);
                 for ForwardedOutcome { id, outcome } in bundle.outcomes {
                     let outcome = codec::decode(Kind::Outcome, &outcome).unwrap_or_else(|error| Err(Undecided::Unknown(error.to_string())));
@@ -163,7 +163,7 @@ async fn run_stream(
         }
     }
     queue.close();
-    // Dropping the pending senders tells those who wait that the outcome is unknown.
+    // Dropping the senders reports an unknown outcome to their callers.
     drop(pending);
     fail_queued(queue, "the stream to the leader ended").await;
 }
@@ -189,7 +189,7 @@ fn build_bundle(
     CommandBundle { commands, hears_commits: true }
 }
 
-/// Nothing of what still waits was sent.
+/// Closes the queue, and fails the commands in it as not applied: none of them was sent.
 async fn fail_queued(mut queue: mpsc::Receiver<Outgoing>, why: &str) {
     queue.close();
     while let Some(outgoing) = queue.recv().await {
@@ -197,14 +197,14 @@ async fn fail_queued(mut queue: mpsc::Receiver<Outgoing>, why: &str) {
     }
 }
 
-/// The receiving side, on the port for other nodes; only members are to reach it.
+/// The receiving side, on the peer port. Only members may reach it.
 pub struct ForwardService {
     proposer: mpsc::Sender<Submission>,
     published: Arc<PublishedView>,
     replica: Replica,
 }
 
-/// The service that takes forwarded commands to `desk`.
+/// Creates the service that passes forwarded commands to `proposer`.
 pub fn forward_service(
     proposer: mpsc::Sender<Submission>,
     published: Arc<PublishedView>,
@@ -241,7 +241,7 @@ async fn receive_commands(
     outcomes: mpsc::UnboundedSender<(u64, Outcome)>,
 ) {
     while let Ok(Some(bundle)) = bundles.message().await {
-        // The stream may be older than its removal.
+        // The peer may have been removed since it opened the stream.
         if published.view().state.members().is_excluded(peer) {
             return;
         }
@@ -261,7 +261,7 @@ async fn receive_commands(
     }
 }
 
-/// What `peer` forwards, where it may.
+/// Decodes a forwarded command, and checks that `peer` may send it.
 fn decode_command(peer: u64, command: &[u8]) -> Result<(RequestMeta, Command), String> {
     let (request, command) =
         codec::decode::<(RequestMeta, Command)>(Kind::Command, command).map_err(|error| error.to_string())?;
@@ -269,7 +269,8 @@ fn decode_command(peer: u64, command: &[u8]) -> Result<(RequestMeta, Command), S
     Ok((request, command))
 }
 
-/// A node says where a request came in, and what it knows of itself: both are its own.
+/// Checks that `peer` does not impersonate another node, in the request's source or in a status report, and forwards no
+/// leader-only command.
 fn check_sender(peer: u64, request: &RequestMeta, command: &Command) -> Result<(), String> {
     let subject = match command {
         Command::System(system) => match &**system {
@@ -278,11 +279,11 @@ fn check_sender(peer: u64, request: &RequestMeta, command: &Command) -> Result<(
             | SystemCommand::Keys(
                 KeysSystemCommand::NodeUnsealed { node, .. } | KeysSystemCommand::NodeSealedAlone { node, .. },
             ) => Some(*node),
-            // The node that leads sees them, and has nobody to forward it to.
+            // Only the leader issues these, and it never forwards.
             SystemCommand::Members(MembersSystemCommand::See { .. } | MembersSystemCommand::AutoPromote { .. }) => {
                 return Err("only the leader may update the member list".into());
             }
-            // It only records a read, which `connection check` needs on any node.
+            // `Disclose` only records a read, and `connection check` needs it on any node.
             SystemCommand::Rotation(rotation) if matches!(**rotation, RotationSystemCommand::Disclose { .. }) => None,
             SystemCommand::Rotation(_) => return Err("only the leader may run automatic rotations".into()),
             _ => None,
@@ -297,7 +298,7 @@ fn check_sender(peer: u64, request: &RequestMeta, command: &Command) -> Result<(
     Err(format!("node {peer} may not send commands in the name of another node"))
 }
 
-/// All outcomes that are ready go in one message, up to its bounds. `news` tells what has committed.
+/// Batches all ready outcomes into one message, up to its limits. `commit` returns the current commit notice.
 fn bundle_outcomes(
     outcomes: mpsc::UnboundedReceiver<(u64, Outcome)>,
     commit: impl Fn() -> Bytes + Send + 'static,
@@ -315,8 +316,8 @@ fn bundle_outcomes(
                 next = outcomes.try_recv().ok();
             }
         }
-        // A node that hears this news takes the leader for alive, and elects no other. So the news goes only with decisions, which a quorum has
-        // agreed to. It is read last, so that it covers the records of all these outcomes.
+        // A follower treats a commit notice as a heartbeat and starts no election. So it is sent only with decisions, which a
+        // quorum has agreed to. It is read last, so that it covers the records of all these outcomes.
         let committed = if is_decided { commit() } else { Bytes::new() };
         (!ready.is_empty()).then(|| (Ok(OutcomeBundle { outcomes: ready, committed }), (outcomes, commit)))
     })

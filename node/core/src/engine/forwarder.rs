@@ -1,7 +1,7 @@
-//! Brings a command to whoever leads, and its outcome back, until it is decided or its deadline has passed.
+//! Sends a command to the current leader, and retries until it is decided or its deadline has passed.
 //!
-//! A second try carries the same request id: the receipts in the state make writing exactly once. The opening of a wrapping has no receipt, so it is
-//! not tried again once it may have happened.
+//! A retry carries the same request id, so the receipts in the state make writes exactly-once. An unwrap has no receipt, so it is
+//! not retried once it may have been applied.
 
 use crate::engine::contact::Contact;
 use crate::engine::forward_stream::LeaderClient;
@@ -25,35 +25,35 @@ pub const NOT_JOINED: &str = "this node has no data and has not joined a cluster
     cluster is initialized by the first node of the kit";
 
 const RETRY: Backoff = Backoff::from_millis(5, 100);
-/// After failing for so long this node says so, although the caller would wait on: an election is over by then, and where this node
-/// alone is cut off another one can answer. Clients go on to it with the same request id.
+/// How long this node retries before it reports failure, even if the deadline is later. An election is over by then, and if only
+/// this node is partitioned, clients fail over to another one with the same request id.
 pub const RETRY_TIMEOUT: Duration = Duration::from_secs(1);
-/// The same for callers who know one address and have no request id, as most that speak HTTP: nobody but this node can bring what may
-/// have happened to its outcome.
+/// The retry timeout for callers with one address and no request id, like most HTTP clients. Only this node can resolve an
+/// unknown outcome for them.
 pub const SINGLE_ADDRESS_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a try that takes long looks whether this node still hears its cluster.
+/// How often a slow attempt checks that this node is still in contact with its cluster.
 const CONTACT_CHECK_EVERY: Duration = Duration::from_millis(500);
 
-/// A test loses the outcome of each opening, as a leader does that dies before it answers.
+/// Fault point that drops the outcome of each unwrap, as if the leader died before it replied.
 const UNWRAP_OUTCOME_LOST: &str = "conduit: the outcome of an opening is lost";
 
-/// Whether a command opens a wrapping. A second try would be refused as an interception.
+/// Whether a command unwraps a wrapping token. A retry would be refused as an interception.
 fn is_unwrap(command: &Command) -> bool {
     matches!(command, Command::Login(login) if matches!(**login, LoginCommand::Unwrap { .. }))
 }
 
-/// A command without an outcome at its deadline.
+/// Why a submitted command has no outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
-    /// Nothing happened.
+    /// The command was not applied.
     #[error("no leader answered in time: {0}")]
     Unavailable(String),
-    /// It may have happened: the same request id tells.
+    /// The command may have been applied. A retry with the same request id resolves that.
     #[error("the outcome is unknown: {0}; retry with the same request id")]
     Unknown(String),
 }
 
-/// The way to the leader.
+/// Routes commands to the leader, which may be this node.
 pub struct Forwarder {
     replica: Replica,
     published: Arc<PublishedView>,
@@ -77,7 +77,7 @@ impl Forwarder {
         &self.published
     }
 
-    /// Brings a command to its outcome, and waits until this node has applied it.
+    /// Submits a command, and waits until it is decided and this node has applied it.
     pub fn submit(
         &self,
         request: RequestMeta,
@@ -90,8 +90,8 @@ impl Forwarder {
         }
     }
 
-    /// As [`submit`](Conduit::submit), for a caller: where this node has lost its cluster, he is told so at once. Where no leader answers he
-    /// is told so after `patience`.
+    /// Like [`submit`](Self::submit), for a client request. Fails at once if this node has lost contact with its cluster, and
+    /// after `retry_timeout` if no leader responds.
     pub fn submit_for_caller(
         &self,
         request: RequestMeta,
@@ -99,7 +99,7 @@ impl Forwarder {
         (deadline, retry_timeout): (Instant, Duration),
     ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
-            // A bug that was put back is to be met.
+            // Failing fast would hide the planted bug from its test.
             if self.contact.is_lost() && !injected_bugs::is_active("lease-read") {
                 return Err(SubmitError::Unavailable(self.isolation_message()));
             }
@@ -113,7 +113,8 @@ impl Forwarder {
         async move { self.replica.read_barrier().await.is_ok() }
     }
 
-    /// As [`leader_is_current`](Conduit::leader_is_current), on any node. Hearing the leader is not enough: it may be in a minority too.
+    /// Like [`leader_is_current`](Self::leader_is_current), on any node. Contact with the leader is not enough: it may be in a
+    /// minority too.
     pub fn is_current(&self) -> impl Future<Output = bool> + Send {
         async move {
             let Some(leader) = self.replica.leader() else { return false };
@@ -125,7 +126,8 @@ impl Forwarder {
         }
     }
 
-    /// Waits until this node has heard from its cluster again, and has applied all that it then knew of. It writes no record.
+    /// Waits until this node has heard from its cluster again, and has applied every log entry that it knew of at that moment.
+    /// Writes no record.
     pub async fn catch_up(&self) {
         let (mut since, mut term) = (Instant::now(), self.replica.status().term);
         loop {
@@ -153,7 +155,7 @@ impl Forwarder {
         Ok((decided, view))
     }
 
-    /// As [`submit`](Conduit::submit), while this node leads: it is tried once, and never brought to another leader.
+    /// Like [`submit`](Self::submit), but tries once, on this node only. It never forwards to another leader.
     pub fn submit_local(
         &self,
         request: RequestMeta,
@@ -170,7 +172,8 @@ impl Forwarder {
         }
     }
 
-    /// Tries until there is an outcome, or none can be expected. With `contact` that ends as soon as this node has lost its cluster.
+    /// Retries until there is an outcome or none can be expected. With `contact`, gives up as soon as this node is cut off from
+    /// its cluster.
     async fn decide(
         &self,
         mut request: RequestMeta,
@@ -180,12 +183,12 @@ impl Forwarder {
     ) -> Result<Decided, SubmitError> {
         let is_isolated = || contact.is_some_and(Contact::is_lost);
         let mut backoff = RETRY;
-        // Once a try may have happened, no later failure takes that doubt away.
+        // Once an attempt may have been applied, the outcome stays unknown however later attempts fail.
         let mut unknown: Option<String> = None;
         let mut failing_since: Option<Instant> = None;
         let mut role = self.replica.watch_role();
         loop {
-            // What happens from here on is news; all that came before is not, or the wait below would never be one.
+            // Ignore earlier role changes, or the wait below would return at once.
             role.mark_unchanged();
             let last_error = match self.try_until(&request, &command, deadline, &is_isolated).await {
                 Some(Ok(decided)) if is_unwrap(&command) && decided.answer.is_ok() && fault::is_set(UNWRAP_OUTCOME_LOST) => {
@@ -198,7 +201,7 @@ impl Forwarder {
                     unknown = Some(why.clone());
                     why
                 }
-                // The try was cut off on its way.
+                // The deadline interrupted the attempt.
                 None => return Err(SubmitError::Unknown(unknown.unwrap_or_else(|| "no answer before the deadline".into()))),
             };
             if injected_bugs::is_active("retried-as-new") {
@@ -216,7 +219,7 @@ impl Forwarder {
             }
             let role_change = async {
                 if role.changed().await.is_err() {
-                    // Replication has ended: there will be none.
+                    // Replication has stopped, so the role will not change again.
                     std::future::pending::<()>().await;
                 }
             };
@@ -224,7 +227,7 @@ impl Forwarder {
         }
     }
 
-    /// What a node says that hears nobody who leads.
+    /// Returns the error message of a node that has no contact with a leader.
     fn isolation_message(&self) -> String {
         match self.replica.voters().len() {
             0 if raft::is_read_node(self.replica.id()) => "this read node has not joined its cluster yet; see its log".to_owned(),
@@ -235,7 +238,7 @@ impl Forwarder {
         }
     }
 
-    /// Tries once; none where the deadline comes first.
+    /// Makes one attempt. Returns `None` if the deadline passes first.
     async fn try_until(
         &self,
         request: &RequestMeta,
@@ -277,7 +280,7 @@ impl Forwarder {
         outcome.await.unwrap_or_else(|_| Err(Undecided::Unknown("the request handler stopped before it answered".into())))
     }
 
-    /// What a node would say that takes its leadership for granted: a bug that was put back.
+    /// A planted bug: serves a read without confirming that this node is still the leader.
     fn read_by_lease(&self, request: RequestMeta, command: Command) -> Outcome {
         let state = self.published.view().state.clone();
         let index = state.revision().0;

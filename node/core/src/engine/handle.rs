@@ -1,4 +1,4 @@
-//! What every part of a running node works with.
+//! The engine handle that all parts of a running node share.
 
 use super::backup_tracker::BackupTracker;
 use super::proposer::Decided;
@@ -10,7 +10,7 @@ use storage::journal::Journal;
 use storage::journal_index::JournalIndex;
 use tokio::time::Instant;
 
-/// The engine of one node: the way of a command to its committed record, and what has been recorded.
+/// The engine of one node: submits commands, and gives access to the committed state, values and journal.
 pub struct Engine {
     pub node_id: u64,
     pub forwarder: Forwarder,
@@ -27,10 +27,10 @@ impl Engine {
         self.forwarder.published().view()
     }
 
-    /// Has the cluster ask something of itself; `who` on this node does it, for the source of the record.
+    /// Submits a command on behalf of the cluster itself. `component` is named in the record's source.
     ///
     /// # Errors
-    /// When there is no outcome within `patience`.
+    /// If there is no outcome within `timeout`.
     pub async fn submit_system(
         &self,
         component: &str,
@@ -40,7 +40,8 @@ impl Engine {
         self.forwarder.submit(self.system_request(component), command, Instant::now() + timeout).await
     }
 
-    /// As [`submit_own`](Engine::submit_own), for what only the node that leads can know, and knows only while it does: it is tried once, here.
+    /// Like [`submit_system`](Engine::submit_system), but tries once, on this node. For commands that are valid only while this
+    /// node is the leader.
     pub async fn submit_local(
         &self,
         component: &str,

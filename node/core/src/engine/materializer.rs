@@ -1,9 +1,8 @@
-//! Writes the values of the applied state into sled, behind the commit path, in large batches.
+//! Writes the values of the applied state to sled in large batches, off the commit path.
 //!
-//! Values wait in memory until there are many, or for a while. Of secrets that are written again and again, most versions have been replaced by
-//! then and are never written; the others are written in the order in which they lie. Then the memory is freed that held them. The rest of the
-//! state is in memory and in snapshots, not in sled.
-//! Nothing here is on the way of an answer; what is lost in a crash is written again when the log is replayed.
+//! Values are buffered in memory up to a size or time limit. Most versions of frequently written secrets have been evicted by
+//! then and are never written; the others are written in storage order, and their memory is freed. The rest of the state is in
+//! memory and in snapshots, not in sled. No reply waits for these writes, and log replay restores what a crash loses.
 
 use crate::engine::stores::{DatabaseId, Stores, row};
 use crate::engine::values::{ValueKey, Values};
@@ -21,17 +20,17 @@ use storage::workers;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
 
-/// Batches that may wait; beyond it the fold waits for the disk.
+/// Maximum queued batches. When the queue is full, the fold waits for the disk.
 const QUEUE_MAX: usize = 8192;
 /// Maximum bytes of values that wait in memory.
 const BUFFER_BYTES_MAX: usize = 16 << 20;
 /// Estimated memory of a waiting value besides its bytes. A value that was removed takes only this.
 const ENTRY_BYTES: usize = 64;
-/// Pause between two looks into the queue: for more values, and for a snapshot that needs those that wait.
+/// How often the queue is polled for more values or a flush.
 const POLL_EVERY: Duration = Duration::from_millis(100);
-/// Maximum number of these pauses before the values that wait are written: five seconds in all.
+/// Maximum polls before buffered values are written: five seconds in total.
 const POLLS_MAX: u32 = 50;
-/// How long it waits before it tries a failed write again, and how often it tries.
+/// Delay before a failed write is retried.
 const RETRY: Duration = Duration::from_millis(200);
 const TRIES_MAX: u32 = 10;
 /// Requests take precedence over a background fill.
@@ -39,7 +38,7 @@ const FILL_NICENESS: i32 = 10;
 
 /// The values that one batch added and removed.
 pub struct ValueChanges {
-    /// The revision of the state after it.
+    /// The revision of the state after the batch.
     pub revision: u64,
     pub added: Vec<(EnvironmentName, ValueKey, Arc<Payload>)>,
     pub removed: Vec<(EnvironmentName, ValueKey)>,
@@ -48,17 +47,17 @@ pub struct ValueChanges {
 enum Work {
     Applied(Box<ValueChanges>),
     Flush(Flush),
-    /// Fill the databases with the staged values, which are those of this state.
+    /// Bulk-load the staged snapshot values into the databases, then flush to this target.
     Fill(FlushTarget),
 }
 
-/// Somebody waits until everything is durable.
+/// A request to make everything durable.
 struct Flush {
     target: Option<FlushTarget>,
     done: SyncSender<Result<(), MaterializedError>>,
 }
 
-/// How far a state has come, and the databases that it has.
+/// A state's revision and its databases.
 #[derive(Default)]
 struct FlushTarget {
     revision: u64,
@@ -71,19 +70,19 @@ impl FlushTarget {
         FlushTarget { revision: state.revision().0, databases: std::iter::once(DatabaseId::System).chain(environments).collect() }
     }
 
-    /// A flush may come with an older state than the last batch, and must not set the markers of the databases back. Only the empty state
-    /// does: the databases are about to be built anew.
+    /// A flush may carry an older state than the last batch, and must not move the databases' revision markers back. The
+    /// exception is the empty state, which resets them because the databases are about to be rebuilt.
     fn move_to(&mut self, target: FlushTarget) {
         let revision = if target.revision == 0 { 0 } else { self.revision.max(target.revision) };
         *self = FlushTarget { revision, ..target };
     }
 }
 
-/// The handle to the thread.
+/// The handle to the writer thread.
 pub struct Materializer {
     queue: Option<SyncSender<Work>>,
     thread: Option<std::thread::JoinHandle<()>>,
-    /// In a simulation there is no thread: whoever hands something over writes it.
+    /// A simulation has no thread, so the caller writes inline.
     inline: Option<Mutex<Writer>>,
     failure: watch::Receiver<Option<String>>,
 }
@@ -100,12 +99,12 @@ impl Materializer {
         Ok(Materializer { queue: Some(queue), thread: Some(thread), inline: None, failure })
     }
 
-    /// Turns into the reason when the state cannot be written any more; the node has to stop then.
+    /// Watches for a permanent write failure, after which the node must stop.
     pub fn watch_failure(&self) -> watch::Receiver<Option<String>> {
         self.failure.clone()
     }
 
-    /// Hands over what a batch changed; waits when the disk is far behind.
+    /// Queues a batch's changes. Blocks if the disk is far behind.
     pub fn enqueue(&self, changes: ValueChanges) {
         if let Some(inline) = &self.inline {
             let mut buffer = WriteBuffer::default();
@@ -130,19 +129,20 @@ impl Materializer {
         }
     }
 
-    /// Writes everything up to `state`, moves every marker to it, and makes it durable. Blocking. Records that change nothing move the
-    /// state on without being handed over: without this the databases would seem to be behind the snapshot, and be rebuilt at the start.
+    /// Writes everything up to `state`, moves every revision marker to it, and syncs. Blocking. Records that change no value
+    /// advance the state without being queued, so otherwise the databases would seem to lag the snapshot, and be rebuilt at
+    /// startup.
     pub(crate) fn flush_to(&self, state: &State) -> std::io::Result<()> {
         self.flush_all(Some(FlushTarget::from_state(state)))
     }
 
-    /// Starts to fill the databases with the staged values of `state`. Later changes and flushes queue behind it, so it overwrites none of
-    /// them, and no marker moves before it ends. It must directly follow a flush.
+    /// Starts loading the staged snapshot values of `state` into the databases. Later changes and flushes queue behind the load,
+    /// so it cannot overwrite them, and no revision marker moves until it is done. Must be called directly after a flush.
     pub(crate) fn fill_in_background(&self, state: &State) -> std::io::Result<()> {
         self.queue.as_ref().ok_or_else(stopped)?.send(Work::Fill(FlushTarget::from_state(state))).map_err(|_| stopped())
     }
 
-    /// Writes everything handed over so far and makes it durable. Blocking.
+    /// Writes everything queued so far and makes it durable. Blocking.
     pub fn flush(&self) -> std::io::Result<()> {
         self.flush_all(None)
     }
@@ -186,7 +186,7 @@ struct WriteBuffer {
     revision: u64,
     /// `None` where the value was removed.
     payloads: BTreeMap<EnvironmentName, BTreeMap<ValueKey, Option<Arc<Payload>>>>,
-    /// Memory that they take.
+    /// Estimated memory use.
     bytes: usize,
 }
 
@@ -236,7 +236,7 @@ impl Writer {
     }
 
     fn fill(&mut self, target: FlushTarget) -> Result<(), MaterializedError> {
-        // A thread cannot raise its priority again.
+        // The fill runs on a new thread, because a thread that has lowered its priority cannot raise it again.
         let fill = || {
             workers::lower_priority(FILL_NICENESS);
             self.stores.fill()
@@ -261,8 +261,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Makes everything durable. With a `reach`, it first moves every marker to the newest state. Only a snapshot needs that, and it reopens
-    /// all closed databases.
+    /// Makes everything durable. With a `target`, it first moves every revision marker to the newest state. Only a snapshot needs
+    /// that, and it reopens all closed databases.
     fn flush(&mut self, target: Option<FlushTarget>) -> Result<(), MaterializedError> {
         if let Some(target) = target {
             if let Err(error) = self.stores.remove_others(&target.databases, target.revision) {
@@ -294,14 +294,15 @@ impl Writer {
         Ok(())
     }
 
-    /// sled does not recover from an error while it is open. The node stops; at its next start the log brings back what is missing.
+    /// Reports a permanent failure: sled does not recover from an error while it is open. The node stops, and replays the log at
+    /// its next start.
     fn give_up(&self, error: &MaterializedError, flush: Option<Flush>, work: &Receiver<Work>) {
         let reason = self.fail(error);
         let refuse = |flush: Flush| {
             drop(flush.done.send(Err(MaterializedError::Unusable { path: self.stores.directory(), why: reason.clone() })))
         };
         flush.into_iter().for_each(refuse);
-        // Nobody may wait for this thread for ever: what still comes is in the log.
+        // Keep draining, so that no sender blocks forever. The dropped changes are in the log.
         while let Ok(item) = work.recv() {
             if let Work::Flush(flush) = item {
                 refuse(flush);
@@ -318,7 +319,7 @@ impl Writer {
     }
 }
 
-/// Waits for `work`. `None` if no thread could be started.
+/// Runs `work` on a new thread and waits for its result. Returns `None` if no thread could be started.
 fn on_new_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().name("materializer".into()).spawn_scoped(scope, work).ok()?;
@@ -326,7 +327,7 @@ fn on_new_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     })
 }
 
-/// Takes what comes, until there is much, or for a while, or up to a flush: whoever flushes waits.
+/// Buffers queued changes up to the size or time limit, or until a flush arrives, whose caller is waiting.
 fn buffer_changes(first: Work, work: &Receiver<Work>, buffer: &mut WriteBuffer) -> Option<Flush> {
     let mut polls = 0;
     let mut next = Ok(first);
@@ -335,7 +336,7 @@ fn buffer_changes(first: Work, work: &Receiver<Work>, buffer: &mut WriteBuffer) 
             Ok(Work::Applied(changes)) => buffer.push(*changes),
             Ok(Work::Flush(flush)) => return Some(flush),
             Ok(Work::Fill(_)) => unreachable!("a fill follows a flush, and nothing is applied between them"),
-            // Asleep, so that no batch has to wake this thread.
+            // Polls instead of blocking, so that no batch has to wake this thread.
             Err(TryRecvError::Empty) if polls < POLLS_MAX => {
                 polls += 1;
                 std::thread::sleep(POLL_EVERY);
@@ -349,7 +350,7 @@ fn buffer_changes(first: Work, work: &Receiver<Work>, buffer: &mut WriteBuffer) 
     }
 }
 
-/// The row of a value.
+/// Returns the row operation that stores a value, or removes it for `None`.
 pub(crate) fn row_of_value(key: ValueKey, payload: Option<&Payload>) -> RowOp {
     RowOp { key: row::payload(key), value: payload.map(|payload| codec::encode(Kind::Row, payload)) }
 }

@@ -1,7 +1,7 @@
-//! The engine: from a command to its committed records and back.
+//! The engine: turns commands into committed records and returns their outcomes.
 //!
-//! [`Conduit`] takes a command on any node and brings it to the leader's [`proposer`], which decides and proposes; the
-//! [`fold::Fold`] applies what has committed on every node, feeds journal and [`materializer`], and publishes a [`View`].
+//! [`Forwarder`] accepts a command on any node and sends it to the leader's [`proposer`], which decides and proposes it. On every
+//! node, [`fold::Fold`] applies committed batches, feeds the journal and the [`materializer`], and publishes a [`View`].
 
 pub mod applied_state;
 pub(crate) mod backup_tracker;

@@ -1,15 +1,16 @@
 //! Copies the small values of a batch into one allocation.
 //!
-//! A value waits for sled for seconds. In blocks of its own, it would share the allocator's pages with the secrets that are created
-//! meanwhile, and leave holes there that cannot be returned to the kernel.
+//! A value is buffered for seconds before it is written to sled. Allocated separately, it would share the allocator's pages with
+//! the secrets created meanwhile, and leave holes that cannot be returned to the kernel.
 
 use bytes::Bytes;
 use node_domain::sealed::Payload;
 
-/// The state has few larger blocks. The bound also limits how much one waiting value keeps in memory of the others.
+/// Only parts up to this size are moved: the state has few larger allocations with which they could share pages. The bound also
+/// limits how much of the shared buffer one value keeps alive.
 const SMALL_BYTES_MAX: usize = 512;
 
-/// Their contents stay the same.
+/// Moves the small parts of `payloads` into one shared buffer, without changing their contents.
 pub(super) fn share_one_buffer<'a>(payloads: impl Iterator<Item = &'a mut Payload>) {
     let parts = payloads.flat_map(|payload| [&mut payload.wrapped_key, &mut payload.ciphertext]);
     let small: Vec<&mut Bytes> = parts.filter(|part| part.len() <= SMALL_BYTES_MAX).collect();

@@ -1,4 +1,4 @@
-//! Keeps archived records on the disk while they are counted.
+//! Prevents the archiver from removing journal segments from disk while a query counts their records.
 
 use std::time::Duration;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};

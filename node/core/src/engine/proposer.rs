@@ -1,8 +1,10 @@
-//! The leader's desk: decides commands one after the other on a head, gathers decisions into batches, answers when they commit.
+//! The leader's command loop: decides commands in order against the head (the committed state plus pending decisions), batches
+//! the decisions, and replies when they commit.
 //!
-//! Commit at once when idle; while batches are in flight the next one gathers (group commit), and joins them when it is full or due
-//! (`pipeline`). Among many callers, it waits a moment until half of them share it (`crowd`). The head is built after a read barrier in
-//! the leader's term and dropped on any doubt; batches that rest on a dropped head are refused by the machine, because their ground has moved.
+//! An idle leader proposes at once. While batches are in flight, the next one fills (group commit) until it is full or due
+//! (`pipeline`). With many callers, it waits briefly for half of them (`batch_delay`). The head is built after a read barrier in
+//! the leader's term, and dropped whenever it may be stale. The state machine rejects batches whose base revision no longer
+//! matches.
 
 mod pipeline;
 mod rebase;
@@ -31,30 +33,30 @@ use tokio_util::sync::CancellationToken;
 
 /// A batch with this many decisions does not wait for the one in flight.
 const FULL_DECISIONS: usize = 256;
-/// A batch is cut when it has grown to this; the largest command may come on top.
+/// A batch is full at this size. Its last decision may exceed it.
 const FULL_BYTES: usize = 1 << 20;
 
 const _: () = assert!(FULL_BYTES + node_domain::limits::DECISION_BYTES_MAX < raft::PAYLOAD_BYTES_MAX);
-/// Commands that may wait for the desk.
+/// Maximum commands queued for the proposer.
 pub const QUEUE_MAX: usize = 8192;
-/// How long the desk waits before it asks for a barrier again.
+/// Delay before a read barrier is retried.
 const BARRIER_RETRY: Duration = Duration::from_millis(20);
-/// How long a leader waits at most until it knows what the members' clocks say.
+/// How long a new leader waits for its clock to be compared with the members'.
 const CLOCK_WAIT_MAX: Duration = Duration::from_secs(3);
-/// A leader that no quorum has answered for so long tells those who wait that it does not know: another node may lead by now. Longer
-/// than an election takes, so that it never speaks too early. A longer election timeout replaces it.
+/// After this long without a quorum, a leader reports unknown outcomes, since another node may lead by now. It is longer than an
+/// election, so that it never fires early. A longer election timeout overrides it.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often it is looked for that.
+/// How often the leader checks for quorum loss.
 const QUORUM_CHECK_EVERY: Duration = Duration::from_millis(100);
 
-/// What became of a command whose records have committed.
+/// The result of a command whose records have committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decided {
-    /// Its last record.
+    /// The number of the request's last record.
     pub index: u64,
-    /// What the caller is told.
+    /// The reply for the caller.
     pub answer: Result<CommandReply, Rejection>,
-    /// Whether this node sent the command before, and never learned the outcome of that copy.
+    /// Whether this outcome belongs to a retry, after an earlier attempt by this node had an unknown outcome.
     #[serde(skip)]
     pub follows_lost_copy: bool,
 }
@@ -68,27 +70,27 @@ impl Decided {
 /// Why a command has no outcome here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Undecided {
-    /// It did not happen: ask the leader, or again.
+    /// Not applied. Retry, at the leader.
     NotHappened(String),
-    /// It may or may not have happened: ask again with the same request id.
+    /// Possibly applied. Retry with the same request id.
     Unknown(String),
 }
 
-/// What a submission is answered with.
+/// The result of a submission.
 pub type Outcome = Result<Decided, Undecided>;
 
 /// Where an outcome goes.
 pub(crate) enum ReplyTo {
-    /// To a request that this node took.
+    /// To a request that this node received.
     Local(oneshot::Sender<Outcome>),
     /// To another node.
     Peer(Forwarded),
 }
 
-/// What is known of a command that another node took.
+/// The reply route of a forwarded command.
 pub(crate) struct Forwarded {
     pub(crate) node: u64,
-    /// Whether the node hears with the outcome what has committed.
+    /// Whether the node accepts commit notices along with outcomes.
     pub(crate) accepts_commits: bool,
     /// The id that the node chose.
     pub(crate) id: u64,
@@ -105,14 +107,14 @@ impl ReplyTo {
 
     fn send(self, outcome: Outcome) {
         match self {
-            // The caller may have gone; the records stand all the same.
+            // The caller may have gone. The records stay committed.
             ReplyTo::Local(sender) => drop(sender.send(outcome)),
             ReplyTo::Peer(Forwarded { id, outcomes, .. }) => drop(outcomes.send((id, outcome))),
         }
     }
 }
 
-/// A command at the desk.
+/// A command queued for the proposer.
 pub struct Submission {
     pub request: RequestMeta,
     pub command: Command,
@@ -139,7 +141,7 @@ struct FinishedBatch {
     took: Duration,
 }
 
-/// The batch being gathered.
+/// The batch that is being filled.
 #[derive(Default)]
 struct OpenBatch {
     based_on: Revision,
@@ -155,8 +157,8 @@ impl OpenBatch {
         self.decisions.len() >= FULL_DECISIONS || self.bytes >= FULL_BYTES
     }
 
-    /// The batch as it goes into the log: one entry, or as many as it takes where the guess of its size was wrong. Each fits, for no
-    /// decision is larger than an entry.
+    /// Encodes the batch as one log entry, or splits it if the size estimate was too low. No single decision is larger than an
+    /// entry.
     fn into_payloads(self) -> Vec<(Bytes, Vec<PendingReply>)> {
         let OpenBatch { based_on, decisions, mut waiting, .. } = self;
         let batch = Batch { based_on, decisions };
@@ -175,14 +177,14 @@ impl OpenBatch {
     }
 }
 
-/// The desk of one node; it works while the node leads.
+/// Decides and proposes commands while this node is the leader.
 pub struct Proposer {
     replica: Replica,
     published: Arc<PublishedView>,
     clock: Arc<AgreedClock>,
-    /// The log's time, from the head on.
+    /// The log time, continued from the head.
     pace: Pace,
-    /// Since when it waits for the members' clocks.
+    /// When the leader began to wait for the clock comparison.
     clock_wait_since: Option<Instant>,
     head: Option<Head>,
     /// The term in which the head was built.
@@ -191,7 +193,7 @@ pub struct Proposer {
     open_batch: OpenBatch,
     delay: BatchDelay,
     pipeline: Pipeline,
-    /// Cancelled, and replaced, when the batches in flight will not be waited for any more.
+    /// Cancelled and replaced to stop waiting for the batches in flight.
     cancel: CancellationToken,
     awaited: AwaitedCommits,
 }
@@ -219,7 +221,7 @@ impl Proposer {
         }
     }
 
-    /// Works until the submissions end.
+    /// Runs until the submission channel closes or replication stops.
     pub async fn run(mut self, mut submissions: mpsc::Receiver<Submission>) {
         let mut role = self.replica.watch_role();
         let mut stalled = self.replica.watch_stalled();
@@ -255,7 +257,7 @@ impl Proposer {
                 submission = submissions.recv(), if !self.open_batch.is_full() => {
                     let Some(submission) = submission else { break };
                     self.decide(submission, leading);
-                    // Whatever else is there already joins the same batch.
+                    // Submissions that are already queued join the same batch.
                     while !self.open_batch.is_full() {
                         let Ok(submission) = submissions.try_recv() else { break };
                         self.decide(submission, leading);
@@ -269,9 +271,9 @@ impl Proposer {
         }
     }
 
-    /// A head at all that is committed. Without a quorum there is none, and submissions are sent away.
+    /// Builds the head from the committed state. Without a quorum there is no head, and submissions are refused.
     async fn build_head(&mut self) {
-        // A quorum answers, so the others' clocks are known soon: this node's may be years off.
+        // This node's clock may be years off. With a quorum, the others' clocks are known soon.
         let clock_wait_since = *self.clock_wait_since.get_or_insert_with(Instant::now);
         if !self.clock.is_compared() && clock_wait_since.elapsed() < CLOCK_WAIT_MAX {
             return tokio::time::sleep(BARRIER_RETRY).await;
@@ -294,7 +296,7 @@ impl Proposer {
     fn decide(&mut self, submission: Submission, leading: bool) {
         let Submission { request, command, reply } = submission;
         if reply.is_closed() {
-            // Whoever asked has gone, and asks again or not: a record of it would help nobody.
+            // The caller has gone and may retry, so a record would be of no use.
             return;
         }
         let Some(head) = self.head.as_mut().filter(|_| leading) else {
@@ -311,7 +313,8 @@ impl Proposer {
         let times = Times { log: self.pace.at_least(clock.as_stamp()), clock, retention };
         match head.decide_at(times, request, command) {
             Ok((decision, answer)) => {
-                // The caller is told the record of the request itself. Its batch is applied as a whole, so waiting for it is enough.
+                // The caller gets the number of the request's own record. Batches are applied atomically, so waiting for it is
+                // enough.
                 let index = head.revision().0 - decision.trailing_records();
                 self.open_batch.interest.is_change |= decision.events.iter().any(node_domain::Event::is_change);
                 if let ReplyTo::Peer(Forwarded { node, accepts_commits, .. }) = reply {
@@ -327,7 +330,7 @@ impl Proposer {
                 self.open_batch.decisions.push(decision);
             }
             Err(misfit) => {
-                // Decided on a state that it does not fit: a bug. Nothing of it was proposed; start from committed state again.
+                // A bug: the decision does not apply to the head. It was not proposed, so restart from the committed state.
                 tracing::error!(%misfit, "a decided change does not apply to the leader's current state");
                 reply.send(Err(Undecided::NotHappened(misfit.to_string())));
                 self.head = None;
@@ -335,7 +338,7 @@ impl Proposer {
         }
     }
 
-    /// Sends off the batch that was gathered, if it is due. Otherwise returns when it will be, unless it has to wait for a commit.
+    /// Proposes the open batch if it is due. Otherwise returns when it will be, unless it has to wait for a commit.
     fn propose_if_due(&mut self, in_flight: &mut Proposals) -> Option<Instant> {
         let decisions = self.open_batch.decisions.len();
         if decisions == 0 || !self.pipeline.has_capacity() {
@@ -357,7 +360,7 @@ impl Proposer {
         metrics::histogram!("holdfast_batch_decisions").record(waiting.len() as f64);
         self.pipeline.on_proposed(waiting.len(), payload.len());
         self.rebaser.on_proposed(payload.clone(), interest.is_change);
-        // Before it is proposed: it may be sent, and the news of its commit may come, right after.
+        // Register before proposing, because the batch may be sent and committed immediately.
         let awaited = self.awaited.expect_next(interest);
         let proposal =
             if keeps_old_head() { self.replica.propose(payload) } else { self.replica.propose_in_term(self.term, payload) };
@@ -376,7 +379,7 @@ impl Proposer {
         }));
     }
 
-    /// Tells those who wait where this node leads and nobody has followed for a while.
+    /// Fails the batches in flight if no quorum has acknowledged this leader for too long.
     fn check_quorum(&mut self) {
         let (voters, status) = (self.replica.voters(), self.replica.status());
         let silence_max = QUORUM_TIMEOUT.max(self.replica.config().election_max);
@@ -385,7 +388,7 @@ impl Proposer {
         }
     }
 
-    /// Whoever waits is told that the outcome is unknown: the batches may still commit, here or under another leader.
+    /// Reports an unknown outcome for the batches in flight: they may still commit, here or under another leader.
     fn fail_in_flight(&mut self) {
         self.head = None;
         std::mem::take(&mut self.cancel).cancel();
@@ -413,12 +416,12 @@ impl Proposer {
             Err(error) => Undecided::NotHappened(error.to_string()),
         };
         tracing::debug!(?undecided, count = waiting.len(), "a batch of requests was not committed");
-        // The head has decided what will never be: everything after it rests on nothing.
+        // The head contains decisions that may never commit, so later ones cannot build on it.
         self.head = None;
         waiting.into_iter().for_each(|waiting| waiting.reply.send(Err(undecided.clone())));
     }
 
-    /// Sends away what was gathered on a head that is gone.
+    /// Drops the head, and fails the open batch that was decided on it.
     fn abandon(&mut self, why: &str) {
         self.head = None;
         let open_batch = std::mem::take(&mut self.open_batch);
@@ -428,12 +431,12 @@ impl Proposer {
     }
 }
 
-/// Bugs that were put back: what was decided in an earlier term is taken for the ground of today.
+/// Planted bugs: a head from an earlier term stays in use.
 fn keeps_old_head() -> bool {
     injected_bugs::is_active("stale-head") || injected_bugs::is_active("late-batch-applied")
 }
 
-/// Answers before the commit, where a bug that does so was put back.
+/// Replies before the commit, if a planted bug that does so is enabled.
 fn planted_early_reply(reply: ReplyTo, index: u64, decision: &Decision, answer: &Result<CommandReply, Rejection>) -> ReplyTo {
     let is_read = matches!(answer, Ok(CommandReply::Readable(_)));
     let bug = if is_read { "reveal-before-record" } else { "answer-before-commit" };

@@ -1,5 +1,4 @@
-//! Holds plaintexts against the rules for values. What it says of a value is which rule it breaks and what that rule wants, never
-//! anything of the value.
+//! Checks plaintexts against value rules. A violation names the rule and its requirement, and never quotes the value.
 
 #[cfg_attr(not(feature = "json-schema"), path = "rules/no_schema.rs")]
 mod schema;
@@ -20,10 +19,10 @@ use zeroize::Zeroize;
 
 /// Memory that one compiled expression may take.
 const REGEX_BYTES_MAX: usize = 1 << 20;
-/// In a structured value the first of these that is there is what rules for texts are about; where none is, every text is.
+/// In a structured value, text rules apply to the first of these fields that is present, or to every string field if none is.
 pub const TEXT_FIELDS: [&str; 5] = ["password", "secret", "token", "key", "value"];
 
-/// Rules with their expressions and schemas compiled, for as long as no rule changes.
+/// Checks values, and caches compiled expressions and schemas until a rule changes.
 #[derive(Default)]
 pub struct RuleChecker {
     compiled: RwLock<Arc<Compiled>>,
@@ -37,12 +36,12 @@ struct Compiled {
 
 struct CompiledRule {
     rule: Arc<ValueRule>,
-    /// Broken expressions and schemas do not come into the state; one that does not compile here refuses everything.
+    /// Invalid expressions and schemas are never stored. One that fails to compile here rejects every value that it checks.
     regex: Option<Result<Regex, String>>,
     schema: Option<Result<Schema, String>>,
 }
 
-/// A value to be held against the rules.
+/// A value to check against the rules.
 pub struct Candidate<'a> {
     pub environment: &'a EnvironmentName,
     pub path: &'a SecretPath,
@@ -52,7 +51,7 @@ pub struct Candidate<'a> {
 }
 
 impl RuleChecker {
-    /// What the leader has to know: by which rules the value was checked, and which one it breaks.
+    /// Checks a value. The result tells the leader which revision of the rules was used, and which rule is violated, if any.
     pub fn check(&self, rules: &ValueRules, candidate: &Candidate<'_>) -> Option<Box<RuleCheck>> {
         if rules.is_empty() {
             return None;
@@ -82,7 +81,7 @@ impl RuleChecker {
     }
 }
 
-/// Whether expression and schema of a rule can be used at all: asked before the rule is put.
+/// Validates a rule's regular expression and schema before the rule is stored.
 pub fn check_rule(rule: &ValueRule) -> Result<(), Rejection> {
     for text in [&rule.regex, &rule.json_schema].into_iter().flatten() {
         if text.len() > limits::RULE_TEXT_BYTES_MAX {
@@ -96,13 +95,13 @@ pub fn check_rule(rule: &ValueRule) -> Result<(), Rejection> {
 }
 
 fn compile_regex(text: &str) -> Result<Regex, String> {
-    // What went wrong, without the expression: it stands in the last line of what the parser says, which quotes the rest.
+    // Keep only the last line of the parser's error, which has the cause. The other lines quote the expression.
     let unusable = |error: regex::Error| {
         let message = error.to_string();
         let why = message.lines().last().unwrap_or_default();
         format!("the regular expression cannot be used: {}", why.strip_prefix("error: ").unwrap_or(why))
     };
-    // By itself first: one that closes a bracket it did not open would get around what is put around it.
+    // Compile it alone first: an unbalanced `)` could escape the anchoring group.
     RegexBuilder::new(text).size_limit(REGEX_BYTES_MAX).build().map_err(unusable)?;
     // The whole text has to match; the engine takes time linear in it, whatever the expression.
     let whole = format!("^(?:{text})$");
@@ -111,7 +110,7 @@ fn compile_regex(text: &str) -> Result<Regex, String> {
     built.map_err(unusable)
 }
 
-/// What of one rule a value breaks; it need not be about the value.
+/// Returns how a value violates `rule`, regardless of the rule's scope.
 pub fn violation(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
     let (environment, path) = (EnvironmentName::parse("any").ok()?, SecretPath::parse("any").ok()?);
     let (regex, schema) = (rule.regex.as_deref().map(compile_regex), rule.json_schema.as_deref().map(Schema::compile));
@@ -200,7 +199,7 @@ fn is_symbol(character: char) -> bool {
     !character.is_alphanumeric() && !character.is_whitespace() && !character.is_control()
 }
 
-/// Overwrites the texts of a value before its memory is given back.
+/// Zeroizes the strings in a value before its memory is freed.
 fn wipe(value: &mut Value) {
     match value {
         Value::String(text) => text.zeroize(),

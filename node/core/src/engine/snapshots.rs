@@ -1,7 +1,7 @@
-//! Snapshots of one node: a directory of files, each a state with its sealed values at one index, and the way back.
+//! A node's local snapshots: a directory of files, each holding the state and its encrypted values at one log index.
 //!
-//! A file's records are the chain, then the [`Piece`]s of the state, then the sealed bytes of its versions, in the order in which the writer's
-//! databases hold them. Writing and reading hold a bounded number of records at a time.
+//! A file contains the chain hash, then the [`StateRow`]s, then the encrypted values in the order of the writer's databases.
+//! Writing and reading hold a bounded number of records at a time.
 
 mod idle;
 mod removals;
@@ -38,16 +38,16 @@ use storage_crypto::entropy::Entropy;
 use storage_crypto::key::Key;
 use storage_crypto::sealed::key_version;
 
-/// Snapshots kept beside the newest one, in case it does not verify.
+/// Number of snapshots kept: the newest, and a fallback in case it does not verify.
 const SNAPSHOTS_MAX: usize = 2;
 const EXTENSION: &str = "snapshot";
 const RECEIVED_EXTENSION: &str = "received";
-/// What a [`SnapshotWriter`] has not finished.
+/// Extension of a file that a [`SnapshotWriter`] has not finished.
 const PARTIAL_EXTENSION: &str = "partial";
-/// What did not verify: the newest one is kept for whoever wants to know why.
+/// Extension of a quarantined snapshot. The last one is kept for diagnosis.
 const DAMAGED_EXTENSION: &str = "damaged";
 
-/// A snapshot that is whole, as far as can be said without its key.
+/// A snapshot needs a root key version that this node lacks. The file may be intact.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "snapshot {} is sealed by version {version} of the root key, which this node's seal file does not hold: adopt the cluster's seal \
@@ -58,10 +58,10 @@ struct MissingRoot {
     version: u32,
 }
 
-/// Whether an error says that a file is not what was written; not so where this node lacks a key, or is of another release.
+/// Whether an error means that a file is corrupt, rather than that a key is missing or the format is another release's.
 pub(crate) fn is_damage(error: &io::Error) -> bool {
     let cause = error.get_ref();
-    // That the databases cannot be filled from it says nothing of the snapshot.
+    // A failure to fill the databases says nothing about the snapshot.
     if cause.is_some_and(|cause| cause.is::<MissingRoot>() || cause.is::<MaterializedError>()) {
         return false;
     }
@@ -113,7 +113,7 @@ impl Snapshots {
         Ok(snapshots)
     }
 
-    /// What this node's clock says.
+    /// Returns this node's clock time.
     pub fn now(&self) -> ClockTime {
         self.clock.now()
     }
@@ -122,7 +122,7 @@ impl Snapshots {
         self.disk.clone()
     }
 
-    /// Removes what a crash left half written, and nothing else: setting `backup.to` may name this directory, too.
+    /// Removes files that a crash left incomplete, and nothing else: `backup.to` may point to this directory too.
     fn remove_partial(&self) -> io::Result<()> {
         self.files()?.iter().filter(|path| is_half_written(path)).try_for_each(|path| self.disk.remove(path))
     }
@@ -141,15 +141,15 @@ impl Snapshots {
         Ok(files)
     }
 
-    /// The name of a snapshot: they sort by the revision of their state, whoever wrote them.
+    /// Returns the path of the snapshot at a revision.
     fn path_at(&self, revision: u64) -> PathBuf {
         path_at(&self.directory, revision)
     }
 
-    /// Writes a state with its values, once the databases have reached it; durable on return. Older snapshots than the kept ones go.
+    /// Flushes the databases, durably writes a state with its values, and prunes old snapshots.
     ///
-    /// `published` tells whether a value that is not there was destroyed since the state was captured, or lost. Fails with
-    /// [`io::ErrorKind::Interrupted`] where it has to be begun again from a newer state.
+    /// `published` tells whether a missing value was destroyed since the state was captured, or lost. Fails with
+    /// [`io::ErrorKind::Interrupted`] if the snapshot must be restarted from a newer state.
     pub fn write(
         &self,
         position: Vec<u8>,
@@ -158,14 +158,14 @@ impl Snapshots {
         values: &Values,
         published: &PublishedView,
     ) -> io::Result<PathBuf> {
-        // Nobody may say where the databases stand while they are filled from another snapshot.
+        // The databases' revision markers must not move while they are filled from another snapshot.
         let _guard = self.exclusive.lock();
         // The flush takes earlier removals out of the databases.
         let _recording = self.removals.record();
         materializer.flush_to(&applied.state)?;
         let path = self.path_at(applied.state.revision().0);
         let created_ms = self.clock.now().as_ms();
-        // The version of this state's own root key: every node that has come so far holds it.
+        // Use this state's root key version, which every node that has reached the state holds.
         let key_version = applied.state.keys().root();
         let key = self.key(&path, key_version)?;
         let header = SnapshotHeader {
@@ -204,9 +204,9 @@ impl Snapshots {
         Ok(path)
     }
 
-    /// Every value of an environment that was captured, but for those that were destroyed since.
+    /// Visits every value of a captured environment, except those destroyed since.
     ///
-    /// Fails with [`io::ErrorKind::Interrupted`] where the captured state is too old to open one of them.
+    /// Fails with [`io::ErrorKind::Interrupted`] if the captured state lacks the key of one of them.
     fn each_value(
         &self,
         captured: &Environment,
@@ -217,8 +217,8 @@ impl Snapshots {
         let name = &captured.metadata.name;
         let mut missing: HashSet<ValueKey> = HashSet::with_capacity(captured.secrets.len());
         missing.extend(captured.secrets.values().flat_map(|secret| values_of(secret)));
-        // A value that was destroyed since the state was captured may still be in the databases. It is left out: whoever restores the state
-        // and the log after it comes to its destruction as well.
+        // A value destroyed since the capture may still be in the databases. It is omitted, because replaying the log after this
+        // snapshot destroys it anyway.
         let exists = |key: ValueKey| published.view().state.holds_value(name, key.0, key.1);
         let mut visit = |key, payload: Payload| {
             check_key(&captured.metadata, &payload, published)?;
@@ -238,12 +238,12 @@ impl Snapshots {
         Ok(())
     }
 
-    /// The key of snapshots under a version of the root key, for whoever writes or reads one elsewhere.
+    /// Returns the snapshot key for a root key version, for snapshot files that other modules read or write.
     pub(crate) fn key_for(&self, path: &Path, version: u32) -> io::Result<Key> {
         self.key(path, version)
     }
 
-    /// The key of a snapshot, by the version of the root key that its header names: the version stands in what every chunk is bound to.
+    /// Returns a snapshot's key, from the root key version in its header. That version is part of every chunk's associated data.
     fn key(&self, path: &Path, version: u32) -> io::Result<Key> {
         let missing = || io::Error::other(MissingRoot { path: path.to_owned(), version });
         self.barrier.snapshot_key(version).ok_or_else(missing)
@@ -276,7 +276,7 @@ impl Snapshots {
         for path in self.list()? {
             match read_header(&*self.disk, &path) {
                 Ok(header) => return Ok(Some(StoredSnapshot { path, position: header.position })),
-                // Found again by whoever repairs; until then an older one serves.
+                // The repair task will find it too. Until then, an older snapshot is used.
                 Err(error) => tracing::error!(%error, "skipping a snapshot that cannot be used"),
             }
         }
@@ -293,7 +293,7 @@ impl Snapshots {
         self.verify_on(&*self.disk, path)
     }
 
-    /// As [`verify`](Snapshots::verify), by another way to the same disk, such as a slow one.
+    /// Like [`verify`](Snapshots::verify), through another handle to the same disk, such as a throttled one.
     pub(crate) fn verify_on(&self, disk: &dyn Disk, path: &Path) -> io::Result<Vec<u8>> {
         let reader = self.reader_on(disk, path)?;
         if reader.header().cluster != self.owner.cluster {
@@ -303,7 +303,7 @@ impl Snapshots {
         Ok(reader.header().position.clone())
     }
 
-    /// Takes a snapshot out of use and keeps it beside the others, the newest such file alone.
+    /// Quarantines a snapshot by renaming it. Only the last quarantined file is kept.
     pub(crate) fn quarantine(&self, path: &Path) -> io::Result<()> {
         for old in self.files()?.iter().filter(|path| path.extension().is_some_and(|extension| extension == DAMAGED_EXTENSION)) {
             self.disk.remove(old)?;
@@ -312,14 +312,14 @@ impl Snapshots {
         self.disk.sync_dir(&self.directory)
     }
 
-    /// Takes all snapshots out of use but the one of this revision: they hold a state that is not to be believed.
+    /// Quarantines all snapshots except the one at `revision`, because their state is not trusted.
     pub(crate) fn quarantine_others(&self, revision: u64) -> io::Result<()> {
         let trusted = self.path_at(revision);
         self.list()?.iter().filter(|path| **path != trusted).try_for_each(|path| self.quarantine(path))
     }
 }
 
-/// Refuses a value that has come under a newer key than the captured state has: nobody could open it with the snapshot alone.
+/// Rejects a value that was rewrapped with a newer key than the captured state has: the snapshot alone could not decrypt it.
 fn check_key(captured: &EnvironmentMetadata, payload: &Payload, published: &PublishedView) -> io::Result<()> {
     let newest = captured.newest_key();
     let Some(version) = key_version(&payload.wrapped_key).ok().filter(|version| *version > newest) else { return Ok(()) };
@@ -335,12 +335,12 @@ fn is_half_written(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == RECEIVED_EXTENSION || extension == PARTIAL_EXTENSION)
 }
 
-/// The name of the snapshot at a revision: they sort by it, whoever wrote them.
+/// Returns the path of the snapshot at a revision. File names sort by revision, on every node.
 pub(crate) fn path_at(directory: &Path, revision: u64) -> PathBuf {
     directory.join(format!("{revision:020}.{EXTENSION}"))
 }
 
-/// The complete snapshots in a directory of a node that does not run, newest first.
+/// Lists the complete snapshots in a stopped node's directory, newest first.
 pub(crate) fn list_in(disk: &dyn Disk, directory: &Path) -> io::Result<Vec<PathBuf>> {
     if !disk.exists(directory)? {
         return Ok(Vec::new());

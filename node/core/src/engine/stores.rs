@@ -22,11 +22,11 @@ use tokio::sync::watch;
 use crate::engine::values::ValueKey;
 use crate::fault;
 
-/// The system's database, among those of environments (whose names cannot start with a dot).
+/// The system database's name. It cannot collide, since environment names never start with a dot.
 const SYSTEM: &str = ".system";
-/// Stands beside the databases where one of them turned out to be unusable, and says why. It goes when they are built anew.
+/// Marker file that records why a database is unusable. A rebuild removes it.
 const UNUSABLE: &str = ".unusable";
-/// A database gets this name before it is removed, so that a crash leaves no half of it under its own.
+/// A database is renamed to this before removal, so that a crash leaves no partial database under its real name.
 const DELETED: &str = ".deleted";
 
 /// All databases of one node.
@@ -57,19 +57,19 @@ impl DatabaseId {
     }
 }
 
-/// Keys of rows: what they are about, before they are hashed.
+/// Row keys, before they are hashed.
 pub(crate) mod row {
     use super::ValueKey;
     use node_domain::ids::SecretId;
 
-    /// The table of values. Databases of earlier releases hold others as well, which nobody reads.
+    /// The table of values. Databases of earlier releases have other tables too, which are unused.
     pub(crate) const PAYLOADS: u8 = b'v';
 
     pub(crate) fn payload(key: ValueKey) -> Vec<u8> {
         [&[PAYLOADS][..], &key.0.0.to_be_bytes(), &key.1.to_be_bytes()].concat()
     }
 
-    /// What a row of the table of values is about.
+    /// Parses the key of a row in the table of values.
     pub(crate) fn value_key(row: &[u8]) -> Option<ValueKey> {
         let (secret, version) = row.strip_prefix(&[PAYLOADS])?.split_first_chunk()?;
         Some((SecretId(u64::from_be_bytes(*secret)), u64::from_be_bytes(version.try_into().ok()?)))
@@ -94,7 +94,7 @@ impl Stores {
         Stores { cache, ..self }
     }
 
-    /// The sealed bytes of one version, from the environment's database.
+    /// Reads a version's encrypted payload from the environment's database.
     pub fn payload(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Option<Payload>, MaterializedError> {
         let Some(mut row) = self.value_row(environment, key)? else { return Ok(None) };
         if fault::is_damaged_row(&row::payload(key))
@@ -117,12 +117,12 @@ impl Stores {
         self.check_result(&database, database.get(&row::payload(key)))
     }
 
-    /// Where they are.
+    /// The directory that contains the databases.
     pub fn directory(&self) -> PathBuf {
         self.directory.clone()
     }
 
-    /// Writes rows of one database and moves its marker.
+    /// Writes rows to one database and sets its revision marker.
     pub fn write(&self, id: &DatabaseId, rows: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
         rows.iter().for_each(|row| fault::row_written(&row.key));
         let database = self.database(id)?;
@@ -135,7 +135,7 @@ impl Stores {
         *self.staged.write() = Some(values);
     }
 
-    /// Moves the staged values into the databases; durable on return. Markers are still at the beginning.
+    /// Durably moves the staged values into the databases. The revision markers stay at zero.
     pub(crate) fn fill(&self) -> Result<(), MaterializedError> {
         let Some(staged) = self.staged.read().clone() else { return Ok(()) };
         let mut loader = BulkLoader::new(&self.directory)?;
@@ -153,8 +153,7 @@ impl Stores {
         Ok(())
     }
 
-    /// Every sealed value of an environment that opens, in the order in which they lie: each page is read once. What does not open is
-    /// passed over.
+    /// Visits every readable payload of an environment in storage order, so that each page is read once. Skips corrupt rows.
     pub(crate) fn each_payload(
         &self,
         environment: &EnvironmentName,
@@ -181,22 +180,22 @@ impl Stores {
         databases.iter().try_for_each(|database| self.check_result(database, database.make_durable()).map(drop))
     }
 
-    /// Turns into the reason when a database has turned out to be unusable: the node has to start again then, and builds them anew.
+    /// Watches for a database becoming unusable. The node must then restart, which rebuilds the databases.
     pub fn watch_unusable(&self) -> watch::Receiver<Option<String>> {
         self.unusable.subscribe()
     }
 
-    /// Whether one has: see [`watch_lost`](Stores::watch_lost).
+    /// Whether a database has become unusable. See [`watch_unusable`](Stores::watch_unusable).
     pub fn is_unusable(&self) -> bool {
         self.unusable.borrow().is_some()
     }
 
-    /// What a database answered. One can open well, with a marker that is well, and be damaged deeper down; sled does so after a power
-    /// cut. Until it is built anew, every start would end in the same way.
+    /// Passes on a database's result, and marks the databases for a rebuild if it is unusable. After a power loss, sled can open
+    /// with a valid marker and still be corrupt. Without a rebuild, every start would fail in the same way.
     fn check_result<T>(&self, database: &Arc<Database>, result: Result<T, MaterializedError>) -> Result<T, MaterializedError> {
         if let Err(error @ MaterializedError::Unusable { .. }) = &result {
             let open = self.open.read();
-            // One that is on its way out says nothing of those that come.
+            // Ignore errors from a database that is already being replaced.
             if open.values().any(|other| Arc::ptr_eq(other, database)) && !self.is_unusable() {
                 tracing::error!(%error, "rebuilding the state database");
                 if let Err(unmarked) = self.mark_unusable(&error.to_string()) {
@@ -224,8 +223,7 @@ impl Stores {
         self.database(&DatabaseId::Environment(environment.clone()))
     }
 
-    /// The database, opened or made. One that cannot be opened is moved aside and started anew: everything in it is rebuilt from
-    /// snapshot and log.
+    /// Returns a database, opening or creating it on first use.
     fn database(&self, id: &DatabaseId) -> Result<Arc<Database>, MaterializedError> {
         let name = id.name();
         if let Some(database) = self.open.read().get(name) {
@@ -246,14 +244,14 @@ impl Stores {
         Database::open(&self.directory.join(name), &self.key, self.owner, name, options)
     }
 
-    /// Whether every database of these homes is there, and stands at `revision` or later, and none was found to be unusable.
+    /// Whether all these databases are at `revision` or later, and none is marked unusable.
     pub fn have_reached(&self, ids: &[DatabaseId], revision: u64) -> bool {
         !self.directory.join(UNUSABLE).exists()
             && ids.iter().all(|id| self.database(id).is_ok_and(|database| database.marker() >= Some(revision)))
     }
 
-    /// Removes the databases of deleted environments. `homes` are those that exist at `revision`; the database of an environment that
-    /// was created since has a later marker, or none. One that is being read is left for the next call.
+    /// Removes the databases of deleted environments. `ids` are those that exist at `revision`; the database of an environment
+    /// that was created since has a later marker, or none. One that is being read is left for the next call.
     pub(crate) fn remove_others(&self, ids: &[DatabaseId], revision: u64) -> io::Result<()> {
         let mut open = self.open.write();
         let is_deleted = |name: &String, database: &mut Arc<Database>| {
@@ -273,10 +271,10 @@ impl Stores {
         Ok(())
     }
 
-    /// Closes all databases and moves their directory aside: they are about to be rebuilt.
+    /// Closes and deletes all databases, before a rebuild.
     pub(crate) fn reset(&self) -> io::Result<()> {
         *self.staged.write() = None;
-        // Held to the end: nobody may open a database in a directory that is on its way out.
+        // Hold the lock throughout, so that no database is opened in a directory that is being removed.
         let mut open = self.open.write();
         open.clear();
         if !self.directory.exists() {

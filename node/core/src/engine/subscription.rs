@@ -4,7 +4,7 @@ use node_domain::Event;
 use std::time::Duration;
 use tokio::sync::watch::{self, error::RecvError};
 
-/// What applied records were about, from the most frequent to the rarest.
+/// The kind of an applied record, from the most frequent to the rarest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Activity {
     #[default]
@@ -31,7 +31,8 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// `revision` changes with every record, and `urgent` after it for those that must not wait.
+    /// `revision` changes with every record. `urgent` changes right after `revision`, but only for records that must be reported
+    /// at once.
     pub fn new(revision: watch::Receiver<u64>, urgent: watch::Receiver<u64>, delay: Duration) -> Subscription {
         Subscription { revision, urgent, delay }
     }

@@ -1,4 +1,7 @@
-//! The gate in front of every effect outside the cluster: databases, stores, audit streams, alerts and backups.
+//! Guards side effects outside the cluster: on databases, stores, audit streams, alerts and backups.
+//!
+//! Only the live timeline may cause them. A timeline is the history of one epoch: a cluster's run since its creation, restore or
+//! recovery.
 
 use super::{Engine, PublishedView};
 use node_domain::recovery::TimelineRole;
@@ -29,7 +32,7 @@ impl PublishedView {
             return Err(NotLive::Superseded(*successor));
         }
         let view = self.view();
-        // Until then, a test copy looks like the cluster that it was copied from.
+        // Until the first record of its epoch is applied, a test copy looks like the cluster that it was copied from.
         if view.state.epoch() != view.state.recovery().started_epoch() {
             return Err(NotLive::Starting);
         }
@@ -44,14 +47,14 @@ impl PublishedView {
         }
     }
 
-    /// Closes the gate for good.
+    /// Permanently disables external side effects, because epoch `successor` has superseded this one.
     pub(crate) fn supersede(&self, successor: u32) {
         self.successor.get_or_init(|| successor);
     }
 }
 
 impl Engine {
-    /// See [`Published::check_live`].
+    /// See [`PublishedView::check_live`].
     pub fn check_live(&self) -> Result<(), NotLive> {
         self.forwarder.published().check_live()
     }

@@ -1,4 +1,4 @@
-//! Sealed values by secret and version: those not yet in sled, a bounded cache of those that were read, and sled behind both.
+//! Looks up encrypted values by secret and version: in the pending writes, in a bounded read cache, and in sled.
 
 use crate::engine::stores::Stores;
 use moka::sync::Cache;
@@ -12,13 +12,13 @@ use storage::materialized::MaterializedError;
 
 /// Memory of a cached value besides its bytes: its `Payload`, the counters of its two buffers, and the cache's entry and queue node.
 const ENTRY_BYTES: usize = 448;
-/// Capacity that the table of waiting values keeps when it is empty.
+/// Capacity that the map of pending values keeps when it is empty.
 const PENDING_CAPACITY: usize = 16_384;
 
-/// Which value.
+/// Identifies a value by secret id and version.
 pub type ValueKey = (SecretId, u64);
 
-/// What a database holds of a version.
+/// The result of looking up a version on disk.
 pub(crate) enum Row {
     /// It has yet to be written.
     Pending,
@@ -26,7 +26,7 @@ pub(crate) enum Row {
     Present(Payload),
 }
 
-/// All sealed values of the applied state.
+/// All encrypted values of the applied state.
 pub struct Values {
     /// Applied and not yet in sled; the materializer takes them out.
     pending: RwLock<HashMap<ValueKey, Arc<Payload>>>,
@@ -45,13 +45,12 @@ impl Values {
         Values { pending: RwLock::default(), cache, rewraps: AtomicU64::new(0), stores }
     }
 
-    /// A version was applied.
+    /// Adds the value of a newly applied version.
     pub fn insert(&self, key: ValueKey, payload: Arc<Payload>) {
         self.pending.write().insert(key, payload);
     }
 
-    /// A version that was there already has other bytes: the same value, rewrapped. Whoever is reading the old ones from the disk
-    /// right now does not keep them.
+    /// Replaces the payload of an existing version, as after a rewrap. A concurrent disk read does not cache the old one.
     pub(crate) fn replace(&self, key: ValueKey, payload: Arc<Payload>) {
         let mut pending = self.pending.write();
         pending.insert(key, payload);
@@ -59,10 +58,10 @@ impl Values {
         self.cache.invalidate(&key);
     }
 
-    /// Versions are in sled now, with these bytes; one that was rewrapped meanwhile still waits.
+    /// Drops the pending entries that are now in sled. One that was replaced meanwhile stays pending.
     pub fn mark_stored<'a>(&self, written: impl IntoIterator<Item = (ValueKey, &'a Arc<Payload>)>) {
         for (key, payload) in written {
-            // Taken for each by itself: whoever applies or reads must not wait for all of them.
+            // Lock per value, so that the fold and readers do not wait for the whole loop.
             let mut pending = self.pending.write();
             if pending.get(&key).is_some_and(|current| Arc::ptr_eq(current, payload)) {
                 pending.remove(&key);
@@ -72,25 +71,25 @@ impl Values {
         self.pending.write().shrink_to(PENDING_CAPACITY);
     }
 
-    /// Forgets what is cached of a version that does not open: what is on the disk may be newer.
+    /// Evicts a version that failed to decrypt from the cache. The copy on disk may be newer.
     pub fn evict(&self, key: ValueKey) {
         self.cache.invalidate(&key);
     }
 
-    /// A version was destroyed or is kept no longer.
+    /// Removes the value of a version that was destroyed or is no longer retained.
     pub fn remove(&self, key: ValueKey) {
-        // A value is in one of the two: forgetting it in the cache costs more.
+        // A value is either pending or cached, and invalidating the cache costs more.
         if self.pending.write().remove(&key).is_none() {
             self.cache.invalidate(&key);
         }
     }
 
-    /// The sealed bytes of a version, if they are in memory.
+    /// Returns a version's payload if it is in memory.
     pub fn find_in_memory(&self, key: ValueKey) -> Option<Arc<Payload>> {
         self.cache.get(&key).or_else(|| self.pending.read().get(&key).cloned())
     }
 
-    /// The sealed bytes of a version; `None` when it was destroyed meanwhile. May read the disk.
+    /// Returns a version's payload, or `None` if it was destroyed meanwhile. May read the disk.
     pub fn find(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Option<Arc<Payload>>, MaterializedError> {
         if let Some(payload) = self.find_in_memory(key) {
             return Ok(Some(payload));
@@ -99,7 +98,7 @@ impl Values {
         let rewraps = self.rewraps.load(Ordering::Relaxed);
         let payload = self.stores.payload(environment, key)?.map(Arc::new);
         if let Some(payload) = &payload {
-            // Held against `rewrapped`: bytes that were read before it must not come into the cache after it.
+            // The lock excludes `replace`: a payload read before a rewrap must not be cached after it.
             let pending = self.pending.read();
             if self.rewraps.load(Ordering::Relaxed) == rewraps && !pending.contains_key(&key) {
                 self.cache.insert(key, payload.clone());
@@ -108,7 +107,7 @@ impl Values {
         Ok(payload)
     }
 
-    /// As [`find`](Values::find), without a place in the cache: for snapshots, which read everything once.
+    /// Like [`find`](Values::find), but does not fill the cache. For snapshots, which read everything once.
     pub fn find_uncached(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Option<Arc<Payload>>, MaterializedError> {
         if let Some(payload) = self.find_in_memory(key) {
             return Ok(Some(payload));
@@ -116,7 +115,7 @@ impl Values {
         Ok(self.stores.payload(environment, key)?.map(Arc::new))
     }
 
-    /// What lies on the disk of a version, whatever is in memory.
+    /// Reads a version from disk, bypassing the cache.
     pub(crate) fn find_on_disk(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Row, MaterializedError> {
         if self.pending.read().contains_key(&key) {
             return Ok(Row::Pending);
@@ -139,7 +138,7 @@ impl Values {
         self.cache.weighted_size()
     }
 
-    /// Forgets everything: the state was replaced.
+    /// Drops all values in memory, after the state was replaced.
     pub fn clear(&self) {
         self.pending.write().clear();
         self.cache.invalidate_all();

@@ -1,4 +1,4 @@
-//! What readers see: the applied state, published after each run of applied entries.
+//! The applied state as readers see it, published after each run of applied entries.
 
 use super::subscription::{Activity, Subscription};
 use arc_swap::ArcSwap;
@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// A watch must read past the records of reads before it gets to a write, so few of them may pile up.
+/// Kept short, because a watch has to scan all accumulated read records before it reaches the next write.
 const READS_DELAY: Duration = Duration::from_millis(50);
 const READS_AND_WRITES_DELAY: Duration = Duration::from_secs(1);
 
@@ -21,7 +21,7 @@ pub struct View {
     pub chain: Link,
 }
 
-/// The newest view, and the way to wait for a newer one.
+/// Holds the newest view, and notifies subscribers of newer ones.
 #[derive(Debug)]
 pub struct PublishedView {
     view: ArcSwap<View>,
@@ -49,7 +49,8 @@ impl PublishedView {
         self.publish_after(Activity::Other, view);
     }
 
-    /// `activity` is the rarest among the records since the previous view.
+    /// Publishes a view. `activity` is the highest level among the records since the previous view, and selects which subscribers
+    /// are woken at once.
     pub(super) fn publish_after(&self, activity: Activity, view: View) {
         let revision = view.state.revision().0;
         self.view.store(Arc::new(view));
@@ -62,22 +63,22 @@ impl PublishedView {
         }
     }
 
-    /// For a task that acts on everything but reads of secrets.
+    /// Subscribes to records, delaying only reads of secrets.
     pub fn follow_writes(&self) -> Subscription {
         Subscription::new(self.watch(), self.writes.subscribe(), READS_DELAY)
     }
 
-    /// For a task that acts on everything but reads and new versions of secrets.
+    /// Subscribes to records, delaying reads and new versions of secrets.
     pub fn follow_control(&self) -> Subscription {
         Subscription::new(self.watch(), self.control.subscribe(), READS_AND_WRITES_DELAY)
     }
 
-    /// The newest published revision, as it moves: with every request.
+    /// Watches the newest published revision, which changes with every request.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.revision.subscribe()
     }
 
-    /// The first view at or after `revision`.
+    /// Waits for a view at or after `revision`.
     pub async fn wait_for(&self, revision: u64) -> Arc<View> {
         let view = self.view();
         if view.state.revision().0 >= revision {

@@ -1,10 +1,11 @@
 //! Forced promotion of the standbys, without a quorum.
 //!
-//! The standby that the operator calls surveys all members and makes a [`plan`]. It orders the most advanced standby to restart and take
-//! over, and the others to copy that one's new snapshot and restart with it. `restore::promotion` rewrites the data directories.
+//! The standby that the operator calls surveys all members (requests a status report from each) and makes a [`plan`]. It orders
+//! the most advanced standby to restart and take over, and the others to copy that standby's new snapshot and restart with it.
+//! `restore::promotion` rewrites the data directories.
 //!
-//! Orders are kept in memory only, and each rewrite is atomic. So after a crash a node is wholly in the old epoch or the new one, and the next
-//! survey shows what is left to do.
+//! Orders are kept in memory only, and each rewrite is atomic. So after a crash a node is wholly in the old epoch or the new one,
+//! and the next survey shows what is left to do.
 
 mod plan;
 mod service;
@@ -49,9 +50,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why the node must restart.
 pub enum Restart {
-    /// It starts the new epoch from its own data, of which it has applied at least this state.
+    /// The node starts the new epoch from its own data, of which it has applied at least this state.
     TakeOver(PromotionOrder, Box<AppliedState>),
-    /// It has copied a snapshot of the new epoch, which began after this record.
+    /// The node has copied a snapshot of the new epoch, which began after record `fork_revision`.
     Follow { fork_revision: u64 },
 }
 
@@ -87,13 +88,14 @@ impl Promoter {
         self.disk.clone()
     }
 
-    /// Asks all members, and decides what a promotion has to do. It changes nothing.
+    /// Surveys all members and plans the promotion. It changes nothing.
     pub async fn plan(&self, without: &[u64]) -> Result<Plan, String> {
         let members: Vec<u64> = self.replica.members().into_keys().filter(|id| !raft::is_read_node(*id)).collect();
         let silent_at = Instant::now() + LEADER_SILENCE;
         let mut survey = self.survey(&members).await;
         if survey.unreachable_leader().is_some() {
-            // The leader may have failed a moment before the survey, which has then waited for its answer.
+            // The leader may have failed just before the survey, so that members still report recent contact with it. Wait, and
+            // query them again.
             sleep_until(silent_at).await;
             let answered: Vec<u64> = survey.reports.iter().map(|report| report.node_id).collect();
             survey.reports = self.reports(&answered).await;
@@ -101,12 +103,13 @@ impl Promoter {
         survey.plan(self.replica.id(), without)
     }
 
-    /// Gives the orders of a plan. The node that takes over is last, so that the others know why it stops answering.
+    /// Sends the orders of a plan. The node that takes over is last, so that the others know why it stops responding.
     pub async fn execute(&self, plan: &Plan, by: String) -> Result<(), String> {
         let order = PromotionOrder { by, ..plan.order.clone() };
         let followers = plan.recipients.iter().filter(|id| **id != order.node_id);
         join_all(followers.map(|id| self.send(*id, order.clone()))).await.into_iter().collect::<Result<(), String>>()?;
-        // It may stop before its answer has left. The progress shows whether the order has arrived.
+        // The node that takes over may restart before it responds, so an error is not fatal. Later reports show whether the order
+        // arrived.
         if plan.recipients.contains(&order.node_id)
             && let Err(why) = self.send(order.node_id, order).await
         {
@@ -115,12 +118,12 @@ impl Promoter {
         Ok(())
     }
 
-    /// The reports of those of these members that answer.
+    /// Returns the reports of the `nodes` that respond.
     pub async fn reports(&self, nodes: &[u64]) -> Vec<SurveyResponse> {
         self.survey(nodes).await.reports
     }
 
-    /// Works on this node's order, and returns when that needs a restart.
+    /// Processes this node's order, and returns when it requires a restart.
     pub async fn restart(&self) -> Restart {
         let mut orders = self.order.subscribe();
         loop {
@@ -153,7 +156,7 @@ impl Promoter {
         self.order.send_replace(None);
     }
 
-    /// Joins a live successor that counts on this node's vote.
+    /// Orders this node to follow a live successor epoch that lists it as a voter.
     pub(crate) fn join(&self, successor: &Succession) {
         if self.order.borrow().is_none() {
             let (voters, after_epoch) = (successor.promoted.clone(), successor.epoch.saturating_sub(1));
@@ -162,7 +165,7 @@ impl Promoter {
         }
     }
 
-    /// Passes a signed succession record on to the members that answer within `patience`. They may not reach the successor.
+    /// Relays a signed succession record to the members, waiting at most `wait`. They may be unable to reach the successor.
     pub(crate) async fn announce(&self, record: Vec<u8>, wait: Duration) {
         let request = &AnnounceSuccessionRequest { record: record.into() };
         let clients =
@@ -247,14 +250,15 @@ impl Promoter {
     async fn report(&self) -> Result<SurveyResponse, Status> {
         let (wal, applied) = (self.wal.clone(), self.replica.position());
         let end = raft::offload(move || read_position(&last_position(&wal, Some(&applied))?)).await;
-        // A node that cannot read its log still runs, and that must show.
+        // The survey must be able to tell that this node is running, even if its log is unreadable.
         let end = end.ok().and_then(Result::ok).ok_or_else(|| Status::resource_exhausted("the Raft log cannot be read now"))?;
         let has_leader = self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADER_SILENCE);
         let view = self.published.view();
         let (state, recovery) = (&view.state, view.state.recovery());
         let is_started = state.epoch() == recovery.started_epoch();
         let mut standbys: Vec<u64> = end.members.into_keys().filter(|id| state.members().is_marked_standby(*id)).collect();
-        // A planned switch marks the voters too. Only while both regions vote can either be promoted.
+        // A planned switch marks the current voters as standbys too. Voters can be promoted only while all standbys vote, that
+        // is, while both regions do.
         if is_started && standbys.iter().any(|id| !end.voters.contains(id)) {
             standbys.retain(|id| !end.voters.contains(id));
         }

@@ -1,4 +1,4 @@
-//! Decides from the members' answers whether a promotion is allowed, and what is left of it to do.
+//! Decides from the members' status reports whether a promotion is allowed, and which of its steps remain.
 
 use proto::peer::v1::{PromotionOrder, SurveyResponse as Report};
 use std::cmp::Reverse;
@@ -24,7 +24,7 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    /// A leader that did not answer, and the node that still hears it.
+    /// Returns a leader that did not respond, and a node that is still in contact with it.
     pub(super) fn unreachable_leader(&self) -> Option<(u64, u64)> {
         let mut leaders = self.reports.iter().map(|report| (report.leader_id, report.node_id));
         leaders.find(|(leader, _)| *leader != 0 && self.report(*leader).is_none())
@@ -58,7 +58,7 @@ impl Survey {
         if !best.is_started && is_majority(&voters, &best.voters) {
             return self.resume(best, id);
         }
-        // A node that takes over does not answer meanwhile. A second promotion beside it could split the standbys.
+        // A node does not respond while it takes over. Starting a second promotion meanwhile could split the standbys.
         let mut pending = candidates.iter().filter_map(|report| report.order.as_ref());
         if let Some(order) = pending.find(|order| self.report(order.node_id).is_none() && !without.contains(&order.node_id)) {
             return Ok(self.with_order(order.clone(), Vec::new(), &order.voters));
@@ -107,7 +107,8 @@ impl Survey {
     }
 }
 
-/// Whether a promotion has made the node's present voters. Once they have standbys of their own, they are a primary like any other.
+/// Whether the node's current voters came from a promotion. Once they have standbys of their own, they are a primary like any
+/// other.
 fn is_promoted(report: &Report) -> bool {
     !report.promoted.is_empty() && report.promoted == report.voters && report.standbys.iter().all(|id| report.voters.contains(id))
 }

@@ -1,4 +1,4 @@
-//! The service on the peer port.
+//! The failover service on the peer port.
 
 use super::Promoter;
 use proto::peer::v1::failover_server::{Failover, FailoverServer};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use storage_backup::Succession;
 use tonic::{Request, Response, Status};
 
-/// It must also answer nodes that are no longer members.
+/// Creates the service. It must also answer nodes that are no longer members.
 pub fn failover_service(promoter: Arc<Promoter>) -> FailoverServer<Promoter> {
     FailoverServer::from_arc(promoter)
 }

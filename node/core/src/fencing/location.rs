@@ -1,4 +1,7 @@
-//! Each node's own view of its backup location: whether it has a successor, and whether it is the one that the leader writes to.
+//! Watches the backup location for the succession record of a cluster that has replaced this one, and checks that this node sees
+//! the same location as the leader.
+//!
+//! The owner object is the file in the location that names the epoch currently writing to it.
 
 use super::{Fence, PERIOD};
 use crate::alert::NodeAlert;
@@ -11,7 +14,8 @@ use storage_crypto::hex;
 use tokio::time::{Instant, timeout};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// A listing is a billed request. It is repeated this rarely unless the owner object or the leader's check shows another epoch.
+/// Time between listings, which are billed requests. They are more frequent without a leader, or if the owner object or the
+/// leader's check shows another epoch.
 const LIST_EVERY: Duration = Duration::from_secs(1800);
 /// After this long without a leader, the cluster is not healthy.
 const LEADERLESS_AFTER: Duration = Duration::from_secs(10);
@@ -19,7 +23,8 @@ const LEADERLESS_AFTER: Duration = Duration::from_secs(10);
 const REPLICA_LAG_MAX_US: u64 = 300_000_000;
 
 impl Fence {
-    /// Returns why the node is fenced. `downtime_us` lasts from its last record to this start.
+    /// Polls the location until this node is fenced, and returns the reason. `downtime_us` is the period from the node's last
+    /// record to its current start.
     pub(super) async fn watch_location(&self, downtime_us: Option<Range<u64>>) -> String {
         if self.location.setting().is_none() {
             return std::future::pending().await;
@@ -55,8 +60,11 @@ impl Fence {
         }
     }
 
-    /// A stored record may be that of a trial, even of a deleted one. Without an explicit takeover it fences only a node that was
-    /// down when the successor began, and is not passed on. A standby may read a replica, and so leaves takeovers to the voters.
+    /// Fences this node if a record in the backup location supersedes it.
+    ///
+    /// A record may come from a trial restore, even a deleted one. So unless it marks a promotion or an explicit takeover, it
+    /// applies only if its epoch began during `down_us`, and is not relayed to peers. Only voters act on the takeover flag,
+    /// because a standby may be reading a replica of the location.
     pub(super) async fn fence_by_stored(&self, stored: &[Succession], down_us: Option<Range<u64>>) -> Result<(), String> {
         let is_voter = self.is_voter();
         let (explicit, mut others): (Vec<Succession>, Vec<Succession>) =
@@ -74,11 +82,11 @@ impl Fence {
         timeout(wait, read).await.ok().flatten()
     }
 
-    /// Also tells health whether this node reaches the leader's backup.
+    /// Reads the owner object, and reports to health whether this node reaches the leader's backup.
     async fn read_owner(&self) -> Option<Owner> {
         self.engine.check_live().ok()?;
         let (cluster, signer) = (hex::encode(&self.engine.barrier.cluster()), self.engine.barrier.signer().public().to_string());
-        // Taken first, so that the object is at least as new.
+        // Read the leader's last renewal first, so that the owner object fetched next is at least as new.
         let renewed = self.engine.backup.progress().renewed;
         let poll = async { Ok::<_, BackupError>(self.location.store().await?.poll_owner(&cluster, &signer).await?) };
         let read = timeout(TIMEOUT, poll).await;
@@ -101,7 +109,7 @@ impl Fence {
         read.ok()?.ok()?
     }
 
-    /// Stores this timeline's record once it has the right to the location. Returns `false` if that must be retried.
+    /// Stores this timeline's record once it is entitled to the location. Returns `false` if that must be retried.
     async fn publish(&self, stored: &[Succession]) -> bool {
         let Some(own) = self.announcer.own_succession() else { return true };
         let own = Succession { is_takeover: self.location.is_taken_over(&self.engine.view().state), ..own };
@@ -120,7 +128,7 @@ impl Fence {
         matches!(saved, Ok(Ok(())))
     }
 
-    /// Only a person can tell which of two clusters the clients use.
+    /// Alerts about another live epoch in the same location. Only an operator can tell which cluster the clients use.
     async fn report_fork(&self, stored: &[Succession], reported: &mut Option<u32>) {
         let epoch = self.engine.view().state.epoch();
         let rival = stored.iter().find(|record| record.epoch != epoch && self.is_valid(record)).map(|record| record.epoch);

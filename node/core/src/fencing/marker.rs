@@ -1,4 +1,4 @@
-//! The files in which a node remembers that it is fenced, and which fences were undone.
+//! The files that record that a node is fenced, and which fences were lifted.
 
 use std::io;
 use std::path::Path;
@@ -9,7 +9,7 @@ use storage_backup::{Revocation, Succession};
 pub(crate) const MARKER: &str = "superseded";
 /// The revoked epochs, one on each line.
 const REVOKED_FILE: &str = "revoked-epochs";
-/// Exists from the end of a fence until the journal has a record of it.
+/// This file exists from the lifting of a fence until the journal has recorded that.
 pub(super) const UNREPORTED_FILE: &str = "unfenced";
 const BEFORE_SUCCESSOR: &str = "superseded by epoch ";
 
@@ -56,12 +56,12 @@ pub fn revoked_epochs(data: &Path) -> Vec<u32> {
     std::fs::read_to_string(data.join(REVOKED_FILE)).unwrap_or_default().lines().filter_map(|line| line.parse().ok()).collect()
 }
 
-/// Undoes the fence by `successor`, for good.
+/// Permanently lifts the fence set by epoch `successor`.
 pub(super) fn lift(disk: &dyn Disk, data: &Path, successor: u32) -> io::Result<()> {
     let epochs: Vec<String> = revoked_epochs(data).into_iter().chain([successor]).map(|epoch| epoch.to_string()).collect();
     storage::disk::replace(disk, &data.join(REVOKED_FILE), epochs.join("\n").as_bytes())?;
     storage::disk::replace(disk, &data.join(UNREPORTED_FILE), b"")?;
-    // Root may run the command, and the node starts as soon as the marker is gone.
+    // The command may run as root. Fix the ownership first, because the node starts as soon as the marker is gone.
     crate::ownership::chown_to_owner(data)?;
     match disk.remove(&data.join(MARKER)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

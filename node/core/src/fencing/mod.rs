@@ -1,7 +1,9 @@
-//! Fencing: a node that learns of a live successor stops serving, until an operator revokes that successor.
+//! Fencing: a node stops serving once it learns that a restored or recovered cluster (a successor) has replaced its own, until an
+//! operator revokes that successor.
 //!
-//! A restored or recovered cluster signs a [`Succession`], keeps it in its backup location, and shows it to any node that asks. Every node asks
-//! its peers and its backup location before it serves, and every few seconds afterwards. That needs no quorum. A test copy takes no part.
+//! The successor signs a [`Succession`], a record that names the epochs it supersedes. It stores the record in its backup
+//! location, and serves it to other nodes. Every node checks its peers and its backup location before it serves, and every few
+//! seconds afterwards. That needs no quorum. A test copy takes no part.
 
 mod location;
 mod marker;
@@ -61,8 +63,8 @@ pub struct Fence {
 }
 
 impl Fence {
-    /// Asks once, before the node serves clients or starts its background tasks. The returned task goes on asking, and ends only when the
-    /// node is superseded.
+    /// Checks for a successor once, before the node serves clients or starts its background tasks. The returned task keeps
+    /// checking, and ends only when the node is superseded.
     pub async fn start(self) -> Result<impl Future<Output = Result<(), String>>, String> {
         let view = self.engine.view();
         let stopped_at = (view.state.is_initialized() && self.is_voter()).then(|| view.state.stamp());
@@ -71,7 +73,7 @@ impl Fence {
             async { self.fence_by_stored(&self.list_successions(STARTUP_TIMEOUT).await.unwrap_or_default(), until_now).await };
         let (by_peers, by_location) = tokio::join!(self.poll_peers(STARTUP_TIMEOUT), stored);
         by_peers.and(by_location)?;
-        // The location may first answer days later. A timeline that began meanwhile did so beside a running node.
+        // The location may first respond days later. A timeline that began meanwhile did so while this node was running.
         let downtime_us = stopped_at.map(|stamp| stamp.0..self.started_at.0);
         Ok(self.watch(downtime_us))
     }
@@ -86,7 +88,7 @@ impl Fence {
         }
     }
 
-    /// Puts the end of a fence into the journal.
+    /// Raises an alert, so that the journal records that a fence was lifted.
     async fn report_unfenced(&self) -> std::convert::Infallible {
         let note = self.data.join(marker::UNREPORTED_FILE);
         if let Some(epoch) = self.revoked.last().filter(|_| note.exists()) {
@@ -102,7 +104,7 @@ impl Fence {
             while !alert.clone().raise(&self.engine, "fencing").await {
                 sleep(PERIOD).await;
             }
-            // If it stays, the next start repeats the alert.
+            // If the file cannot be removed, the next start repeats the alert.
             let _ = self.disk.remove(&note);
         }
         std::future::pending().await
@@ -112,7 +114,7 @@ impl Fence {
         self.replica.members().get(&self.replica.id()).is_some_and(|member| member.voter)
     }
 
-    /// Rounds overlap, so that a peer that hangs does not delay the next question to the others.
+    /// Polls the peers. Rounds overlap, so that a peer that hangs does not delay polling the others.
     async fn watch_peers(&self) -> String {
         let (mut rounds, mut next) = (FuturesUnordered::new(), Instant::now());
         loop {
@@ -151,7 +153,7 @@ impl Fence {
         try_join_all(queries).await.map(drop)
     }
 
-    /// The key is derived from the seal and the cluster's id.
+    /// Whether a record is signed with this cluster's key and not revoked. The key is derived from the seal and the cluster's id.
     fn is_valid(&self, record: &Succession) -> bool {
         record.signer == self.engine.barrier.signer().public().to_string()
             && !record.is_revoked
@@ -161,7 +163,8 @@ impl Fence {
     async fn stop_if_superseded(&self, records: &[Succession], notify_peers: bool) -> Result<(), String> {
         let view = self.engine.view();
         let epoch = view.state.epoch();
-        // A promotion that never got a quorum is unknown to the one that replaced it, but has the same parent.
+        // A promotion that never got a quorum is not listed in the record of the promotion that replaced it. It is recognized by
+        // their common parent epoch.
         let started = view.state.recovery().started_epoch();
         let replaces_promotion =
             |record: &Succession| !record.promoted.is_empty() && record.epoch != epoch && record.supersedes.contains(&started);

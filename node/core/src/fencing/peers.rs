@@ -1,4 +1,5 @@
-//! Exchanges succession records with other nodes.
+//! Exchanges succession records with other nodes. Such a record is a restored, recovered or promoted cluster's signed statement
+//! of the epochs that it supersedes.
 
 use crate::engine::{Barrier, PublishedView};
 use node_domain::recovery::BOOTSTRAP_EPOCH;
@@ -35,7 +36,8 @@ pub fn signed_succession(published: &PublishedView, barrier: &Barrier) -> Vec<u8
     succession(published, barrier).map(|own| own.sign(&barrier.signer())).unwrap_or_default()
 }
 
-/// `None` also for a timeline that release 0.2.0 began: it may be a test copy.
+/// Builds this timeline's record, or `None` if it is not live or has no recorded fork. Timelines that release 0.2.0 began have no
+/// record either, because they may be test copies.
 fn succession(published: &PublishedView, barrier: &Barrier) -> Option<Succession> {
     published.check_live().ok()?;
     let view = published.view();
@@ -64,7 +66,7 @@ impl Timelines for Announcer {
     }
 }
 
-/// `None` if the member has no record, is down, or runs an older release.
+/// Fetches a member's succession record. `None` if it has none, is down, or runs an older release.
 pub(super) async fn fetch_succession(channels: &PeerChannels, member: &MemberState) -> Option<Succession> {
     let mut client = TimelinesClient::new(channels.urgent(member.id, &member.member.peer_address));
     Succession::parse(&client.succession(SuccessionRequest {}).await.ok()?.into_inner().record)

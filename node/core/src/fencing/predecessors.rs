@@ -1,4 +1,5 @@
-//! After a takeover, tells the old members directly. One that returns may have another backup location, or none that works.
+//! Sends the succession record to the replaced cluster's members after a takeover. An old node that comes back may have another
+//! backup location, or none that works, and would not find the record there.
 
 use super::{Fence, PERIOD, signed_succession};
 use futures::future::join_all;
@@ -20,7 +21,7 @@ pub(crate) fn write_predecessors(disk: &dyn Disk, data: &Path, members: &BTreeMa
 }
 
 impl Fence {
-    /// An answer does not end it, because an old machine can also return from a disk snapshot.
+    /// Keeps notifying them even after they respond, because an old machine can also return from a disk snapshot.
     pub(super) async fn notify_predecessors(&self) -> Infallible {
         let read = std::fs::read(self.data.join(FILE)).ok();
         let Some(old) = read.and_then(|bytes| serde_json::from_slice::<BTreeMap<u64, Member>>(&bytes).ok()) else {

@@ -1,4 +1,4 @@
-//! Undoes a wrong fence. One machine signs a revocation into the backup location, where the other fenced nodes find it.
+//! Lifts a mistaken fence. One machine writes a signed revocation to the backup location, where the other fenced nodes find it.
 
 use super::marker::{Marker, lift};
 use crate::backups::BackupLocation;
@@ -13,10 +13,10 @@ use zeroize::Zeroizing;
 
 const POLL: Duration = Duration::from_secs(1);
 const LOCATION_TIMEOUT: Duration = Duration::from_secs(10);
-/// An epoch that has saved changes for longer may be production that is down, not a trial.
+/// An epoch that has saved changes for longer than this may be a production cluster that is down, rather than a trial restore.
 const TRIAL_MAX_MS: u64 = 3_600_000;
 
-/// What [`unfence`] did.
+/// The result of [`unfence`].
 pub struct Unfenced {
     /// The revoked epoch.
     pub epoch: u32,
@@ -57,7 +57,8 @@ pub async fn unfence(
     }
     if is_fenced {
         let lifted = lift(&*platform.disk, data, epoch);
-        // The node may have found the revocation, and done the same at the same time.
+        // The running node may have found the revocation and lifted the fence concurrently, so an error matters only if the
+        // marker remains.
         if !matches!(Marker::read(data), Ok(None)) {
             lifted.map_err(boot_error("write the data directory"))?;
         }

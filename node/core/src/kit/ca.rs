@@ -22,10 +22,10 @@ pub(super) const NEXT_KEY_FILE: &str = "ca-next.key";
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";
 
-/// Performs one step in the kit, and returns the nodes that need their `tls` again.
+/// Performs one step in the kit, and returns the nodes whose `tls` directory must be copied again.
 ///
 /// # Errors
-/// When the step is out of order, the nodes use a CA that no kit generated, or the kit is incomplete.
+/// If the step is out of order, the nodes use a CA that no kit generated, or the kit is incomplete.
 pub fn replace_ca(directory: &Path, step: CaStep, entropy: &dyn Entropy) -> Result<Vec<u64>, KitError> {
     let ids = node_ids(directory)?;
     let node_files = |name: &str| ids.iter().map(|id| node_directory(directory, *id).join("tls").join(name)).collect::<Vec<_>>();
@@ -33,7 +33,7 @@ pub fn replace_ca(directory: &Path, step: CaStep, entropy: &dyn Entropy) -> Resu
     let (kit_bundle, next) = (directory.join("ca.pem"), directory.join(NEXT_KEY_FILE));
     let trusted: Vec<String> = Bundle::read(&kit_bundle)?.certificates().iter().filter_map(kit_issuer).collect();
     let is_switched = !next.exists() && trusted.first() != trusted.last();
-    // The kit's own comes last, because it records that `finish` is complete.
+    // The kit's own `ca.pem` comes last, because it records that `finish` is complete.
     let bundles: Vec<PathBuf> = node_files("ca.pem").into_iter().chain([kit_bundle]).collect();
     let out_of_order =
         |step: &str| KitError::Plan(format!("the steps are prepare, switch and finish: run --replace-ca {step} first"));
@@ -84,7 +84,7 @@ pub(super) fn days_left(certificate: &CertificateDer<'_>) -> i64 {
     parse_x509_certificate(certificate).map_or(0, |(_, parsed)| parsed.validity().not_after.timestamp() / 86_400 - today())
 }
 
-/// A PEM file, however it was saved.
+/// A PEM file, with its encoding and line endings normalized.
 pub(super) struct Bundle {
     pub(super) text: String,
 }
@@ -110,7 +110,7 @@ fn issuer_in(path: &Path) -> Result<String, KitError> {
     })
 }
 
-/// It does not need the old CA's key, which may be lost.
+/// Generates the new CA and adds it to the trust bundles. The old CA's key, which may be lost, is not needed.
 fn prepare(next: &Path, bundles: &[PathBuf], entropy: &dyn Entropy) -> Result<(), KitError> {
     if !next.exists() {
         // Some clients find an issuer by its name alone.
@@ -130,7 +130,7 @@ fn prepare(next: &Path, bundles: &[PathBuf], entropy: &dyn Entropy) -> Result<()
     Ok(())
 }
 
-/// CAs that the operator has added stay.
+/// Removes earlier kit CAs from a trust bundle. CAs that the operator added stay.
 fn remove_older(path: &Path, new: &CertificateDer<'static>) -> Result<(), KitError> {
     let is_older =
         |block: &str| CertificateDer::from_pem_slice(block.as_bytes()).is_ok_and(|der| der != *new && kit_issuer(&der).is_some());

@@ -7,10 +7,10 @@ use crate::seal::Unsealed;
 use std::path::Path;
 use storage_crypto::{SealKind, hex};
 
-/// `export` is a file with the answer of `Cluster.ExportSettings`. Returns what the operator must know.
+/// Adds a node using `export`, a file with the response of `Cluster.ExportSettings`. Returns notes for the operator.
 ///
 /// # Errors
-/// When the kit is incomplete or another cluster's, or its keys are too old for the node to join.
+/// If the kit is incomplete or another cluster's, or its keys are too old for the node to join.
 pub fn add_invited_node(kit: &Path, node: &NodePlan, export: &Path) -> Result<Vec<String>, KitError> {
     let export: SettingsExport = serde_json::from_slice(&read(export.to_owned())?)
         .map_err(|_| KitError::Plan("cannot read the cluster's settings: use the release that the cluster runs".into()))?;
@@ -37,7 +37,8 @@ pub fn add_invited_node(kit: &Path, node: &NodePlan, export: &Path) -> Result<Ve
     Ok(notes.iter().map(|note| format!("Node {id} {note}.")).collect())
 }
 
-/// The current seal if the kit has its key. Otherwise an earlier one with which the node can join, and then gets the current one.
+/// Returns the current seal if the kit has its key. Otherwise returns an earlier seal with which the node can still join; the
+/// node then receives the current one.
 fn usable_seal(kit: &Path, export: &SettingsExport, notes: &mut Vec<String>) -> Result<Option<Unsealed>, KitError> {
     let copies = SealCopies::read(kit);
     if copies.files.first().is_some_and(|file| hex::encode(&file.cluster()) != export.record.cluster) {

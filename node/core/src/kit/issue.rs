@@ -1,4 +1,5 @@
-//! The certificates of a kit: who signs them, for how long, and new ones in place of old ones.
+//! Issues and renews a kit's certificates. For automatic renewal, a key file also holds successors: certificates issued in
+//! advance.
 
 use super::ca::{self, Bundle};
 use super::public_certificate::file_covers;
@@ -16,10 +17,10 @@ use x509_parser::pem::Pem;
 
 /// How long the first certificate of a node is valid.
 const NODE_DAYS: i64 = 365;
-/// The authority changes by hand only, and seldom.
+/// Validity of the CA certificate, which is only replaced manually.
 const CA_DAYS: i64 = 10 * 365;
 
-/// What one node shows others and clients, as PEM.
+/// A node's peer and client certificates with their keys, as PEM.
 pub(super) struct NodeCertificates {
     peer: (String, String),
     client: (String, String),
@@ -51,7 +52,7 @@ impl NodeCertificates {
     }
 }
 
-/// What a renewal did.
+/// The result of a renewal.
 #[derive(Debug, Default)]
 pub struct RenewalReport {
     /// The nodes that have new certificates.
@@ -64,16 +65,16 @@ pub struct RenewalReport {
     pub ca_days: i64,
 }
 
-/// Puts new certificates in place of those of `ids`, or of every node of the kit where none is named, signed by the kit's authority for
-/// the names that the old ones have; which nodes got them. A running node takes them a few seconds after they were copied to it.
+/// Renews the certificates of `ids`, or of all nodes if it is empty, with the kit's CA and the same names. Returns the renewed
+/// nodes. A running node loads the files a few seconds after they are copied to it.
 ///
 /// # Errors
-/// When the kit is not whole. Nodes before the one at fault have new certificates then.
+/// If the kit is incomplete. Nodes before the failing one are already renewed.
 pub fn renew(directory: &Path, ids: &[u64]) -> Result<Vec<u64>, KitError> {
     Ok(renew_for(directory, ids, &[], None)?.ids)
 }
 
-/// As [`renew`], for further names or addresses of the nodes, such as a balancer's. `automatic` turns automatic renewal on or off.
+/// Like [`renew`], with extra names or addresses, such as a load balancer's. `automatic` turns automatic renewal on or off.
 ///
 /// # Errors
 /// As [`renew`].
@@ -109,18 +110,19 @@ pub fn renew_for(
     Ok(renewed)
 }
 
-/// For how many days new certificates get successors: until the CA expires, or 0. By default they get them unless the kit's nodes have none.
+/// Returns how many days the successors of new certificates must cover: until the CA expires, or 0 without automatic renewal. If
+/// `automatic` is `None`, renewal is automatic unless the kit has nodes and none of them has successors.
 pub(super) fn days_to_cover(directory: &Path, automatic: Option<bool>) -> Result<i64, KitError> {
     let is_automatic = automatic.unwrap_or_else(|| {
         let key = |id| std::fs::read_to_string(node_directory(directory, id).join("tls/peer.key")).ok();
         let keys: Vec<String> = node_ids(directory).unwrap_or_default().into_iter().filter_map(key).collect();
         keys.is_empty() || keys.iter().any(|key| key.contains(SEPARATOR))
     });
-    // At least one successor, which keeps the choice through the CA's last year.
+    // At least one successor, so that automatic renewal stays enabled in the CA's last year.
     Ok(if is_automatic { ca::days_left(&ca::signer(directory)?.0).clamp(NODE_DAYS, CA_DAYS) } else { 0 })
 }
 
-/// Whether the certificate in a file is neither from `own` nor from another CA that a kit generated.
+/// Whether the certificate in a file is neither from `kit_ca` nor from another CA that a kit generated.
 pub(super) fn is_foreign(path: &Path, kit_ca: &CertificateDer<'_>) -> bool {
     let Some(leaf) = Bundle::read(path).ok().and_then(|file| file.certificates().into_iter().next()) else { return false };
     let (Ok((_, parsed)), Ok((_, kit_ca))) = (parse_x509_certificate(&leaf), parse_x509_certificate(kit_ca)) else {
@@ -129,7 +131,7 @@ pub(super) fn is_foreign(path: &Path, kit_ca: &CertificateDer<'_>) -> bool {
     kit_issuer(&leaf).is_none() && parsed.issuer().as_raw() != kit_ca.subject().as_raw()
 }
 
-/// Has the certificates of new nodes be for further names, too, where there are any.
+/// Reissues the nodes' certificates with `extra_names`, if there are any.
 ///
 /// # Errors
 /// As [`renew`].
@@ -137,7 +139,7 @@ pub fn add_names(directory: &Path, ids: &[u64], extra_names: &[String]) -> Resul
     if extra_names.is_empty() { Ok(()) } else { renew_for(directory, ids, extra_names, None).map(drop) }
 }
 
-/// Who signs the certificates of an existing kit, and his own certificate.
+/// Loads an existing kit's CA as an issuer, with the contents of `ca.pem`.
 pub(super) fn load_issuer(directory: &Path) -> Result<(Issuer<'static, KeyPair>, String), KitError> {
     let (certificate, key) = ca::signer(directory)?;
     Ok((Issuer::from_ca_cert_der(&certificate, key)?, Bundle::read(&directory.join("ca.pem"))?.text))
@@ -185,7 +187,7 @@ fn with_successors(
     Ok((first, keys))
 }
 
-/// For `days`, beginning `from` days after today, and for the day before, for machines whose clocks are behind.
+/// Sets a validity of `days`, starting `from` days after today. It is backdated by one day for clocks that are behind.
 fn set_validity(params: &mut CertificateParams, from: i64, days: i64) -> Result<(), KitError> {
     let today = Timestamp::now().to_zoned(TimeZone::UTC);
     let to_date = |day: Result<Zoned, jiff::Error>| {
@@ -199,7 +201,7 @@ fn set_validity(params: &mut CertificateParams, from: i64, days: i64) -> Result<
     Ok(())
 }
 
-/// The nodes that have a directory in the kit: at least one.
+/// Returns the ids of the kit's nodes. Fails if there are none.
 pub(super) fn node_ids(directory: &Path) -> Result<Vec<u64>, KitError> {
     let entries = std::fs::read_dir(directory);
     let entries = entries.map_err(|cause| KitError::File { action: "read", path: directory.to_owned(), cause })?;
@@ -216,7 +218,7 @@ pub(super) fn node_ids(directory: &Path) -> Result<Vec<u64>, KitError> {
     Ok(ids)
 }
 
-/// The names that a certificate is for.
+/// Returns the DNS names and IP addresses of the certificate in a file.
 pub(super) fn names_in(path: &Path) -> Result<Vec<String>, KitError> {
     let invalid = |why: &dyn std::fmt::Display| KitError::Plan(format!("{}: {why}", path.display()));
     let text = read(path.to_owned())?;
@@ -240,7 +242,7 @@ fn format_ip(octets: &[u8]) -> Option<String> {
     <[u8; 16]>::try_from(octets).ok().map(|v6| std::net::Ipv6Addr::from(v6).to_string())
 }
 
-/// Written beside, then put in place: whoever reads finds the old one whole, or the new one.
+/// Replaces a file atomically, by renaming a temporary file.
 pub(super) fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<(), KitError> {
     let partial = path.with_extension("partial");
     let file_error = |action| move |cause| KitError::File { action, path: path.to_owned(), cause };

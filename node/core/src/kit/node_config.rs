@@ -44,7 +44,7 @@ pub(super) fn settings(node: &NodePlan) -> Config {
     }
 }
 
-/// Settings for the command line: where the cluster is, whom to trust, which token to show.
+/// Returns the contents of `client.toml`: the cluster's addresses, the CA file and the `token` line.
 pub(super) fn client_settings(nodes: &[NodePlan], token: &str) -> String {
     let addresses: Vec<String> = nodes.iter().map(|node| format!("\"https://{}\"", node.client)).collect();
     format!(
@@ -53,7 +53,8 @@ pub(super) fn client_settings(nodes: &[NodePlan], token: &str) -> String {
     )
 }
 
-/// Where a node listens, and how others reach it where that is something else: a name may lead to another address tomorrow.
+/// Returns the listen address and, for a host name, the advertised one. A name's IP address may change, so the node then listens
+/// on all interfaces.
 fn listen_address(address: &str) -> (String, Option<String>) {
     match hostname_port(address) {
         Some(port) => (format!("[::]:{port}"), Some(address.to_owned())),

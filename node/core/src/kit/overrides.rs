@@ -1,4 +1,4 @@
-//! `holdfastd kit --set`: settings that are written into the nodes' files, so that nobody has to edit those.
+//! Implements `holdfastd kit --set`, which writes settings into the nodes' configuration files.
 
 use super::issue::{add_names, is_foreign, names_in, node_ids, replace};
 use super::node_config::settings;
@@ -20,10 +20,10 @@ pub fn check_overrides(nodes: &[NodePlan], overrides: &[String]) -> Result<(), K
     nodes.iter().try_for_each(|node| override_config(&settings(node), overrides).map(drop))
 }
 
-/// Writes them into the settings of the nodes `ids`, or of all nodes if none is named.
+/// Writes the overrides into the settings of the nodes `ids`, or of all nodes if it is empty.
 ///
 /// # Errors
-/// As [`check_overrides`], before any file is changed; or when a file cannot be read or written.
+/// As [`check_overrides`], before any file is changed; or if a file cannot be read or written.
 pub fn apply_overrides(directory: &Path, ids: &[u64], overrides: &[String]) -> Result<(), KitError> {
     if overrides.is_empty() {
         return Ok(());

@@ -13,7 +13,7 @@ const EXAMPLE: &str = "write a node as id=1,zone=a,client=10.0.0.1:7100,peer=10.
 pub struct NodePlan {
     /// Its id, from 1.
     pub id: u64,
-    /// Where it stands.
+    /// Its zone (failure domain).
     pub zone: String,
     /// `address:port` or `name:port` for clients.
     pub client: String,
@@ -84,7 +84,7 @@ pub(super) fn check(nodes: &[NodePlan]) -> Result<(), KitError> {
     Ok(())
 }
 
-/// The port of `name:port`, where the name may stand in DNS. Names of containers may hold a `_` as well.
+/// Returns the port of `name:port` if the name is a valid DNS name. `_` is allowed too, for container names.
 pub(super) fn hostname_port(address: &str) -> Option<u16> {
     let (name, port) = address.rsplit_once(':')?;
     let is_label = |label: &str| {

@@ -30,7 +30,7 @@ impl PublicCertificate {
     }
 }
 
-/// What the operator must know about the certificates of another CA that node `id` presents.
+/// Returns notes for the operator about the certificates from another CA that node `id` presents.
 #[must_use]
 pub fn certificate_notes(kit: &Path, id: u64) -> Vec<String> {
     let node_dir = node_directory(kit, id);
@@ -53,14 +53,15 @@ pub fn certificate_notes(kit: &Path, id: u64) -> Vec<String> {
     notes
 }
 
-/// Gives the new node in `home` the certificates of another CA that the node `model` of `kit` presents.
+/// Gives the new node in `node_dir` the certificates from another CA that the `template` node of `kit` presents.
 ///
 /// Files in the kit are copied. Any other path stays a setting, because a tool on each machine may renew the file there.
 pub(super) fn copy_certificates(kit: &Path, template: &Config, node_dir: &Path) -> Result<(), KitError> {
     let source = node_directory(kit, template.node.id);
     let (mut public, mut client) = (public_files(&source, &template.tls), foreign_client_files(kit, &source, &template.tls));
     let mut own = read_settings(node_dir)?;
-    // A certificate that lists nodes, but not this one, still serves their shared names. For its own, the node keeps the kit's.
+    // A certificate that covers the template's host but not the new node's is still useful for shared names, as the public
+    // certificate. For its own host name, the new node keeps the certificate from the kit's CA.
     let lacks_node = |path: &Path| file_covers(path, &host(template)) && !file_covers(path, &host(&own));
     if client.as_ref().is_some_and(|[certificate, _]| lacks_node(&source.join(certificate))) {
         public = public.or(client.take());
@@ -90,12 +91,12 @@ pub(super) fn file_covers(path: &Path, host: &str) -> bool {
     Bundle::read(path).is_ok_and(|file| file.certificates().first().is_some_and(|leaf| covers(leaf, host)))
 }
 
-/// The public certificate and its key, as paths from `home`.
+/// The public certificate and its key, as paths from `node_dir`.
 fn public_files(node_dir: &Path, tls: &TlsConfig) -> Option<[PathBuf; 2]> {
     tls.public_settings().or_else(|| Some(in_tls(TlsConfig::PUBLIC_FILES)).filter(|files| node_dir.join(&files[0]).exists()))
 }
 
-/// The same of `tls.client_certificate`, unless the kit issued it.
+/// The paths of `tls.client_certificate` and its key, unless the kit issued it.
 fn foreign_client_files(kit: &Path, node_dir: &Path, tls: &TlsConfig) -> Option<[PathBuf; 2]> {
     // The settings may name the kit's files by their paths on the node's machine.
     let is_kit_file = tls.client_certificate == tls.peer_certificate.with_file_name(CLIENT_FILES[0]);

@@ -17,11 +17,11 @@ use storage_crypto::seal_file::{SealFile, SealFileError};
 use storage_crypto::seal_key::SealKey;
 use zeroize::Zeroizing;
 
-/// Lays out `directory` for `nodes` around the `seal.json` in `seal`, and the `seal.key` beside it where there is one. Nothing in it founds
-/// a cluster: one of the nodes is restored, the others follow it. They get the CA and the settings of the kit `like`, if one is given.
+/// Creates a kit for `nodes` from the `seal.json` in `seal`, and its `seal.key` if there is one. The kit has no bootstrap file:
+/// one node is restored, and the others follow it. They get the CA and settings of the kit `like`, if given.
 ///
 /// # Errors
-/// When the directory is not empty, the plan does not make sense, or the seal does not open.
+/// If the directory is not empty, the plan is invalid, or the seal cannot be opened.
 pub fn create_from_seal(
     directory: &Path,
     nodes: &[NodePlan],
@@ -51,7 +51,7 @@ pub fn create_from_seal(
                 let keys = Keys { cluster, seal_text, identity_key, seal_file: &seal_file, entropy };
                 write_keys(directory, node, &keys)?;
             }
-            // Its identity is made when somebody shows shares or the passphrase.
+            // The node's identity is created when it is first unsealed.
             _ => {
                 let node_dir = node_directory(directory, node.id);
                 write_private(&node_dir.join("seal.json"), &seal_file)?;
@@ -62,7 +62,7 @@ pub fn create_from_seal(
     Ok(())
 }
 
-/// The same for one node, with a seal that is open and the settings from the backup.
+/// Like [`create_from_seal`] for one node, with an opened seal and the settings from the backup.
 pub(crate) fn create_restored(
     directory: &Path,
     node: &NodePlan,

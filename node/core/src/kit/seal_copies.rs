@@ -13,7 +13,7 @@ pub(crate) struct SealCopies {
 }
 
 impl SealCopies {
-    /// The readable ones in the directory itself and in those of its nodes.
+    /// Loads the readable files from the kit's directory and from its nodes' directories.
     pub(crate) fn read(kit: &Path) -> SealCopies {
         let entries = std::fs::read_dir(kit).into_iter().flatten().flatten();
         let dirs: Vec<PathBuf> = entries.map(|entry| entry.path()).chain([kit.to_owned()]).collect();

@@ -1,11 +1,11 @@
-//! What a node that is added to a kit has in common with those that are there: their settings, and that the command line knows it.
+//! Derives a new node's settings from a kit's existing nodes, and adds its address to `client.toml`.
 
 use super::NodePlan;
 use crate::config::{Config, ListenConfig, SealConfig, TlsConfig};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The settings of the first node of a kit; none where nobody can read them.
+/// Returns the settings of the kit's first node that has readable ones.
 pub(crate) fn first_settings(directory: &Path) -> Option<Config> {
     all_settings(directory).into_iter().next()
 }
@@ -19,11 +19,11 @@ pub(super) fn all_settings(directory: &Path) -> Vec<Config> {
     all.filter(|config| !config.scaling.is_read_node()).collect()
 }
 
-/// The settings of a new node, `own`, with all that is not its own taken from another one. A file that they name and the new node lacks is
-/// named when it starts.
+/// Combines a new node's `own` settings with the shared ones of `other`. A file that they name and the new node lacks is reported
+/// at startup.
 pub(super) fn inherit(own: Config, other: Config) -> Config {
     let host = |config: &Config| config.member().client_address.rsplit_once(':').map(|(host, _)| host.to_owned());
-    // On one machine each node needs a port of its own, unless it takes the place of the other.
+    // Nodes on the same host cannot share a health port, unless the new node replaces the other.
     let is_replacement = own.member().client_address == other.member().client_address;
     let health = other.listen.health.clone().filter(|_| is_replacement || host(&own) != host(&other));
     let (client_ca, client_crl) = (other.tls.client_ca.clone(), other.tls.client_crl.clone());
@@ -38,7 +38,7 @@ pub(super) fn inherit(own: Config, other: Config) -> Config {
     }
 }
 
-/// Adds the node to the addresses in `client.toml`, where they are a list.
+/// Adds the node to `addr` in `client.toml`, if that is a list.
 pub(super) fn add_address(settings: &Path, node: &NodePlan) -> io::Result<()> {
     let Ok(text) = std::fs::read_to_string(settings) else { return Ok(()) };
     let address = format!("\"https://{}\"", node.client);

@@ -1,9 +1,9 @@
-//! Members that have moved: a node that comes back with another address says so to the others, and the leader writes it on the log.
+//! Tracks address changes: a node that restarts at another address announces it, and the leader records it in the log.
 //!
-//! Nobody is believed: a new address counts once the node there has shown its certificate and its proof. Until the log has it, each node
-//! keeps it for itself, so that a cluster that moved as a whole finds together before it has a leader.
+//! A new address is used only after the node there has presented its certificate and keyring proof. Until the log has it, each
+//! node keeps it locally, so that a cluster that moved as a whole can reconnect before it has a leader.
 //!
-//! A copy of a member's disk proves as much as the member. So nobody looks elsewhere for a member that answers where it was.
+//! A copy of a member's disk passes the same checks. So a member that still responds at its old address is never redirected.
 
 use crate::config::Config;
 use crate::members::moved;
@@ -22,14 +22,14 @@ use std::time::Duration;
 use storage::Disk;
 use tokio::time::Instant;
 
-/// Members whose new place is remembered. Invariant: a cluster has fewer.
+/// Maximum members whose announced address is kept. Invariant: a cluster has fewer.
 const CLAIMS_MAX: usize = 256;
-/// A member that has been silent for less is not looked for elsewhere: it may only be restarting.
+/// Other addresses are tried only after a member has been silent this long: it may only be restarting.
 const SILENT_MIN: Duration = Duration::from_secs(15);
 /// How long a new address may take to commit. Meanwhile no clocks are compared.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Where members are said to be.
+/// The announced addresses of members.
 pub(crate) struct Addresses {
     own: OwnAddresses,
     disk: Arc<dyn Disk>,
@@ -39,24 +39,24 @@ pub(crate) struct Addresses {
 
 #[derive(Default)]
 struct KnownAddresses {
-    /// What members say of themselves.
+    /// The addresses that members announced for themselves.
     claims: BTreeMap<u64, Member>,
-    /// What others, or people, say of them: the address for other nodes alone.
+    /// Peer addresses reported by other members or by an operator.
     hints: BTreeMap<u64, String>,
-    /// What the log said when it was last looked at.
+    /// The peer addresses in the Raft log at the last check.
     logged: BTreeMap<u64, String>,
-    /// When members last answered a greeting, or were first looked for.
+    /// When each member last answered a greeting, or was first checked.
     last_seen: BTreeMap<u64, Instant>,
-    /// Whether it was logged that the file with what people say cannot be read.
+    /// Whether the warning about an unreadable `moved.json` was logged.
     has_warned: bool,
 }
 
-/// What this node's settings say of where it is.
+/// This node's configured addresses (peer, client) and zone.
 #[derive(Clone)]
 struct OwnAddresses {
     advertised: (Option<String>, Option<String>),
     listening: (String, String),
-    /// Empty where they name none.
+    /// Empty if none is configured.
     zone: String,
 }
 
@@ -76,10 +76,10 @@ impl OwnAddresses {
         }
     }
 
-    /// Where this node is, as far as its settings tell more than is `known`.
+    /// Returns this node's addresses and zone, falling back to `known` where its settings do not determine them.
     fn resolve(&self, known: &Member) -> Member {
         let peer_address = pick_address(self.advertised.0.as_ref(), &self.listening.0, &known.peer_address);
-        // A node that has not moved may listen elsewhere than clients reach it: behind NAT.
+        // Behind NAT, a node that has not moved may listen at a different address than clients use.
         let client_address = if peer_address == known.peer_address && self.advertised.1.is_none() {
             known.client_address.clone()
         } else {
@@ -89,12 +89,13 @@ impl OwnAddresses {
     }
 }
 
-/// The zone that is named, or where none is, the known one.
+/// Returns the `named` zone, or the member's recorded zone if `named` is empty.
 fn zone(named: &str, known: &Member) -> String {
     if named.is_empty() { known.zone.clone() } else { limits::truncate(named.to_owned(), limits::NAME_BYTES_MAX) }
 }
 
-/// Nobody is reached at all addresses of a machine, and at `localhost` only who was there before.
+/// Picks the advertised, listen or known address, in that order. A wildcard listen address is never used, and a loopback one only
+/// if the known address is loopback too.
 fn pick_address(advertised: Option<&String>, listening: &str, known: &str) -> String {
     let is_loopback = |address: &str| address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
     let is_usable = listening.parse::<SocketAddr>().is_ok_and(|address| !address.ip().is_unspecified() && address.port() != 0)
@@ -102,7 +103,8 @@ fn pick_address(advertised: Option<&String>, listening: &str, known: &str) -> St
     advertised.map_or_else(|| if is_usable { listening } else { known }, String::as_str).to_owned()
 }
 
-/// Whether a leader may write down its own place. It may be a copy of a member, and one neighbour may reach it where the others cannot.
+/// Whether a leader may record its own address: all members that responded must use it. The leader may be a copy of a member,
+/// reachable by only one neighbour.
 fn is_confirmed(own: &Member, reached: &[String]) -> bool {
     !reached.is_empty() && reached.iter().all(|address| *address == own.peer_address)
 }
@@ -117,17 +119,17 @@ impl Addresses {
         }
     }
 
-    /// Where this node is, for the others; none while it is no member.
+    /// Returns the addresses that this node announces, or `None` if it is not a member.
     pub(crate) fn own(&self, replica: &Replica) -> Option<Member> {
         replica.members().get(&replica.id()).map(|known| self.own.resolve(&known.member))
     }
 
-    /// A member has answered where this node reaches it.
+    /// Records that a member responded at its current address.
     pub(crate) fn mark_seen(&self, node: u64) {
         self.known.lock().last_seen.insert(node, Instant::now());
     }
 
-    /// A member says where it is.
+    /// Records the addresses that a member announced for itself.
     pub(crate) fn add_claim(&self, node: u64, claim: Member) {
         let mut known = self.known.lock();
         let has_capacity = known.claims.len() < CLAIMS_MAX || known.claims.contains_key(&node);
@@ -136,7 +138,7 @@ impl Addresses {
         }
     }
 
-    /// Somebody else says where other nodes reach a member.
+    /// Records a member's peer address as reported by a third party.
     pub(crate) fn add_hint(&self, node: u64, peer_address: String) {
         let mut known = self.known.lock();
         let has_capacity = known.hints.len() < CLAIMS_MAX || known.hints.contains_key(&node);
@@ -145,9 +147,9 @@ impl Addresses {
         }
     }
 
-    /// Finds members where they are said to be, and writes down on the log where they say they are, if this node leads.
+    /// Probes members at their reported addresses and, on the leader, records confirmed ones in the log.
     ///
-    /// `reached` has the address at which each member that has just answered reaches this node.
+    /// `reached` has the address at which each member that has just responded reaches this node.
     pub(crate) async fn reconcile(&self, replica: &Replica, channels: &PeerChannels, has_leader: bool, reached: &[String]) {
         let members = replica.members();
         self.follow_log(&members, channels);
@@ -163,7 +165,7 @@ impl Addresses {
         }
     }
 
-    /// Takes over what people say of where members are.
+    /// Adds the operator's hints from `moved.json`.
     fn add_file_hints(&self, hints: io::Result<BTreeMap<u64, String>>) {
         match hints {
             Ok(hints) => hints.into_iter().for_each(|(node, address)| self.add_hint(node, address)),
@@ -175,7 +177,7 @@ impl Addresses {
         }
     }
 
-    /// The log's newest word counts until somebody knows better.
+    /// Switches to addresses that have changed in the log, and forgets removed members.
     fn follow_log(&self, members: &BTreeMap<u64, MemberState>, channels: &PeerChannels) {
         let mut known = self.known.lock();
         for (id, member) in members {
@@ -190,7 +192,7 @@ impl Addresses {
         known.last_seen.retain(|id, _| members.contains_key(id));
     }
 
-    /// Looks for a member where it is said to be, once it has been silent for a while and is not where it was.
+    /// Probes a member's reported addresses, once it has been silent for a while and is unreachable at its current one.
     async fn probe(&self, member: &MemberState, channels: &PeerChannels) {
         let (id, current) = (member.id, channels.redirected(member.id).unwrap_or_else(|| member.member.peer_address.clone()));
         let (claimed, hinted, last_seen) = {
@@ -198,7 +200,7 @@ impl Addresses {
             let last_seen = *known.last_seen.entry(id).or_insert_with(Instant::now);
             (known.claims.get(&id).map(|claim| claim.peer_address.clone()), known.hints.remove(&id), last_seen)
         };
-        // What it says itself is newer than what others remember.
+        // Its own claim is newer than others' hints.
         let candidates: Vec<String> = [claimed, hinted].into_iter().flatten().filter(|address| *address != current).collect();
         if candidates.is_empty() || last_seen.elapsed() < SILENT_MIN || channels.probe(id, &current).await.is_ok() {
             return;
@@ -208,7 +210,7 @@ impl Addresses {
                 tracing::debug!(node = id, address, %error, "a member is not reachable at its announced address");
                 continue;
             }
-            // It may have come back where it was while it was looked for.
+            // It may have returned to its old address during the probe.
             if channels.probe(id, &current).await.is_err() {
                 tracing::info!(node = id, address, before = current, "a member has moved, and is found at its new address");
                 channels.redirect(id, &address);
@@ -217,7 +219,7 @@ impl Addresses {
         }
     }
 
-    /// Writes down where this node has found others, and its own place if the others reach it there.
+    /// Records in the log the claimed addresses that this node uses, and its own if the others reach it there.
     async fn record(&self, replica: &Replica, members: &BTreeMap<u64, MemberState>, channels: &PeerChannels, reached: &[String]) {
         let mut claims = self.known.lock().claims.clone();
         claims.retain(|id, claim| {

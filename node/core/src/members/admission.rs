@@ -1,4 +1,4 @@
-//! Who is listened to on the peer port, once it has shown who it is.
+//! Decides which authenticated nodes may call the peer port.
 
 use crate::engine::PublishedView;
 use parking_lot::Mutex;
@@ -12,37 +12,38 @@ use tonic::metadata::MetadataValue;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
 
-/// A refusal that says this is for a node that was removed.
+/// The gRPC metadata key that tells a refused node that it was removed.
 pub(super) const REMOVED: &str = "holdfast-removed";
-/// For so long the refusal of a node is not logged again: it calls many times a second.
+/// A node's refusal is logged at most once in this period, since it calls many times a second.
 const LOG_EVERY: Duration = Duration::from_secs(600);
-/// Nodes whose refusal is remembered.
+/// Maximum nodes tracked for log throttling.
 const LOGGED_MAX: usize = 256;
 
-/// Refuses nodes that have left, whose certificates may be good for years, and where only members are served, all that are none.
+/// Refuses removed nodes, whose certificates may be valid for years, and optionally all non-members.
 #[derive(Clone)]
 pub struct AdmittedPeers {
     published: Arc<PublishedView>,
-    /// Where only members are served: who they are.
+    /// The source of the member list, if only members are admitted.
     members: Option<Replica>,
     /// When the refusal of a node was logged.
     logged: Arc<Mutex<BTreeMap<u64, Instant>>>,
 }
 
 impl AdmittedPeers {
-    /// For replication: a node that this one has not heard of yet may be the news.
+    /// For replication: also admits unknown nodes, which may be members that this node has not learned of yet.
     pub fn for_replication(published: &Arc<PublishedView>) -> AdmittedPeers {
         AdmittedPeers { published: published.clone(), members: None, logged: Arc::default() }
     }
 
-    /// For everything else.
+    /// For other services: admits only members.
     pub fn members(published: &Arc<PublishedView>, replica: &Replica) -> AdmittedPeers {
         AdmittedPeers { published: published.clone(), members: Some(replica.clone()), logged: Arc::default() }
     }
 
     fn check(&self, peer: u64) -> Result<(), Status> {
         let view = self.published.view();
-        // A node that has rejoined may lead before this one knows of its return. Replication refuses its old data by the epoch.
+        // A node that has rejoined may become the leader before this node learns of its return. Admitting it is safe, because
+        // replication rejects data from its old epoch.
         let may_lead = self.members.is_none() && view.state.members().may_rejoin(peer);
         if view.state.members().has_left(peer) && !may_lead {
             if self.should_log(peer) {
@@ -53,12 +54,12 @@ impl AdmittedPeers {
             refusal.metadata_mut().insert(REMOVED, MetadataValue::from_static("true"));
             return Err(refusal);
         }
-        // Its certificate is valid for any id of a read node, and only voters call for replication.
+        // Only voters send replication requests, and the read nodes' shared certificate is valid for any read node id.
         if self.members.is_none() && raft::is_read_node(peer) {
             return Err(Status::permission_denied(format!("node {peer} is a read node, which can neither lead nor vote")));
         }
         let members = self.members.as_ref().map(Replica::members).unwrap_or_default();
-        // A node that has heard of no member yet cannot tell: whoever speaks to it has proven that it holds the ring.
+        // A node that knows no members yet cannot check. The caller has at least proven that it holds the keyring.
         if members.is_empty() || members.contains_key(&peer) {
             return Ok(());
         }

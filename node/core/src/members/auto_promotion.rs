@@ -13,7 +13,7 @@ pub async fn request(engine: &Engine, node: u64) -> Result<(), Refused> {
     Ok(decided.answer.map(drop)?)
 }
 
-/// Promotes them while this node leads, with the checks of `cluster promote`.
+/// Promotes those learners while this node leads, with the checks of `cluster promote`.
 pub async fn run(engine: Arc<Engine>, standbys: Arc<Standbys>) {
     let replica = &standbys.replica;
     loop {

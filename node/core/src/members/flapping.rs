@@ -1,24 +1,24 @@
-//! Members that come and go. One that the system ends again and again is never silent for long enough to be missed.
+//! Detects flapping members. A node in a crash loop is never down long enough to raise the alert for unresponsive members.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// So many returns within [`WINDOW`] are neither an upgrade nor a repair.
+/// This many reconnects within [`WINDOW`] cannot be explained by an upgrade or a repair.
 pub(super) const FLAP_THRESHOLD: usize = 5;
 /// An hour.
 const WINDOW: Duration = Duration::from_secs(60 * 60);
-/// Somebody is told again once a day while it goes on.
+/// The alert repeats daily while the flapping continues.
 const ALERT_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How often members have come back to the leader.
+/// Counts how often members have reconnected to the leader.
 #[derive(Default)]
 pub(super) struct FlapDetector(BTreeMap<u64, Member>);
 
 #[derive(Default)]
 struct Member {
     is_down: bool,
-    /// Invariant: the newest ones, at most [`OFTEN`].
+    /// Invariant: the newest ones, at most [`FLAP_THRESHOLD`].
     reconnects: Vec<Instant>,
     alerted: Option<Instant>,
 }
@@ -30,7 +30,7 @@ impl Member {
 }
 
 impl FlapDetector {
-    /// Takes down who is away; whom somebody is to be told of, because it has come back too often of late.
+    /// Records which members are down, and returns those that need a flapping alert.
     pub(super) fn observe(&mut self, now: Instant, members: &[(u64, bool)]) -> Vec<u64> {
         self.0.retain(|id, _| members.iter().any(|(known, _)| known == id));
         for (id, is_down) in members {
@@ -48,7 +48,7 @@ impl FlapDetector {
         self.0.iter().filter(|(_, member)| member.needs_alert(now)).map(|(id, _)| *id).collect()
     }
 
-    /// Somebody was told of a member.
+    /// Records that an alert was raised for a member.
     pub(super) fn mark_alerted(&mut self, id: u64, now: Instant) {
         if let Some(member) = self.0.get_mut(&id) {
             member.alerted = Some(now);

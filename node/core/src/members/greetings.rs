@@ -1,4 +1,5 @@
-//! What members tell each other every few seconds, whoever leads: what time it is, where they are, and which settings they have.
+//! The periodic handshake (greeting) in which members exchange their clock time, addresses and settings hashes. It needs no
+//! leader.
 
 use super::addresses::Addresses;
 use super::admission::REMOVED;
@@ -22,16 +23,16 @@ use storage::Disk;
 use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
-/// How often members greet each other …
+/// The interval between greetings.
 const INTERVAL: Duration = Duration::from_secs(5);
-/// … and how often while there is no leader.
+/// The interval while there is no leader.
 const LEADERLESS_INTERVAL: Duration = Duration::from_secs(1);
-/// The first pauses, while this node does not know yet what the others' clocks say.
+/// The intervals until this node has compared its clock with the others'.
 const STARTUP_BACKOFF: Backoff = Backoff::from_millis(10, 500);
-/// How long an answer may take: one that takes longer says nothing about the time.
+/// A slower response is useless for comparing clocks.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a node knows of time and places.
+/// Sends and answers greetings.
 #[derive(Clone)]
 pub struct Greetings {
     /// Whether the others say that this node was removed.
@@ -44,7 +45,7 @@ pub struct Greetings {
     channels: PeerChannels,
 }
 
-/// The service on the port for other nodes.
+/// Creates the greetings service for the peer port.
 pub fn greetings_service(greetings: Greetings) -> GreetingsServer<Greetings> {
     GreetingsServer::new(greetings)
 }
@@ -81,8 +82,8 @@ impl Greetings {
         Greetings { removed: Arc::default(), published: published.clone(), clock, addresses, settings, replica, channels }
     }
 
-    /// Whether it counts where members are said to be. As long as a certificate alone is believed, a stolen one could take a member's
-    /// place.
+    /// Whether announced addresses are accepted. Not while a certificate alone authenticates a peer, since a stolen one could
+    /// then displace a member.
     fn accepts_addresses(&self) -> bool {
         requires_proof(&self.published.view().state)
     }
@@ -91,7 +92,7 @@ impl Greetings {
         &self.replica
     }
 
-    /// Members that this node reaches elsewhere than the log says.
+    /// Returns the members that this node reaches at a different address than the log has.
     fn moved(&self) -> Vec<peer::Place> {
         let members = self.replica.members().into_values();
         let moved = members.filter_map(|member| {
@@ -117,7 +118,7 @@ impl Greetings {
             };
             let (mut reached, by_learners) = tokio::join!(compared, self.greet_all(&members, false));
             reached.extend(by_learners);
-            // A node remembers who led, however long ago that was.
+            // Check for recent contact, because a node remembers its last leader indefinitely.
             let has_leader = self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADERLESS_INTERVAL * 2);
             self.addresses.reconcile(&self.replica, &self.channels, has_leader, &reached).await;
             let pause = match (self.clock.is_compared(), has_leader) {
@@ -148,7 +149,7 @@ impl Greetings {
         let sent_at = Instant::now();
         let response = tokio::time::timeout(TIMEOUT, client.greet(peer::GreetRequest { own })).await;
         match response {
-            // After a pause of this node even an answer in time is read late.
+            // If this node was paused, even a timely response is read late.
             Ok(Ok(response)) if sent_at.elapsed() <= TIMEOUT => {
                 self.addresses.mark_seen(member.id);
                 let peer::GreetResponse { now_us, moved, settings } = response.into_inner();
@@ -163,7 +164,7 @@ impl Greetings {
                     return own.into_iter().next().map(|own| own.peer_address).or_else(logged);
                 }
             }
-            // It is there, and runs an older release, or has not heard of this node yet.
+            // The member is up, but runs an older release or does not know this node as a member.
             Ok(Err(status)) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
                 self.addresses.mark_seen(member.id);
                 self.clock.record(member.id, None);

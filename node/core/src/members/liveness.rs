@@ -1,4 +1,4 @@
-//! Members that do not answer the leader: `cluster status` shows them, and somebody is told once it has lasted, or happens again and again.
+//! Tracks members that do not respond to the leader. `cluster status` shows them, and long or repeated outages raise an alert.
 
 use super::flapping::{FLAP_THRESHOLD, FlapDetector};
 use crate::alert::NodeAlert;
@@ -11,18 +11,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often it is looked.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// A member that is silent for less is not shown: elections and restarts are ordinary.
+/// Shorter outages are not shown, since elections and restarts are normal.
 const SHOW_AFTER: Duration = Duration::from_secs(5);
-/// A pause between two looks that is longer than this was that of a node that stood still: then the others were not silent, it was.
+/// A longer gap between checks means that this node was paused, not that the others were down.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// After this time somebody is told. A restart takes less.
+/// An outage this long raises an alert. A restart takes less.
 const ALERT_AFTER: Duration = Duration::from_secs(60);
 /// How long the alert may take to commit.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Who does not answer this node, while it leads.
+/// The members that do not respond to this node while it leads.
 #[derive(Default)]
 pub struct Outages(Mutex<BTreeMap<u64, Outage>>);
 
@@ -32,19 +31,19 @@ struct Outage {
 }
 
 impl Outages {
-    /// How long a member has not answered, where that is worth a word.
+    /// Returns how long a member has been unresponsive, if that is long enough to show.
     pub fn duration(&self, member: u64) -> Option<Duration> {
         self.0.lock().get(&member).map(|silent| silent.since.elapsed()).filter(|silent| *silent >= SHOW_AFTER)
     }
 
-    /// Takes down who answered, and how long ago; whom somebody is to be told of.
+    /// Records how long ago each member responded, and returns those that need an alert.
     fn observe(&self, now: Instant, members: &[(u64, Option<Duration>)]) -> Vec<u64> {
         let mut silent = self.0.lock();
         silent.retain(|member, _| members.iter().any(|(known, _)| known == member));
         for (member, last_ack) in members {
             match last_ack {
                 Some(ago) if *ago < SHOW_AFTER => drop(silent.remove(member)),
-                // One that has not answered this leader at all is silent since it leads.
+                // For a member that has never responded to this leader, the outage starts at the first check.
                 _ => {
                     let since = last_ack.and_then(|ago| now.checked_sub(ago)).unwrap_or(now);
                     silent.entry(*member).or_insert(Outage { since, is_alerted: false });
@@ -56,7 +55,7 @@ impl Outages {
     }
 }
 
-/// Watches while this node leads. Never ends.
+/// Monitors the members while this node leads. Never returns.
 pub async fn watch(outages: Arc<Outages>, engine: Arc<Engine>, replica: Replica) {
     let mut flapping = FlapDetector::default();
     loop {
@@ -68,7 +67,8 @@ pub async fn watch(outages: Arc<Outages>, engine: Arc<Engine>, replica: Replica)
             continue;
         }
         let (followers, voters) = (replica.status().followers, replica.voters());
-        // A learner that was invited may join much later: until then nobody misses it. A node that has joined has announced its build.
+        // An invited learner may join much later, and is not monitored until then. A node that has joined has announced its
+        // build.
         let has_joined = |node: u64| view.state.members().build(node).is_some();
         let is_expected = |id: u64| voters.contains(&id) || has_joined(id);
         let expected = followers.iter().filter(|follower| follower.acknowledged.is_some() || is_expected(follower.id));
@@ -90,7 +90,8 @@ pub async fn watch(outages: Arc<Outages>, engine: Arc<Engine>, replica: Replica)
     }
 }
 
-/// Waits for the next look. An alert that takes long to commit is no part of the pause: who was told of stays known.
+/// Sleeps until the next check, and returns whether this node was paused. Only the sleep is timed, so a slow alert does not reset
+/// the tracking.
 async fn sleep_and_detect_pause() -> bool {
     let begun = Instant::now();
     tokio::time::sleep(CHECK_EVERY).await;
@@ -119,7 +120,7 @@ fn node_alert(subject: String, text: String) -> NodeAlert {
 
 async fn raise(engine: &Engine, alert: NodeAlert) -> bool {
     let subject = alert.subject.clone();
-    // Here or not at all: to another leader this node may be the silent one.
+    // Never forwarded: to another leader, this node may be the unresponsive one.
     let raised = engine.submit_local("members", alert.command(), TIMEOUT).await;
     raised.inspect_err(|lost| tracing::warn!(%lost, subject, "could not raise an alert about a member; retrying")).is_ok()
 }

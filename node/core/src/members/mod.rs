@@ -1,5 +1,4 @@
-//! Keeping the journal and the state told of who belongs to the cluster: the node that leads reports what replication has, and every node
-//! says what it understands.
+//! Records cluster membership in the journal and the state: the leader reports Raft's members, and each node announces its build.
 
 pub(crate) mod addresses;
 mod admission;
@@ -29,14 +28,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often it is looked whether something is new.
+/// How often membership is checked for changes.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// How long a report may take to commit.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Who says so, in the journal.
+/// The component named as the source of these records.
 const SOURCE: &str = "members";
 
-/// Where a member stands, as the state keeps it.
+/// Returns a member's zone and voter status, as the state stores them.
 fn to_placement(member: &MemberState) -> Placement {
     Placement { zone: limits::truncate(member.member.zone.clone(), limits::NAME_BYTES_MAX), voter: member.voter }
 }
@@ -45,12 +44,12 @@ fn placements(members: &BTreeMap<u64, MemberState>) -> Vec<(u64, Placement)> {
     members.values().map(|member| (member.id, to_placement(member))).collect()
 }
 
-/// Whether the state knows all changes of members that replication has.
+/// Whether the state's membership matches Raft's.
 pub fn is_recorded(state: &State, replica: &Replica) -> bool {
     state.members().matches(&placements(&replica.members()))
 }
 
-/// Reports and announces for as long as the node runs.
+/// Records membership changes and this node's build, for as long as the node runs.
 pub async fn record_changes(engine: Arc<Engine>, replica: Replica, build: Build) {
     engine.forwarder.published().wait_started().await;
     let mut ticker = tokio::time::interval(POLL_EVERY);
@@ -63,12 +62,12 @@ pub async fn record_changes(engine: Arc<Engine>, replica: Replica, build: Build)
             tracing::info!("from now on, peers must prove that they hold the cluster's keyring");
         }
         let members = view.state.members();
-        // A change that may still be taken back is no news: who has left stays out for good, and who joined has used up a number.
+        // Report only committed changes: a recorded removal is permanent, and a recorded join uses up a node id.
         let Some(agreed) = replica.committed_members() else { continue };
         let is_member = agreed.contains_key(&engine.node_id);
         let current = placements(&agreed);
         if replica.is_leader() && (!members.matches(&current) || members.is_level_rising()) {
-            // Here, not at a later leader: that one knows of later changes.
+            // Never forwarded, because a later leader may know of newer changes.
             log_outcome(
                 engine.submit_local(SOURCE, system_command(MembersSystemCommand::See { members: current }), TIMEOUT).await,
             );

@@ -1,4 +1,5 @@
-//! What people say of members that moved while nobody could be reached: a file beside the data, which a node without a leader reads.
+//! The file in which an operator gives members' new addresses when they cannot find each other. A node reads it while it has no
+//! leader.
 
 use crate::network::check_address;
 use std::collections::BTreeMap;
@@ -8,13 +9,13 @@ use storage::Disk;
 use storage::disk::{read_all, replace};
 
 const FILE: &str = "moved.json";
-/// The longest file that is read.
+/// The maximum file size.
 const BYTES_MAX: u64 = 1 << 16;
 
-/// Where other nodes reach members, by number. Empty where nobody said anything.
+/// Reads peer addresses by node id. Returns an empty map if there is no file.
 ///
 /// # Errors
-/// When there is a file that this node's user may not read, or that is not as [`tell`] writes it.
+/// If the file is unreadable or malformed.
 pub(super) fn read(disk: &dyn Disk, data: &Path) -> io::Result<BTreeMap<u64, String>> {
     let file = match disk.open(&data.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
@@ -24,10 +25,10 @@ pub(super) fn read(disk: &dyn Disk, data: &Path) -> io::Result<BTreeMap<u64, Str
     Ok(serde_json::from_slice(&bytes)?)
 }
 
-/// Parses `2=10.1.0.2:7200`: a member, and where other nodes reach it.
+/// Parses a node id and peer address, such as `2=10.1.0.2:7200`.
 ///
 /// # Errors
-/// When it is not written so.
+/// If the text has another form.
 pub fn parse(text: &str) -> Result<(u64, String), String> {
     let wrong = || format!("{text:?} is not ID=ADDRESS, such as 2=10.1.0.2:7200 or 2=node2.example.com:7200");
     let (id, address) = text.split_once('=').ok_or_else(wrong)?;
@@ -36,11 +37,10 @@ pub fn parse(text: &str) -> Result<(u64, String), String> {
     Ok((id, address.to_owned()))
 }
 
-/// Tells the node whose data lies at `data`, running or not, where it finds other members. The file is for the owner of `data`, whoever
-/// writes it.
+/// Writes members' addresses to the data directory `data`, whose node may be running. The file is given to the directory's owner.
 ///
 /// # Errors
-/// When the file cannot be written or given to its owner.
+/// If the file cannot be written or its owner cannot be changed.
 pub fn write(disk: &dyn Disk, data: &Path, members: &BTreeMap<u64, String>) -> io::Result<()> {
     replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(members)?)?;
     crate::ownership::chown_to_owner(data)

@@ -1,16 +1,17 @@
-//! Where votes should lie: in no zone so many that losing it loses the majority, as far as the members allow that.
+//! Voter placement: as far as the members allow, no zone holds so many votes that losing it loses the quorum.
 
 use raft::{MemberState, ReplicaStatus, is_read_node};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A follower that has not answered for so long is not there.
+/// A follower that has not responded for this long is considered down.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// The zone of a node whose platform does not tell it. An empty `node.zone` would keep the zone that the cluster has recorded.
+/// The zone of a node whose platform does not report one. An empty `node.zone` would instead keep the zone that the cluster has
+/// recorded.
 pub const UNKNOWN_ZONE: &str = "unknown";
 
-/// Votes in each zone. A node without a zone stands in one of its own.
+/// Counts the votes in each zone. A node without a zone is treated as a zone of its own.
 fn votes(members: &[MemberState]) -> BTreeMap<String, usize> {
     let mut votes = BTreeMap::new();
     for member in members.iter().filter(|member| member.voter) {
@@ -26,7 +27,7 @@ fn zone_of(member: &MemberState) -> String {
     }
 }
 
-/// A zone whose loss would lose the majority, though members stand in other zones: it, its votes, and all votes.
+/// Returns a zone whose loss would lose the quorum although there are members in other zones, with its votes and the total.
 pub fn overloaded_zone(members: &[MemberState]) -> Option<(String, usize, usize)> {
     let zones: BTreeSet<_> = members.iter().filter(|member| !is_read_node(member.id)).map(zone_of).collect();
     let votes = votes(members);
@@ -39,7 +40,7 @@ pub fn overloaded_zone(members: &[MemberState]) -> Option<(String, usize, usize)
     (2 * (all - heaviest.1) <= all).then_some((heaviest.0, heaviest.1, all))
 }
 
-/// Whether a vote for `node` makes matters worse than another learner's would: why, and who should vote instead.
+/// If promoting `node` would overload a zone and promoting another learner would not, returns the reason and that learner.
 pub fn better_candidate(members: &[MemberState], node: u64) -> Option<(String, u64)> {
     let with_vote = |node: u64| -> Vec<MemberState> {
         let vote = |member: &MemberState| MemberState { voter: member.voter || member.id == node, ..member.clone() };
@@ -51,7 +52,7 @@ pub fn better_candidate(members: &[MemberState], node: u64) -> Option<(String, u
     Some((format!("zone {zone} would hold {votes} of {all} votes, and losing it would stop the cluster"), better))
 }
 
-/// Whether the others would still be a majority that has answered for `since`, were this voter taken out.
+/// Checks that a majority of the voters other than `node` has responded in the last `within`.
 pub fn check_removal(members: &[MemberState], status: &ReplicaStatus, node: u64, within: Duration) -> Result<(), String> {
     let remaining: Vec<u64> = members.iter().filter(|member| member.voter && member.id != node).map(|member| member.id).collect();
     if !members.iter().any(|member| member.voter && member.id == node) {
@@ -68,7 +69,7 @@ pub fn check_removal(members: &[MemberState], status: &ReplicaStatus, node: u64,
     ))
 }
 
-/// Whether `by` may have the vote of `old`: it answers, and with it a majority does.
+/// Checks that `by` can replace the voter `old`: it responds, and so does a majority of the resulting voters.
 pub fn check_replacement(
     members: &[MemberState],
     status: &ReplicaStatus,
@@ -84,7 +85,7 @@ pub fn check_replacement(
     check_removal(&members.iter().map(with_vote).collect::<Vec<_>>(), status, old, within)
 }
 
-/// Whether a learner answers, and may be trusted with a vote.
+/// Checks that a learner responds, before it is promoted.
 pub fn check_promotion(members: &[MemberState], status: &ReplicaStatus, node: u64, within: Duration) -> Result<(), String> {
     let is_learner = members.iter().any(|member| member.id == node && !member.voter);
     if is_learner && !is_responsive(status, node, within) {
@@ -93,14 +94,14 @@ pub fn check_promotion(members: &[MemberState], status: &ReplicaStatus, node: u6
     Ok(())
 }
 
-/// Whether a node has answered what it was sent since.
+/// Whether a node has acknowledged a message sent in the last `within`.
 fn is_responsive(status: &ReplicaStatus, id: u64, within: Duration) -> bool {
     let follower = status.followers.iter().find(|follower| follower.id == id);
     follower.and_then(|follower| follower.acknowledged).is_some_and(|silence| silence < within)
 }
 
-/// The voter that should lead when this node does not: one that answers, in a zone whose voters all answer where there is one, that lacks
-/// the least.
+/// Picks the next leader among the voters that have responded to this one. Prefers a zone whose voters all respond, then the
+/// least lag.
 pub(crate) fn successor(members: &[MemberState], status: &ReplicaStatus) -> Option<u64> {
     let voters = || members.iter().filter(|member| member.voter);
     let unhealthy: BTreeSet<String> =
@@ -114,7 +115,7 @@ pub(crate) fn successor(members: &[MemberState], status: &ReplicaStatus) -> Opti
     ranked.min().map(|(_, id)| id)
 }
 
-/// A voter that should lead instead of this node, because others of this node's zone do not answer and all of its zone do.
+/// Returns a voter in a fully responsive zone that should take over, if a voter in this node's zone does not respond.
 pub(crate) fn healthier_leader(members: &[MemberState], status: &ReplicaStatus) -> Option<u64> {
     let own = members.iter().find(|member| member.id == status.id)?;
     let voters = |zone: String| members.iter().filter(move |member| member.voter && zone_of(member) == zone);

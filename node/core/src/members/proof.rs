@@ -1,6 +1,6 @@
-//! Members prove to each other that they hold the ring: a certificate of the cluster's authority alone opens nothing.
+//! Members prove to each other that they hold the keyring: a certificate from the cluster's CA alone grants no access.
 //!
-//! Why, and what it does not protect against: `ops/docs/develop/decisions/0029-members-prove-the-ring.md`.
+//! For the rationale and limits, see `ops/docs/develop/decisions/0029-members-prove-the-ring.md`.
 
 use crate::engine::{Barrier, PublishedView};
 use node_domain::State;
@@ -9,17 +9,18 @@ use raft::transport::grpc::{self, Challenge, PeerTls, PeerTrust, Proof};
 use std::sync::{Arc, OnceLock, Weak};
 use storage_crypto::membership::{CHALLENGE_BYTES, PROOF_BYTES_MAX};
 
-/// The feature level from which on every release proves it.
+/// The first feature level that supports the proof.
 const PROOF_LEVEL: u32 = 2;
 
 const _: () = assert!(PROOF_BYTES_MAX <= grpc::PROOF_BYTES_MAX && CHALLENGE_BYTES == grpc::CHALLENGE_BYTES);
 
-/// Whether every node that this one may speak to proves that it holds the ring, as far as a state says.
+/// Whether, in this state, every peer must prove that it holds the keyring.
 pub(crate) fn requires_proof(state: &State) -> bool {
     why_required(state).is_some()
 }
 
-/// Said where there is no state yet: whoever leads first could give one that was stolen.
+/// The error for a node without state. It always requires the proof, because its first leader could otherwise send it a stolen
+/// state.
 const WITHOUT_STATE: &str = "a new node cannot join through an older release: start this node with the leader's release, or upgrade all other nodes \
      first";
 
@@ -32,14 +33,15 @@ fn why_required(state: &State) -> Option<&'static str> {
     if members.level() > 0 {
         return (members.level() >= PROOF_LEVEL).then_some(reason);
     }
-    // Of a new cluster one voter may never have been started: the others do not leave the door open for it, nor for one that is invited.
+    // In a new cluster, a majority of voters decides. A voter that never started, or an invited node, must not keep the proof
+    // optional.
     let voters = || members.members().filter(|(_, member)| member.placement.voter);
     let levels: Vec<u32> = voters().filter_map(|(_, member)| Some(member.build.as_ref()?.level)).collect();
     let is_majority = levels.len() * 2 > voters().count();
     (is_majority && levels.iter().all(|level| *level >= PROOF_LEVEL)).then_some(reason)
 }
 
-/// What this node shows others, and asks of them.
+/// Creates this node's keyring proofs, and verifies its peers'.
 pub struct KeyringProof {
     /// Weak, because a connection may outlive the keys of a node that is sealed.
     barrier: Weak<Barrier>,
@@ -47,27 +49,27 @@ pub struct KeyringProof {
 }
 
 impl KeyringProof {
-    /// Of a node whose state is not read yet.
+    /// Creates it for a node that has not loaded its state yet.
     pub fn new(barrier: &Arc<Barrier>) -> Arc<KeyringProof> {
         Arc::new(KeyringProof { barrier: Arc::downgrade(barrier), published: OnceLock::new() })
     }
 
-    /// From now on the state says whether a proof is required; until then it is.
+    /// Lets the state decide whether a proof is required. Until this call, it always is.
     pub fn attach(&self, published: Arc<PublishedView>) {
-        // There is one state in the life of a node.
+        // A node has only one `PublishedView` in its lifetime.
         let _ = self.published.set(published);
     }
 
-    /// How a node with this build makes sure of others.
+    /// Returns how a node with this build authenticates its peers.
     pub fn trust(self: Arc<Self>, tls: Arc<PeerTls>, build: &Build) -> PeerTrust {
-        // A test has it understand less: then it does as such a release.
+        // A test may lower the level to emulate an older release.
         if build.level < PROOF_LEVEL { PeerTrust::certificates_only(tls) } else { PeerTrust::with_proof(tls, self) }
     }
 }
 
 impl Proof for KeyringProof {
     fn prove(&self, challenge: &Challenge) -> Vec<u8> {
-        // Where the keys are gone this is nothing, and nobody accepts it.
+        // Once the keys are gone, the proof is empty and no peer accepts it.
         self.barrier.upgrade().map(|barrier| barrier.prove_membership(challenge)).unwrap_or_default()
     }
 

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use raft::is_read_node;
 use std::collections::BTreeMap;
 
-/// The tables that decide who gets access. A read node never leads, and may differ in the others.
+/// The configuration tables that affect access control. A read node never leads, so its other settings may differ.
 const READ_NODE_TABLES: [&str; 4] = ["http.", "tls.", "login.", "vault."];
 
 pub struct MemberSettings {

@@ -1,6 +1,6 @@
-//! Where the other members are, in a file of its own: a node whose snapshots and log do not read must still find who can help it.
+//! Keeps the members' addresses in a separate file, so that a node with unreadable snapshots and log can still find its peers.
 //!
-//! It is no truth, only a hint: whoever answers there has to show the certificate of the member.
+//! The addresses are only hints: a peer must still present the member's certificate.
 
 use raft::{Member, Replica};
 use serde::{Deserialize, Serialize};
@@ -14,9 +14,9 @@ use storage::disk::{read_all, replace};
 
 const FILE: &str = "members.json";
 const FORMAT: u64 = 1;
-/// The longest file that is read.
+/// The maximum file size.
 const BYTES_MAX: u64 = 1 << 20;
-/// How often it is looked whether members came or went.
+/// How often membership is checked for changes.
 const PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Serialize, Deserialize)]
@@ -25,10 +25,10 @@ struct AddressBook {
     members: BTreeMap<u64, Member>,
 }
 
-/// The members that were written down last.
+/// Reads the saved members.
 ///
 /// # Errors
-/// When the file is not there or does not read.
+/// If the file is missing or invalid.
 pub fn read(disk: &dyn Disk, data: &Path) -> io::Result<BTreeMap<u64, Member>> {
     let bytes = read_all(&*disk.open(&data.join(FILE))?, BYTES_MAX)?;
     let book: AddressBook = serde_json::from_slice(&bytes)?;
@@ -39,7 +39,7 @@ pub(crate) fn write(disk: &dyn Disk, data: &Path, members: BTreeMap<u64, Member>
     replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(&AddressBook { format: FORMAT, members })?)
 }
 
-/// Writes the members down whenever they change. Never ends.
+/// Saves the members whenever they change. Never returns.
 pub async fn save_changes(disk: Arc<dyn Disk>, data: PathBuf, replica: Replica) {
     let mut written = read(&*disk, &data).unwrap_or_default();
     loop {

@@ -1,8 +1,8 @@
-//! Finding a state that has come apart from the others': what most voters say the digest of their state was after a record is written
-//! down, and every node that folds this compares it with what it remembers of its own.
+//! Detects diverged state. The leader records the digest that a majority of voters had at a revision, and each node compares it
+//! with its own when it applies that record.
 //!
-//! A node that differs stops folding, marks its directory, and starts again with the state of another member. Its log and its journal
-//! stay: they are the same on all nodes. The node that leads is no exception.
+//! A node that differs, even the leader, stops applying entries, marks its data directory, and restarts with another member's
+//! state. It keeps its log and journal, which are the same on all nodes.
 
 use super::values::ValueRepair;
 use super::{Repairs, submit};
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Takes the mark of a state that had come apart away, once a new one has been found to agree. Never ends.
+/// Removes the divergence marker once the replacement state passes a check. Never returns.
 pub async fn confirm_repair(digests: Arc<Digests>, repairs: Arc<Repairs>) {
     let mut agreed = digests.watch_agreed();
     while agreed.changed().await.is_ok() {
@@ -28,18 +28,18 @@ pub async fn confirm_repair(digests: Arc<Digests>, repairs: Arc<Repairs>) {
     }
 }
 
-/// Has the states of all members compared, while this node leads and something has happened since. Never ends.
+/// Periodically compares the members' states, while this node leads and there are new records. Never returns.
 pub async fn check(repair: Arc<ValueRepair>, replica: Replica, digests: Arc<Digests>, period: Duration) {
     let mut checked = Revision(0);
     loop {
         tokio::time::sleep(period).await;
         let (is_supported, revision) = {
             let view = repair.engine.view();
-            // Whoever announces a level knows the record, and how to answer for it.
+            // Every release that announces a feature level supports the check's record and the digest request.
             (view.state.is_initialized() && view.state.members().level() > 0, view.state.revision())
         };
         let leads = replica.is_leader();
-        // The record of a check is itself a record: after it nothing has happened yet.
+        // The previous check's own record is not new activity.
         if !leads || !is_supported || revision.0 <= checked.0 + 1 {
             continue;
         }
@@ -72,13 +72,13 @@ pub async fn check(repair: Arc<ValueRepair>, replica: Replica, digests: Arc<Dige
 enum Verdict {
     /// A majority of the voters has this one.
     Agreed(Digest),
-    /// Those that are missing may make a majority of one.
+    /// No majority yet, and not all voters have reported.
     Unknown,
-    /// All have spoken, and no majority agrees.
+    /// All voters have reported, and no majority agrees.
     Split,
 }
 
-/// What so many voters make of these digests.
+/// Looks for a digest that a majority of the `voters` reported.
 fn tally(reported: &[Digest], voters: usize) -> Verdict {
     let mut counts = BTreeMap::<Digest, usize>::new();
     for digest in reported {

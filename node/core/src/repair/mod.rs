@@ -1,7 +1,7 @@
-//! Self-repair: what a node finds damaged on its own disk, how it gets it back, and who hears of it.
+//! Self-repair: detects damage on a node's own disk, repairs it, and reports it.
 //!
-//! `ops/docs/operate/self-repair.md` says what is done about which file. The rule behind it: what Raft has promised to others (log, vote) is
-//! never made up again; everything else is, from what the node has or from the other members, and proves itself before it is believed.
+//! `ops/docs/operate/self-repair.md` describes the handling of each file. The Raft log and vote, on which other nodes rely, are
+//! never reconstructed. Everything else is rebuilt locally or fetched from other members, and verified before use.
 
 pub mod address_book;
 pub mod consistency;
@@ -27,7 +27,7 @@ use tokio::sync::watch;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(500);
 
-/// The repairs of one node: those that are under way, and what the journal has yet to be told of them.
+/// Tracks a node's active repairs, and the reports that the journal does not have yet.
 pub struct Repairs {
     state: Mutex<RepairState>,
     changed: watch::Sender<u64>,
@@ -46,11 +46,11 @@ struct OpenRepair {
     failed: Option<String>,
 }
 
-/// One repair under way, for people.
+/// An active repair, for status output.
 pub struct ActiveRepair {
     pub part: RepairPart,
     pub found: String,
-    /// Why it does not succeed.
+    /// Why the repair is failing, if it is.
     pub failed: Option<String>,
 }
 
@@ -59,7 +59,7 @@ impl Repairs {
         Arc::new(Repairs { state: Mutex::default(), changed: watch::channel(0).0, scrub: Mutex::default() })
     }
 
-    /// Damage was found. Told once, until the part is whole again.
+    /// Records that damage was found. It is reported only once until the part is repaired.
     pub fn begin(&self, part: RepairPart, found: impl Into<String>) {
         let found = found.into();
         metrics::counter!("holdfast_damage_found_total", "part" => part.word()).increment(1);
@@ -74,7 +74,7 @@ impl Repairs {
         self.changed.send_modify(|count| *count += 1);
     }
 
-    /// The part is whole again.
+    /// Records that the part is repaired.
     pub fn finish(&self, part: RepairPart) {
         let mut state = self.state.lock();
         if state.open.remove(&part).is_none() {
@@ -87,7 +87,7 @@ impl Repairs {
         self.changed.send_modify(|count| *count += 1);
     }
 
-    /// It could not be repaired, and goes on being tried. Told once.
+    /// Records that the repair is failing. It is reported once, and stays active for retries.
     pub fn fail(&self, part: RepairPart, why: impl Into<String>) {
         let why = why.into();
         let mut state = self.state.lock();
@@ -101,19 +101,19 @@ impl Repairs {
         self.changed.send_modify(|count| *count += 1);
     }
 
-    /// What is being repaired.
+    /// Returns the active repairs.
     pub fn active(&self) -> Vec<ActiveRepair> {
         let state = self.state.lock();
         let all = state.open.iter();
         all.map(|(part, open)| ActiveRepair { part: *part, found: open.found.clone(), failed: open.failed.clone() }).collect()
     }
 
-    /// Notes how far the scrub has come.
+    /// Updates the scrub's progress.
     pub fn update_scrub(&self, update: impl FnOnce(&mut Progress)) {
         update(&mut self.scrub.lock());
     }
 
-    /// How far the scrub has come.
+    /// Returns the scrub's progress.
     pub fn progress(&self) -> Progress {
         *self.scrub.lock()
     }
@@ -123,12 +123,12 @@ impl Repairs {
         self.state.lock().open.contains_key(&part)
     }
 
-    /// Counts up when something began, ended or failed.
+    /// Watches a counter that increases when a repair begins, finishes or fails.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }
 
-    /// Tells the journal, in order, as soon as there is a leader that takes it. Never ends.
+    /// Submits the pending reports to the journal in order, retrying until a leader accepts them. Never returns.
     pub async fn submit_reports(&self, engine: &Engine) {
         let mut changed = self.watch();
         loop {
@@ -139,7 +139,7 @@ impl Repairs {
                 continue;
             };
             let report = RepairSystemCommand::Report { node: engine.node_id, part, step };
-            // Before its founding a cluster has no journal to tell.
+            // A cluster has no journal before it is initialized.
             if engine.view().state.is_initialized() && submit(engine, report).await {
                 self.state.lock().unreported.pop_front();
             } else {
@@ -149,7 +149,7 @@ impl Repairs {
     }
 }
 
-/// Has the journal take something down in the cluster's name; whether it did.
+/// Submits a repair command on behalf of the cluster, and returns whether it was decided.
 pub async fn submit(engine: &Engine, repair: RepairSystemCommand) -> bool {
     let command = Command::System(Box::new(SystemCommand::Repair(repair)));
     match engine.submit_system("repair", command, TIMEOUT).await {

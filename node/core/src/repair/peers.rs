@@ -1,4 +1,4 @@
-//! Asking the other members for what was lost here. Nothing that comes back is believed before it has proven itself.
+//! The repair client: fetches lost data from other members. Callers must verify what it returns.
 
 use crate::engine::digests::{CATCH_UP_TIMEOUT, Digest};
 use crate::engine::values::ValueKey;
@@ -19,18 +19,18 @@ use storage::journal::Block;
 use tonic::Status;
 use tonic::transport::Channel;
 
-/// How long a member may take to answer a question, and between two pieces of an answer.
+/// Timeout for a response, and between two messages of a stream.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a member may take to say what its digest was.
+/// Timeout for a digest request.
 const DIGEST_TIMEOUT: Duration = CATCH_UP_TIMEOUT.saturating_mul(2);
 /// How long a member may take to make a snapshot before it sends one.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
-/// Records asked for at once take no more than this, in bytes.
+/// Maximum bytes accepted for one records request.
 const RECORDS_BYTES_MAX: usize = 64 << 20;
-/// The largest message that is taken.
+/// Maximum size of a received message.
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
-/// The other members.
+/// A client for the other members' repair services.
 #[derive(Clone)]
 pub struct RepairPeers {
     channels: PeerChannels,
@@ -39,9 +39,9 @@ pub struct RepairPeers {
 
 #[derive(Clone)]
 enum Members {
-    /// As replication knows them.
+    /// The current Raft membership.
     Current(Replica),
-    /// As they were when replication last ran.
+    /// The membership when replication last ran.
     Saved(Arc<BTreeMap<u64, Member>>),
 }
 
@@ -68,7 +68,7 @@ impl RepairPeers {
         RepairClient::new(self.channels.shared_bulk(id, &member.peer_address)).max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
 
-    /// The sealed bytes of a version from whoever has bytes that `fits` takes.
+    /// Fetches a version's payload from the first member with a copy that `is_valid` accepts.
     pub async fn value(
         &self,
         environment: &EnvironmentName,
@@ -96,7 +96,7 @@ impl RepairPeers {
         Err(if failures.is_empty() { "there is no other member".to_owned() } else { failures.join("; ") })
     }
 
-    /// What those members say the digest of their state was after a record. Who does not remember, or does not answer, says nothing.
+    /// Returns these members' state digests at a revision. Members that lack it or do not respond are omitted.
     pub async fn digests(&self, members: Vec<(u64, Member)>, revision: Revision) -> Vec<Digest> {
         let request = peer::DigestRequest { revision: revision.0 };
         let queries = members.iter().map(|(id, member)| async move {
@@ -106,7 +106,7 @@ impl RepairPeers {
         futures::future::join_all(queries).await.into_iter().flatten().collect()
     }
 
-    /// Which of the other members run, as far as they can be reached. Who refuses to answer runs, too.
+    /// Returns the other members that are reachable, including those that refuse the request.
     pub async fn running(&self) -> Vec<u64> {
         let others = self.others();
         let queries = others.iter().map(|(id, member)| async move {
@@ -116,7 +116,7 @@ impl RepairPeers {
         futures::future::join_all(queries).await.into_iter().flatten().collect()
     }
 
-    /// Which records each of the other members keeps, those that keep the oldest first.
+    /// Returns the range of records that each responding member stores, sorted by first record.
     pub async fn spans(&self) -> Vec<(u64, Member, peer::SpanResponse)> {
         let mut spans = Vec::new();
         // All at once: the timeouts of an unreachable region would add up.
@@ -134,7 +134,7 @@ impl RepairPeers {
         spans
     }
 
-    /// Records `from..to` of one member, chained.
+    /// Fetches records `from..to` from one member, and computes their chain.
     pub async fn records(&self, id: u64, member: &Member, from: u64, to: u64) -> Result<Block, String> {
         let request = peer::RecordsRequest { from_seq: from, to_seq: to };
         let mut stream = with_timeout(TIMEOUT, self.client(id, member).records(request)).await?.into_inner();
@@ -156,8 +156,7 @@ impl RepairPeers {
         Ok(Block::new(from, before, leaves))
     }
 
-    /// Fetches a snapshot that holds at least the entry `index_min` into a fresh file at `path`; whoever gave it. Whether it is whole is
-    /// for the caller to see.
+    /// Downloads a snapshot that includes entry `index_min` from member `id` to a new file at `path`. The caller must verify it.
     pub async fn snapshot(&self, id: u64, index_min: u64, disk: &Arc<dyn Disk>, path: &Path) -> Result<(), String> {
         let member = self.others().remove(&id).ok_or("the node is not a member")?;
         let request = peer::SnapshotRequest { index_min };
@@ -179,8 +178,8 @@ impl RepairPeers {
     }
 }
 
-/// Whether a node gave this answer. What stands for a connection that did not come about is none, and that has more than one code; but a
-/// node that does not accept this one, or is not accepted, is there.
+/// Whether a result shows that the peer is running: it is a response, a refusal, or failed peer authentication in either
+/// direction. Connection failures have several status codes, so the refusals are listed instead.
 pub(crate) fn is_from_peer<T>(response: &Result<T, Status>) -> bool {
     use tonic::Code::{InvalidArgument, PermissionDenied, ResourceExhausted, Unauthenticated};
     let refusals = [InvalidArgument, PermissionDenied, ResourceExhausted, Unauthenticated];

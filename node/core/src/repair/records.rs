@@ -1,5 +1,5 @@
-//! Getting records back: those before the first that this node's journal holds, from what was set aside here, other members or the audit backup, and
-//! those of damaged segments.
+//! Repairs the journal: backfills records before its first one from quarantined segments, other members or the audit backup, and
+//! replaces damaged segments.
 
 use super::Repairs;
 use super::peers::RepairPeers;
@@ -16,27 +16,27 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use storage::journal::{Block, Journal, JournalError, JournalSpan};
 
-/// Records fetched at once, and put back as one segment where there is room for many.
+/// Records per fetch, and per backfilled segment while enough segment numbers are free.
 const FETCH_RECORDS: u64 = 16_384;
-/// How long to wait between two segments: others read and write as well.
+/// Pause between two segments, to leave the disk to other work.
 const PAUSE: Duration = Duration::from_millis(20);
-/// How often it is looked whether something is missing.
+/// How often the journal is checked for missing records.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
-/// How often where a test asks for it.
+/// The shorter interval that a test can enable.
 const TEST_CHECK_EVERY: Duration = Duration::from_millis(500);
-/// Looks without success before the journal is said to have failed.
+/// Failed attempts before the repair is reported as failing.
 const TRIES: u32 = 6;
 
-/// The records of one node, to be made whole.
+/// Repairs one node's journal.
 pub struct RecordRepair {
     pub journal: Journal,
     pub peers: RepairPeers,
     pub repairs: Arc<Repairs>,
-    /// What knows where timelines began.
+    /// Provides the state, which records where timelines began.
     pub engine: Arc<Engine>,
-    /// What has the records that no member holds any more.
+    /// The source of records that no member has any more.
     archive: Arc<Archive>,
-    /// What is being repaired is a segment among others, not what is missing in front of the first.
+    /// Whether the active repair is of a damaged segment, rather than of records missing at the start.
     damaged: AtomicBool,
 }
 
@@ -47,26 +47,26 @@ impl RecordRepair {
         RecordRepair { journal, peers, repairs, engine, archive, damaged: AtomicBool::new(false) }
     }
 
-    /// A segment does not read: the journal is not whole before [`is_mended`](RecordRepair::is_mended).
+    /// Notes a damaged segment. The repair stays active until [`mark_intact`](RecordRepair::mark_intact).
     pub(crate) fn mark_damaged(&self) {
         if !self.repairs.is_active(RepairPart::Journal) {
             self.damaged.store(true, Ordering::Relaxed);
         }
     }
 
-    /// All that the journal holds has been read.
+    /// Notes that all segments have been verified.
     pub(crate) fn mark_intact(&self) {
         if self.damaged.swap(false, Ordering::Relaxed) {
             self.repairs.finish(RepairPart::Journal);
         }
     }
 
-    /// Whether records in front of the first are known to be lost here.
+    /// Whether a repair of records missing at the journal's start is active.
     fn lacks_records(&self) -> bool {
         self.repairs.is_active(RepairPart::Journal) && !self.damaged.load(Ordering::Relaxed)
     }
 
-    /// Puts back what the journal lacks in front, whenever it lacks something. Never ends.
+    /// Backfills the journal whenever records are missing at its start. Never returns.
     pub async fn run(self: Arc<Self>) {
         let mut attempts = 0;
         loop {
@@ -93,7 +93,7 @@ impl RecordRepair {
         }
     }
 
-    /// Puts records back until the journal starts at the first there is. `false` where it has never held anything.
+    /// Backfills records until none are missing. Returns `false` if the journal is empty or its timeline has not started.
     async fn backfill(&self) -> Result<bool, String> {
         let started = self.journal.first_seq();
         if started == 0 || self.journal.spans().is_empty() || awaits_timeline(&self.engine.view().state) {
@@ -105,11 +105,11 @@ impl RecordRepair {
             if first == 1 {
                 break;
             }
-            // Each time takes the number of a segment: where few are left, more records go into each.
+            // Each round uses one segment number. If few are left, each segment gets more records.
             let count_max = (first - 1).div_ceil(self.journal.prepends_left().max(1)).max(FETCH_RECORDS);
-            // What this node had itself comes first: it is nearer, and others may have left with theirs.
+            // Prefer quarantined local records: they are cheaper, and other members may no longer have them.
             let restored = self.restore_quarantined(count_max).await;
-            // What others would have to send is in the backup store as well.
+            // The remaining records are archived in the backup store.
             if restored == 0 && first <= first_needed {
                 break;
             }
@@ -148,7 +148,7 @@ impl RecordRepair {
         committed.map_err(|why| format!("this node has too little disk space to fetch them, and {why}"))
     }
 
-    /// Puts some records that were set aside here back in front; how many.
+    /// Prepends quarantined local records to the journal, and returns their number.
     async fn restore_quarantined(&self, count_max: u64) -> u64 {
         let journal = self.journal.clone();
         blocking(move || journal.restore_quarantined(count_max)).await.unwrap_or_else(|why| {
@@ -157,7 +157,7 @@ impl RecordRepair {
         })
     }
 
-    /// Removes what was set aside and the journal holds again.
+    /// Removes quarantined segments that the journal contains again.
     async fn clear_quarantine(&self) {
         let journal = self.journal.clone();
         if let Err(why) = blocking(move || journal.prune_quarantine()).await {
@@ -165,8 +165,8 @@ impl RecordRepair {
         }
     }
 
-    /// Puts up to the records `from..first` in front, from the first member whose records prove themselves; how many. 0 where there have
-    /// never been any.
+    /// Prepends records from `from..first`, from the first member with a valid copy or else the audit backup. Returns their
+    /// number, or 0 if the timeline begins at `first` and none were found.
     async fn fetch_before(&self, first: u64, from: u64) -> Result<u64, String> {
         let mut failures = Vec::new();
         let spans = self.peers.spans().await;
@@ -191,14 +191,15 @@ impl RecordRepair {
             Ok(count) => return Ok(count),
             Err(why) => failures.push(why),
         }
-        // That nobody has them is no sign that there were none: members may have left with them.
+        // Missing records are acceptable only before the start of a timeline. That no member has them is not enough, because
+        // removed members may have had the only copies.
         if begins_here {
             return Ok(0);
         }
         Err(format!("no member has the records before {first}: {}", failures.join("; ")))
     }
 
-    /// Puts records from the audit backup in front, as after a restore; how many. It may be more than `from..first`.
+    /// Prepends records from the audit backup, as after a restore. Returns their number, which may exceed `from..first`.
     async fn reattach(&self, first: u64, from: u64) -> Result<u64, String> {
         let journal = self.journal.clone();
         let link = blocking(move || journal.chain_before(first)).await?;
@@ -212,7 +213,7 @@ impl RecordRepair {
         blocking(move || journal.prepend(&block)).await
     }
 
-    /// Replaces a damaged segment by the same records of another member.
+    /// Replaces a damaged segment with the same records from another member or the archive.
     pub async fn replace(&self, damaged: &JournalSpan) -> Result<(), String> {
         let end_seq = || self.journal.spans().into_iter().find(|span| span.segment == damaged.segment)?.next_seq;
         let to = match end_seq() {
@@ -253,7 +254,7 @@ impl RecordRepair {
         Err(format!("no member gives records {} to {to}: {}", damaged.first_seq, failures.join("; ")))
     }
 
-    /// The records of what becomes one segment, which is held in memory while it is written.
+    /// Fetches the records of one segment into memory.
     async fn fetch_block(&self, id: u64, member: &raft::Member, from: u64, to: u64) -> Result<Block, String> {
         let mut block = self.peers.records(id, member, from, (from + FETCH_RECORDS).min(to)).await?;
         while block.next_seq() < to {
@@ -265,12 +266,12 @@ impl RecordRepair {
     }
 }
 
-/// The first record that members have to hold themselves: older ones lie in the backup store.
+/// The first record that members must store themselves. Older ones are in the backup store.
 fn first_unarchived(engine: &Engine) -> u64 {
     engine.view().state.areas().archive.newest().0 + 1
 }
 
-/// What a member keeps of the records that members have to hold.
+/// Restricts a member's range of records to those that are not archived.
 pub fn without_archived(engine: &Engine, span: SpanResponse) -> SpanResponse {
     let clamp = |seq: u64| if seq == 0 { 0 } else { seq.max(first_unarchived(engine)) };
     SpanResponse { first_seq: clamp(span.first_seq), aside_seq: clamp(span.aside_seq), ..span }
@@ -282,8 +283,8 @@ pub(crate) fn awaits_timeline(state: &State) -> bool {
     state.epoch() != state.recovery().started_epoch()
 }
 
-/// Whether a journal that starts with record `first` may lack nothing: the cluster begins there, or a timeline that a restore began. Nobody
-/// has what was before then; whether somebody does is asked all the same, but nobody has lost it. A recovery goes on with the journal.
+/// Whether record `first` starts the cluster or a restored timeline. Earlier records are still looked for, but their absence is
+/// no loss. A recovery, unlike a restore, continues the journal.
 pub fn starts_timeline(first: u64, timelines: &[Timeline]) -> bool {
     first == 1 || timelines.iter().any(|timeline| timeline.anew && timeline.after.0 + 1 == first)
 }
@@ -294,13 +295,13 @@ pub fn missing_before(first: u64, state: &State) -> Option<std::ops::Range<u64>>
     (first > needed && !starts_timeline(first, state.recovery().timelines())).then_some(needed..first)
 }
 
-/// Whether a node may leave, with the records that it keeps: others keep them, too. `spans` is of each member that answers. What is newer
-/// than the newest of the others comes to them by the log.
+/// Checks that other members have all records of the `leaving` node. `spans` covers each member that responded. Records newer
+/// than the others' newest reach them through the log.
 ///
 /// # Errors
-/// In words, when it alone keeps some, or may.
+/// If the node has, or may have, the only copy of some records.
 pub fn check_replicated(spans: &[(u64, SpanResponse)], leaving: u64, is_start: impl Fn(u64) -> bool) -> Result<(), String> {
-    // Of who leaves, what is set aside counts, too; of the others only what they hold for sure.
+    // Include the leaving node's quarantined records, but not those of the others.
     let own = spans.iter().find(|(id, _)| *id == leaving).map(|(_, span)| {
         let first = if span.aside_seq > 0 { span.aside_seq.min(span.first_seq) } else { span.first_seq };
         (first, span.next_seq)
@@ -311,7 +312,7 @@ pub fn check_replicated(spans: &[(u64, SpanResponse)], leaving: u64, is_start: i
     let (start, end) = match (own, others.first()) {
         (Some((0, _)), _) | (None, None) => return Ok(()),
         (Some(own), _) => own,
-        // What it keeps is not known: the others must have it all.
+        // Its range is unknown, so the others must have everything.
         (None, Some((first, _))) if is_start(*first) => (*first, others.iter().map(|(_, next)| *next).max().unwrap_or(0)),
         (None, Some((first, _))) => {
             return Err(format!(

@@ -1,7 +1,7 @@
-//! The scrub: reads everything that lies on the node's disk, slowly, again and again, and has mended what is not what was written.
+//! The scrub: repeatedly reads all data on the node's disk at a limited rate, and repairs corruption.
 //!
-//! Nobody reads an old journal segment, a snapshot or a seldom used value for months; damage there must not wait until it is needed, or
-//! until the last good copy is gone too. It reads on a thread of its own, which gives way to everybody else.
+//! Old journal segments, snapshots and rarely used values may go unread for months. Damage must be found before they are needed,
+//! and while a good copy still exists. The scrub runs on its own low-priority thread.
 
 mod files;
 mod index;
@@ -26,30 +26,30 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// How often it is looked whether the node has come so far that there is something to read.
+/// How often to check whether the cluster is initialized and has a leader.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// How long to rest after a pass that left something damaged or unread.
+/// Maximum pause after a pass that left something damaged or unread.
 const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(30);
-/// How often something is tried to be mended in one pass, and how long to wait in between.
+/// Attempts per repair in one pass.
 const TRIES: u32 = 5;
 const RETRY: Duration = Duration::from_secs(1);
 
-/// How far the scrub has come since the node started.
+/// The scrub's progress since the node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Whether anything is read at all.
+    /// Whether the scrub is enabled.
     pub is_enabled: bool,
-    /// Times that everything was read.
+    /// The number of complete passes.
     pub passes: u64,
-    /// The journal was read, and proven to be what was written, up to this record.
+    /// The journal is verified up to this record.
     pub journal_seq: u64,
-    /// Things found damaged.
+    /// The number of damaged items found.
     pub damages: u64,
     /// The first thing that the last pass could not read. Such a pass is not counted.
     pub skipped: Option<&'static str>,
 }
 
-/// What is read.
+/// The components that the scrub checks.
 pub struct ScrubTargets {
     pub repair: Arc<ValueRepair>,
     pub replica: Replica,
@@ -61,7 +61,7 @@ pub struct ScrubTargets {
 struct Scrub {
     targets: ScrubTargets,
     throttle: Arc<ReadThrottle>,
-    /// The node's disk, read at that pace.
+    /// The node's disk, with reads limited by `throttle`.
     disk: ThrottledDisk,
     pause: Duration,
     stop: CancellationToken,
@@ -70,10 +70,10 @@ struct Scrub {
     skipped: Cell<Option<&'static str>>,
 }
 
-/// The node stops: nothing more is to be read.
+/// The node is stopping, so the scrub must return.
 struct Stopped;
 
-/// Starts the scrub, where it is wanted; its task ends when the node stops and its thread has let go of everything.
+/// Starts the scrub if it is enabled. Its task ends once the node stops and the thread has released its resources.
 pub fn start(
     targets: ScrubTargets,
     disk: Arc<dyn Disk>,
@@ -81,7 +81,7 @@ pub fn start(
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    // A simulation has no other threads, and its disk is damaged by its own rules.
+    // A simulation has no other threads, and injects disk faults itself.
     if config.bytes_per_second == 0 || workers::are_simulated() {
         return;
     }
@@ -100,7 +100,7 @@ pub fn start(
     tasks.spawn(async move {
         let (exit, stopped) = oneshot::channel::<()>();
         let thread = std::thread::Builder::new().name("scrub".to_owned()).spawn(move || {
-            // Dropped when the thread ends, however it does, and after all that it read.
+            // Dropped when the thread ends, even by a panic, and after `scrub`.
             let _exit = exit;
             let scrub = scrub;
             let Stopped = scrub.run();
@@ -117,8 +117,8 @@ pub fn start(
     });
 }
 
-/// The pace as the task has it. A task that is cut off before it hears of the stop drops it too: a thread that nobody tells would rest for
-/// hours with all that it holds, and the node could not be opened again.
+/// Wakes and stops the thread on drop, even if the task is aborted. Otherwise the thread could sleep for hours with the stores
+/// open, and the node could not be reopened.
 struct StopGuard(Arc<ReadThrottle>);
 
 impl Drop for StopGuard {
@@ -137,7 +137,7 @@ impl Scrub {
         }
     }
 
-    /// Waits until there is something to read, reads it, and rests.
+    /// Waits until the node is ready, runs one pass, and pauses.
     fn run_cycle(&self) -> Result<(), Stopped> {
         while !self.targets.repair.engine.view().state.is_initialized() || self.targets.replica.leader().is_none() {
             self.sleep(POLL_EVERY)?;
@@ -153,7 +153,7 @@ impl Scrub {
         self.sleep(if is_intact && skipped.is_none() { self.pause } else { self.pause.min(FAILURE_PAUSE_MAX) })
     }
 
-    /// Reads everything once; whether all of it is whole now.
+    /// Checks everything once, and returns whether it is all intact now.
     fn check_all(&self) -> Result<bool, Stopped> {
         let journal = self.check_journal()?;
         let index = self.check_index()?;
@@ -167,29 +167,29 @@ impl Scrub {
         if self.throttle.sleep(time) { Err(Stopped) } else { Ok(()) }
     }
 
-    /// Reads something slowly, and counts it.
+    /// Runs a read on the throttled disk, and updates the byte metric.
     fn read<T>(&self, read: impl FnOnce(&ThrottledDisk) -> T) -> T {
         let result = read(&self.disk);
         metrics::counter!("holdfast_scrub_bytes_total").absolute(self.throttle.bytes());
         result
     }
 
-    /// Counts what was read by another way, and waits until so much may have been.
+    /// Charges `bytes` read outside the throttled disk, and waits as the rate limit requires.
     fn charge(&self, bytes: u64) -> Result<(), Stopped> {
         self.read(|_| self.throttle.consume(bytes)).map_err(|_| Stopped)
     }
 
-    /// Goes on after something could not be read, unless the node stops.
+    /// Fails if the node is stopping. Called after a read error, which the stop may have caused.
     fn check_running(&self) -> Result<(), Stopped> {
         if self.stop.is_cancelled() { Err(Stopped) } else { Ok(()) }
     }
 
-    /// Waits for what is done elsewhere.
+    /// Blocks on async work, unless the node stops.
     fn wait<T>(&self, work: impl Future<Output = T>) -> Result<T, Stopped> {
         self.runtime.block_on(self.stop.run_until_cancelled(work)).ok_or(Stopped)
     }
 
-    /// Tries until it is done; why not, if it never was.
+    /// Tries a repair up to `TRIES` times, and returns the last result.
     fn retry(&self, mut repair: impl FnMut() -> Result<Result<(), String>, Stopped>) -> Result<Result<(), String>, Stopped> {
         let mut result = repair()?;
         for _ in 1..TRIES {
@@ -216,7 +216,7 @@ impl Scrub {
         repairs.begin(part, what);
     }
 
-    /// What came of a repair; whether it succeeded.
+    /// Reports a repair's result, and returns whether it succeeded.
     fn report_result(&self, part: RepairPart, result: Result<(), String>) -> bool {
         let repairs = &self.targets.repair.repairs;
         match result {
@@ -232,7 +232,7 @@ impl Scrub {
     }
 }
 
-/// Whether the disk says that bytes are lost, rather than that it does not answer now.
+/// Whether an I/O error means data loss, rather than a transient failure.
 fn is_loss(error: &io::Error) -> bool {
     is_disk_failure(error) || error.kind() == io::ErrorKind::NotFound
 }

@@ -1,4 +1,4 @@
-//! The service for members that lost something: records, sealed values, snapshots.
+//! Serves records, encrypted values, digests and snapshots to members that repair their data.
 
 use crate::engine::digests::Digests;
 use crate::engine::snapshots::Snapshots;
@@ -15,18 +15,18 @@ use storage::journal::{Journal, JournalError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Request, Response, Status};
 
-/// Records in one piece.
+/// Maximum records in one stream message.
 const MESSAGE_RECORDS: usize = 1024;
-/// Leaf bytes in one piece; one record may come on top.
+/// Leaf bytes in one stream message. Its last record may exceed this.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// Records that may be asked for at once.
+/// Maximum records in one request.
 const RECORDS_MAX: u64 = 1 << 16;
-/// One piece of a snapshot.
+/// Size of one snapshot chunk.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Streams under way at once: who repairs must not take the disk from who serves.
+/// Maximum concurrent streams, so that repairs do not starve requests of disk bandwidth.
 const STREAMS_MAX: usize = 2;
 
-/// What a node gives to others.
+/// The server side of repairs.
 pub struct RepairService {
     pub journal: Journal,
     pub values: Arc<Values>,
@@ -38,7 +38,7 @@ pub struct RepairService {
 
 type ChunkStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// The service on the port for other nodes; only members are to reach it.
+/// Creates the service for the peer port. Only members may reach it.
 pub fn repair_service(
     journal: Journal,
     values: Arc<Values>,
@@ -50,10 +50,10 @@ pub fn repair_service(
     RepairServer::new(RepairService { journal, values, snapshots, replica, digests, streams })
 }
 
-/// What a node keeps of the journal.
+/// Returns the range of records that a journal stores.
 ///
 /// # Errors
-/// In words, when its directory cannot be read.
+/// If its directory cannot be read.
 pub async fn span_of(journal: &Journal) -> Result<peer::SpanResponse, String> {
     let journal = journal.clone();
     let span = raft::offload(move || {
@@ -132,8 +132,8 @@ impl RepairService {
     }
 }
 
-/// Piece after piece from `from` on, each read when the one before was sent: no thread waits for whoever is slow to take them. `read` gives a
-/// piece and where the next one begins, and none at the end.
+/// Streams chunks starting at `from`. Each is read on demand, so that no thread waits for a slow receiver. `read` returns a chunk
+/// and the next position, or `None` at the end.
 fn stream_chunks<T: Send + 'static>(
     from: u64,
     permit: OwnedSemaphorePermit,
@@ -149,7 +149,7 @@ fn stream_chunks<T: Send + 'static>(
     }))
 }
 
-/// Records from `next` on, before `to`.
+/// Reads one message of records from `next..to`.
 fn read_records(journal: &Journal, next: u64, to: u64) -> Result<Option<(peer::RecordsPiece, u64)>, Status> {
     if next >= to {
         return Ok(None);

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// How long to wait before another try.
 const RETRY: Duration = Duration::from_secs(2);
 
-/// Takes a new snapshot whenever one was found damaged. Never ends.
+/// Takes a new snapshot whenever one was found damaged. Runs for as long as the node does.
 pub async fn renew(replica: Replica, repairs: Arc<Repairs>) {
     let mut changed = repairs.watch();
     loop {

@@ -1,4 +1,4 @@
-//! A value whose bytes are damaged here is answered from another member's bytes, and put back.
+//! Repairs a damaged value with another member's copy, which also serves the read.
 
 use super::Repairs;
 use super::peers::RepairPeers;
@@ -11,7 +11,7 @@ use node_domain::repair::RepairPart;
 use node_domain::sealed::{Payload, SealRef};
 use std::sync::Arc;
 
-/// The way to other members' values.
+/// Fetches values from other members, and restores them locally.
 pub struct ValueRepair {
     pub engine: Arc<Engine>,
     pub peers: RepairPeers,
@@ -19,14 +19,14 @@ pub struct ValueRepair {
     pub repairs: Arc<Repairs>,
 }
 
-/// Nobody has the value as the state names it.
+/// No member supplied a valid copy of the value.
 #[derive(Debug, thiserror::Error)]
 #[error("this node's copy is damaged, and no other member provided a good one: {0}")]
 pub struct LostValue(String);
 
 impl ValueRepair {
-    /// The bytes of a version from another member, which have been opened once, and stand in the place of the damaged ones now. `why` says
-    /// how it was noticed.
+    /// Fetches a version's payload from another member, verifies it by decrypting it, and replaces the damaged copy. `why`
+    /// describes the damage.
     pub async fn fetch(
         &self,
         environment: &EnvironmentName,
@@ -54,7 +54,7 @@ impl ValueRepair {
         let view = self.engine.view();
         let metadata =
             view.state.environment(environment).map_err(|rejection| LostValue(rejection.to_string()))?.metadata.clone();
-        // The seal is bound to this version of this secret in this environment: nothing else opens.
+        // The ciphertext is bound to this value's id and environment, so no other payload decrypts.
         let is_valid = |payload: &_| self.engine.barrier.open(&metadata, Purpose::Integrity.clearance(seal), payload).is_ok();
         let payload = Arc::new(self.peers.value(environment, key, is_valid).await.map_err(LostValue)?);
         self.store(environment, key, payload.clone()).await;

@@ -1,6 +1,7 @@
-//! A note in the data directory about the last restore or recovery, so that running it again can replace its result.
+//! Records the last restore or recovery in the data directory, so that running it again can replace its result.
 //!
-//! That is how a test copy is activated. It never becomes live itself, because it has trial changes and lacks what production did since.
+//! A test copy is activated by running the restore again as a takeover. The copy's own data never becomes live, because it has
+//! trial changes and lacks what production has done since.
 
 use super::planner::{Intent, Plan};
 use super::timeline_start::{OLD_DATA_PREFIX, undo};
@@ -30,7 +31,7 @@ pub(crate) fn is_test_copy(data: &Path) -> bool {
 }
 
 impl Attempt {
-    /// Notes the plan, before it is carried out.
+    /// Saves the plan, before it is carried out.
     pub(super) fn write(
         disk: &dyn Disk,
         data: &Path,
@@ -83,7 +84,7 @@ impl Attempt {
         token.is_empty() || self.accessor == Some(Accessor::from_hash(&barrier.token_hash(&token)).to_string())
     }
 
-    /// Where a recovery has kept the node's own data.
+    /// Returns the directory in which a recovery kept the node's original data.
     pub(super) fn original(&self, data: &Path) -> Option<PathBuf> {
         Some(data.join(format!("{OLD_DATA_PREFIX}{}", self.epoch))).filter(|aside| aside.join("wal").exists())
     }

@@ -1,4 +1,4 @@
-//! What a restore needs from the backup store besides snapshots: the audit backup, and names.
+//! Looks up the audit backup and snapshot names for a restore.
 
 use super::RestorePoint;
 use crate::archive::backup::{list, oldest_copied};
@@ -9,12 +9,12 @@ use serde::Serialize;
 use storage_backup::Store;
 use storage_crypto::hex;
 
-/// The audit records that the restored cluster will reattach, judged by the names of their files.
+/// The audit records that the restored cluster will reattach, according to the names of their files.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct AuditHistory {
-    /// The oldest of them. It is the record after the restore point if there are none.
+    /// The number of the oldest such record, or of the record after the restore point if there are none.
     pub first: u64,
-    /// Whether they are all that the nodes had: earlier ones are archived, or there never were any.
+    /// Whether no records are missing before `first`: earlier ones are archived, or the timeline starts there.
     pub complete: bool,
 }
 
@@ -27,7 +27,8 @@ pub(super) async fn find(store: &Store, state: &State) -> Result<Option<AuditHis
     Ok((!files.is_empty()).then_some(AuditHistory { first, complete }))
 }
 
-/// The point and epoch of a named snapshot. It is a time, because a later epoch may have the same record number.
+/// Returns the restore point and epoch of a named snapshot. The point is a time, because a later epoch may have the same record
+/// number.
 pub(super) async fn named_point(store: &Store, cluster: &ClusterId, name: &str) -> Result<(RestorePoint, Option<u32>), String> {
     let location = store.location();
     let mut names = store.names().await.map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-//! Exports the records that a node of an old primary wrote after a promotion.
+//! Exports the branch of a node of the old primary: its records after the point at which the promoted standbys forked.
 
 use super::survivor::{Survivor, catch_up_journal, chain_point, load_survivor, restore_owner, summarize};
 use crate::archive::backup::write_branch;
@@ -12,11 +12,14 @@ use std::path::Path;
 use storage_backup::Succession;
 use zeroize::Zeroizing;
 
-/// Fences a stopped node, and writes its branch into the directory `out`. `forks` has, for each replaced epoch, the record after which to begin.
-/// A restore or a recovery keeps no branch. A node that one of those replaced is only fenced, or refused if the caller `needs_branch`.
+/// Fences a stopped node, and writes its branch into the directory `out`. `forks` has, for each replaced epoch, the record after
+/// which the branch begins.
+///
+/// Only promotions keep a branch. A node that a restore or recovery replaced is fenced without an export, or refused if
+/// `needs_branch` is set.
 ///
 /// # Errors
-/// When the node runs, is not superseded by `succession`, or lacks some of the records.
+/// If the node is running, is not superseded by `succession`, or lacks some of the records.
 pub async fn export_branch(
     config: &Config,
     platform: &Platform,

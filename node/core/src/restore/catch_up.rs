@@ -1,7 +1,7 @@
-//! Brings a standby or a survivor up to the backup location before it takes over.
+//! Applies later records from the backup location to a standby or a surviving node before it takes over.
 //!
-//! A cluster that has lost a node goes on, and may still reach the location. Its incremental snapshots then hold what that node lacks, such as
-//! a password that it has already set in a database.
+//! A cluster that has lost a node keeps running, and may still reach the location. Its incremental snapshots then hold what that
+//! node lacks, such as a password that it has already set in a database.
 
 use super::fold::{FoldedState, open_snapshot};
 use super::loss::Sources;
@@ -43,7 +43,8 @@ pub struct BackupSurvey {
 }
 
 impl BackupSurvey {
-    /// A dry run of the catching up, from a running standby's state. Files that it does not reach are judged by their manifests.
+    /// Does a dry run of the catch-up from a running standby's state. For files that it does not reach, it relies on their
+    /// manifests.
     pub async fn preview(
         disk: Arc<dyn Disk>,
         location: &BackupLocation,
@@ -74,7 +75,7 @@ impl BackupSurvey {
         self.entries.iter().filter(|entry| entry.revision <= reached).map(|entry| (entry.revision, entry.stamp_us)).max()
     }
 
-    /// What to tell the operator of a timeline that starts at record `reached`, and leaves out these `standbys`.
+    /// Returns warnings about a timeline that starts at record `reached` and leaves out these `standbys`.
     pub fn warnings(&self, reached: u64, standbys: Vec<u64>) -> Vec<String> {
         let alternatives = Alternatives { reached, saved: self.newest(), successor: self.successor, standbys };
         self.problems.iter().cloned().chain(alternatives.advice()).collect()
@@ -88,11 +89,11 @@ impl BackupSurvey {
 pub(super) struct CatchUp<'a> {
     disk: &'a dyn Disk,
     barrier: &'a Barrier,
-    /// The old members that go on.
+    /// The old members that remain in the cluster.
     voters: Vec<u64>,
     downloads: tempfile::TempDir,
     applied: AppliedState,
-    /// Once the location has answered.
+    /// Set once the location has responded.
     store: Option<Store>,
     followed: BackupSet,
     /// The files that were folded, in order.
@@ -143,12 +144,12 @@ impl<'a> CatchUp<'a> {
         Ok(())
     }
 
-    /// Where still later records are, if the location has answered.
+    /// Returns the sources of even later records, if the location has responded.
     pub(super) fn sources<'b>(&'b self, unsealed: &'b Unsealed) -> Option<Sources<'b>> {
         Some(Sources { store: self.store.as_ref()?, followed: &self.followed, successions: &[], unsealed, disk: self.disk })
     }
 
-    /// Returns whether it has ended in time.
+    /// Reads the location, and returns whether that finished within `limit`.
     async fn read_within(&mut self, location: Option<&str>, limit: Duration) -> bool {
         let Some(location) = location else { return true };
         let Ok(read) = timeout(limit, self.read(location)).await else { return false };
@@ -212,7 +213,7 @@ impl<'a> CatchUp<'a> {
         if applied.point() != increment.header().at {
             return Err("it does not continue this node's log".into());
         }
-        // After that, the primary may have changed the root key or the feature level.
+        // After removing that node, the primary may have changed the root key or the feature level without it.
         if let Some(id) = self.voters.iter().find(|id| applied.state.members().has_left(**id)) {
             return Err(format!("it removes node {id} from the cluster").into());
         }
@@ -226,7 +227,7 @@ pub(super) fn each_batch(increment: &SnapshotReader, mut visit: impl FnMut(Batch
     increment.records().try_for_each(|record| visit(codec::decode(Kind::Batch, &record.map_err(io::Error::other)?)?))
 }
 
-/// In the order in which they are tried.
+/// Returns the incremental snapshots in the order in which they are tried.
 fn increments(entries: &[Entry]) -> Vec<&Entry> {
     let mut found: Vec<&Entry> = entries.iter().filter(|entry| entry.kind == EntryKind::Increment).collect();
     found.sort_by_key(|entry| entry.after_revision);

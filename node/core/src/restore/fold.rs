@@ -15,23 +15,23 @@ use storage::snapshot::read_header;
 use storage::{Disk, SnapshotReader};
 use storage_backup::KeyLookup;
 
-/// Records between two words about progress.
+/// Records between two progress reports.
 const PROGRESS_RECORDS: u64 = 4096;
 
-/// The state that was wished for, and where its values are.
+/// The state at the restore point, and the sources of its values.
 pub struct FoldedState {
     pub applied: AppliedState,
     /// Values of versions that came with increments, or were rewrapped in them.
     pub(super) spilled: SpillFile,
-    /// The full snapshot, for the values that came with it; none where the log goes back to the founding.
+    /// The full snapshot, for its values. `None` if the state was built from the complete log.
     pub(super) full: Option<(SnapshotReader, PathBuf)>,
-    /// Keeps files that were brought here.
+    /// Keeps the downloaded files from being deleted.
     pub(super) downloads: Option<Box<Selection>>,
     /// How many values the state has.
     pub(super) value_count: u64,
 }
 
-/// Reads all files and checks what they lead to: chain and digest at the end of each.
+/// Folds the files up to `at`, and verifies the chain hash and digest after each complete file.
 pub(super) fn fold(
     selection: &Selection,
     disk: &dyn Disk,
@@ -69,7 +69,7 @@ pub(super) fn fold(
 }
 
 impl FoldedState {
-    /// Every value that is wanted, once, as it stood at the point; `take` says whether it wants more.
+    /// Visits each wanted value once, as of the restore point, until `visit` returns `false`.
     pub fn each_value(
         mut self,
         wanted: impl Fn(&ValueKey) -> bool,
@@ -105,10 +105,10 @@ pub(super) fn open_snapshot(disk: &dyn Disk, path: &Path, keys: KeyLookup<'_>) -
     SnapshotReader::open(disk, path, &key).map_err(io::Error::other)
 }
 
-/// Folds an increment; `true` where the wished point was reached within it.
+/// Folds an increment. Returns `true` if it stopped at the restore point.
 fn replay(applied: &mut AppliedState, reader: &SnapshotReader, spilled: &mut SpillFile, at: RestorePoint) -> io::Result<bool> {
     let mut reached = false;
-    // Every record is read, even behind the point: a file that is damaged there is not to be trusted before it.
+    // Read past the restore point too: damage anywhere makes the whole file untrustworthy.
     for record in reader.records() {
         let record = record.map_err(io::Error::other)?;
         if reached {
@@ -134,7 +134,7 @@ fn replay(applied: &mut AppliedState, reader: &SnapshotReader, spilled: &mut Spi
     Ok(reached)
 }
 
-/// Whether what a request led to ends after the point. A request comes back whole or not at all.
+/// Whether a decision's last record is after the restore point. Decisions are restored atomically.
 fn is_beyond(applied: &AppliedState, decision: &Decision, at: RestorePoint) -> bool {
     let events = decision.events.len() as u64;
     match at {

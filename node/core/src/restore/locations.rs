@@ -1,4 +1,4 @@
-//! What a backup location has besides snapshots, and how recent its history is.
+//! Reads the saved settings in a backup location, and compares how recent locations are.
 
 use super::selection::{Selection, Trusted, list, open_store};
 use crate::backups::{RecordName, SavedSettings, SettingsRecord};
@@ -13,7 +13,7 @@ use storage_crypto::hex;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Location {
-    /// As it was given.
+    /// The directory or URL, as it was given.
     pub(super) url: String,
     pub(super) store: Store,
     /// The newest record of each cluster, epoch and seal generation, newest first.
@@ -53,7 +53,8 @@ impl Location {
             .ok_or_else(|| "the settings in the backup need a newer seal, or are damaged".to_owned())
     }
 
-    /// The locations that its settings name: the original of a copy, or the one to which the backup has moved.
+    /// Returns the `backup.to` values in this location's saved settings. They lead from a copy to the original, or to where the
+    /// backup has moved.
     pub(super) fn linked_locations(&self, seals: &[Unsealed]) -> BTreeSet<String> {
         let records = self.records.iter().filter_map(|(_, record)| record.as_ref().ok());
         let saved = records.filter_map(|record| seals.iter().find_map(|seal| record.settings(&seal.keyring)));

@@ -1,8 +1,9 @@
-//! Restoring into a new cluster: one node with an empty data directory becomes the beginning of the next timeline.
+//! Restores a backup into a new cluster: one node with an empty data directory starts the next timeline (the history of a new
+//! epoch, which forks from the old one at the restore point).
 //!
-//! Everything is read and checked before anything is written: the files of the set, whole and signed by this cluster; the state that they
-//! lead to, by chain and digest. The node then stands at that state, with the new members in its snapshot and a record after it that
-//! says where it came from; the others are empty, vote for it, and get all of it as any node that lacks the log.
+//! Everything is verified before anything is written: the files' integrity and signatures, and the chain hash and digest of the
+//! resulting state. The node gets a snapshot of that state with the new members, followed by a record of the restore. The other
+//! nodes are empty, vote for it, and catch up like any node that lacks the log.
 
 mod attempt;
 mod audit_history;
@@ -66,23 +67,23 @@ use timeline_start::{TimelineStart, begin, check_empty, mark_restoring};
 
 const NO_BACKUPS: &str = "backup.to is not in this node's settings: set it on every node, or the cluster saves no backups";
 
-/// What somebody who restores is told as it goes on: what is being done, and how much of it is done.
+/// A progress callback, which receives the current step, the amount done and the total.
 pub type Progress<'a> = &'a mut (dyn FnMut(&str, u64, u64) + Send);
 
-/// What a restore found, and did where it was no dry run.
+/// What a restore found and, unless it was a dry run, did.
 #[derive(Clone, Debug, Serialize)]
 pub struct RestoreReport {
     /// The cluster.
     pub cluster: String,
     /// The files that were used, in order.
     pub files: Vec<String>,
-    /// Their bytes.
+    /// Their total size.
     pub bytes: u64,
-    /// The newest record that came back.
+    /// The newest restored record.
     pub revision: u64,
     /// Its time, microseconds since 1970.
     pub stamp_us: u64,
-    /// The journal's chain at it.
+    /// The journal's chain hash at that record.
     pub chain: String,
     /// Digest of the state.
     pub state_digest: String,
@@ -90,29 +91,29 @@ pub struct RestoreReport {
     pub epoch: u32,
     /// Secrets that can be read, by environment.
     pub environments: Vec<(String, u64)>,
-    /// Secrets in all environments, hidden ones among them.
+    /// Secrets in all environments, including deleted ones.
     pub secrets: u64,
     /// Values: versions that were not destroyed.
     pub values: u64,
-    /// Those of them that were destroyed while the full snapshot was written: the new cluster's journal says so. Not known in a dry run.
+    /// Values destroyed while the full snapshot was written, which the new cluster records as destroyed. Unknown in a dry run.
     pub values_gone: u64,
-    /// Tokens that end.
+    /// The number of tokens that the restore revokes.
     pub tokens_ended: u64,
     /// The members of the new cluster.
     pub members: Vec<u64>,
     /// Whether nothing was written.
     pub dry_run: bool,
-    /// Where the new root token lies; none in a dry run.
+    /// The path of the new root token. `None` in a dry run.
     pub token_file: Option<String>,
     /// The earlier audit records that the node will reattach; none if the location has no audit backup.
     pub audit: Option<AuditHistory>,
-    /// What the location restores. Files beyond the restore point were listed, but not read.
+    /// How far the backup location can be restored. Files beyond the restore point were listed, but not read.
     pub restorable: Restorable,
     /// `live` or `test-copy`.
     pub role: &'static str,
     /// The epochs whose nodes stop when they learn of this one.
     pub supersedes: Vec<u32>,
-    /// Connections and stores that wait for a check.
+    /// The number of connections and stores that stay paused until they are checked.
     pub paused: usize,
     /// Dynamic database users that are dropped when their connection is resumed.
     pub leases_ended: usize,
@@ -120,14 +121,14 @@ pub struct RestoreReport {
     pub later: Loss,
     /// The running owner of the backup location, if that is why this is a test copy.
     pub live_owner: Option<String>,
-    /// Ways that may lose less, and settings that need attention.
+    /// Alternatives that may lose less data, and settings that need attention.
     pub warnings: Vec<String>,
 }
 
 /// Restores one node. Nothing is written before everything has been checked.
 ///
 /// # Errors
-/// When the files do not lead to the wished point, are damaged or another cluster's, or when the data directory is not empty.
+/// If the files do not reach the restore point, are damaged or another cluster's, or the data directory is not empty.
 pub async fn restore(
     config: &Config,
     platform: &Platform,
@@ -260,7 +261,7 @@ fn start_attempt(
     Ok(hash)
 }
 
-/// A node that never started gets its identity here.
+/// Opens the local node, first creating its identity if it has none.
 fn init_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> Result<LocalNode, BootError> {
     let context = || boot_error::<storage::IdentityError>("identity of this node");
     if !Identity::exists(&*platform.disk, &config.node.data).map_err(context())? {
@@ -271,10 +272,10 @@ fn init_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> Resul
     open_local(config, platform, unsealed)
 }
 
-/// The state of a running cluster as its snapshots have it at a point.
+/// Reads a running cluster's past state from its backups.
 ///
 /// # Errors
-/// When the files do not lead there, are damaged or another cluster's.
+/// If the files do not reach that point, are damaged or another cluster's.
 pub async fn read_state_at(
     barrier: &Arc<Barrier>,
     disk: &Arc<dyn Disk>,
@@ -295,7 +296,7 @@ pub async fn read_state_at(
     task.await.map_err(|error| error.to_string())?
 }
 
-/// A number stands for one disk: an old node under the same number could come back.
+/// Rejects the id of an old member, since the old node could return under it.
 fn check_new_id(old: &BTreeMap<u64, raft::Member>, id: u64) -> Result<(), String> {
     if old.contains_key(&id) {
         return Err(format!(
@@ -306,7 +307,7 @@ fn check_new_id(old: &BTreeMap<u64, raft::Member>, id: u64) -> Result<(), String
     Ok(())
 }
 
-/// Every key of the state must open, or what it seals would be lost behind a cluster that looks whole.
+/// Checks that every environment key unwraps. Otherwise the cluster would look healthy while values were unreadable.
 fn check_keys(local: &LocalNode, applied: &AppliedState) -> Result<(), String> {
     let view = crate::engine::View { state: applied.state.clone(), chain: applied.chain };
     local

@@ -21,7 +21,7 @@ use storage_backup::{Liveness, without_credentials};
 use storage_crypto::hex;
 use zeroize::Zeroizing;
 
-/// The new id skips at least this many, because nodes may have joined after the restore point.
+/// The restored node's id skips this many ids, because nodes may have joined after the restore point.
 const IDS_SKIPPED: u64 = 9;
 
 pub struct NewKit {
@@ -40,10 +40,10 @@ pub struct NewKit {
 }
 
 impl NewKit {
-    /// Returns the report, and what the operator must know about the choices that were made.
+    /// Restores the node, and returns the report with notes for the operator.
     ///
     /// # Errors
-    /// When no key opens the backup, it does not reach the restore point, or a live node could not continue it.
+    /// If no key opens the backup, it does not reach the restore point, or a live node could not continue it.
     pub async fn restore(
         &self,
         platform: &Platform,
@@ -100,7 +100,8 @@ impl NewKit {
         Ok((report, notes))
     }
 
-    /// How to reach the KMS, and the kit's `backup.to`. The backup cannot supply the former, because nothing has authenticated it yet.
+    /// Returns the KMS settings and the kit's `backup.to`. The KMS settings cannot come from the backup, which is not
+    /// authenticated until the seal is open.
     fn kit_settings(&self) -> Result<(SealConfig, Option<String>), BootError> {
         std::fs::read_dir(&self.kit).map_err(boot_error(format!("read the kit {}", self.kit.display())))?;
         let given = self.overrides.iter().filter_map(|pair| pair.strip_prefix("seal.")?.split_once('='));
@@ -165,7 +166,7 @@ impl NewKit {
                 notes.push(format!("{path} differs from the backup's copy, and was kept: check that it is current"));
             }
             if let Some(contents) = contents.filter(|_| !original.exists()) {
-                // A later takeover must not take the file of a trial for the operator's own.
+                // A later takeover must not mistake a test copy's file for the operator's own.
                 if intent == Intent::TestCopy || !original.starts_with(&self.settings_directory) || path.contains("..") {
                     target = self.settings_directory.join(name).join(original.file_name().unwrap_or_default());
                     notes.push(format!("{path} is missing here, so {name} names the backup's copy, {}", target.display()));
@@ -179,7 +180,8 @@ impl NewKit {
         Ok(overrides)
     }
 
-    /// A missing mount or an outdated setting would put the next backups on this machine's own disk.
+    /// Checks that `backup.to` holds the newest backup, unless the operator named it or restores from it. A missing mount or an
+    /// outdated setting would put the next backups on this machine's own disk.
     async fn check_destination(
         &self,
         config: &Config,

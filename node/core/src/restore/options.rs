@@ -1,4 +1,4 @@
-//! What somebody who restores wishes for.
+//! The options of a restore, and the new cluster's epoch, members and token file.
 
 use super::planner::Intent;
 use crate::config::Config;
@@ -12,10 +12,10 @@ use std::path::{Path, PathBuf};
 use storage_backup::RestoreTarget;
 use storage_crypto::entropy::random;
 
-/// Which state is wished back.
+/// The restore point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RestorePoint {
-    /// The newest there is.
+    /// The newest record in the backup.
     Newest,
     /// As of this record.
     Revision(u64),
@@ -23,22 +23,22 @@ pub enum RestorePoint {
     Time(u64),
 }
 
-/// What is to be restored, from where, and for whom.
+/// The options of a restore.
 #[derive(Clone, Debug)]
 pub struct RestoreOptions {
     /// A directory, `file:///path` or `s3://bucket/prefix`.
     pub from: String,
-    /// As of when.
+    /// The restore point.
     pub at: RestorePoint,
     /// A named snapshot, instead of `at`.
     pub name: Option<String>,
-    /// The other nodes of the new cluster, empty ones; this node is a member besides.
+    /// The new cluster's other nodes, which must be empty. This node is always a member.
     pub others: Vec<NodePlan>,
-    /// A kit, all of whose nodes with a number that was never used are members.
+    /// A kit from which all nodes with an id of at least this node's become members.
     pub kit: Option<PathBuf>,
-    /// Where the new root token goes: a new file.
+    /// The file to create for the new root token.
     pub token_file: PathBuf,
-    /// Only look, and say what would come back.
+    /// Only report what would be restored.
     pub dry_run: bool,
     /// Whether the new cluster is live or a test copy.
     pub intent: Intent,
@@ -48,8 +48,8 @@ pub struct RestoreOptions {
     pub reapply: bool,
 }
 
-/// An epoch later than `latest`: by the clock, so that of two that are started apart the later has the higher number, and by chance, so that two
-/// that are started at the same time, by two survivors of which nobody told the other, are not the same and refuse each other.
+/// Picks an epoch after `latest`. It is based on the clock, so that a timeline started much later has the higher number. A random
+/// offset makes two independent, simultaneous recoveries likely to differ, so that their nodes refuse each other.
 pub(super) fn epoch_after(latest: u32, platform: &Platform) -> u32 {
     let since = platform.clock.now().as_ms().saturating_sub(EPOCHS_SINCE_MS) / EPOCH_STEP_MS;
     let by_clock = u32::try_from(since.saturating_mul(EPOCHS_PER_STEP)).unwrap_or(u32::MAX);
@@ -57,7 +57,7 @@ pub(super) fn epoch_after(latest: u32, platform: &Platform) -> u32 {
     latest.max(by_clock).saturating_add(1 + u32::try_from(offset).unwrap_or(0))
 }
 
-/// Epochs are counted from the beginning of 2020, in steps of ten minutes with room for chance in each: a number lasts until 2059.
+/// Epochs count from the start of 2020 in ten-minute steps, each with a range for the random offset. A `u32` lasts until 2059.
 const EPOCHS_SINCE_MS: u64 = 1_577_836_800_000;
 const EPOCH_STEP_MS: u64 = 600_000;
 const EPOCHS_PER_STEP: u64 = 2048;
@@ -72,7 +72,7 @@ impl From<RestorePoint> for RestoreTarget {
     }
 }
 
-/// The members of the new cluster, this node among them.
+/// Returns the members of the new cluster, including this node.
 pub(super) fn members(options: &RestoreOptions, config: &Config) -> Result<BTreeMap<u64, Member>, String> {
     let mut members = BTreeMap::from([(config.node.id, config.member())]);
     for other in &options.others {
@@ -89,7 +89,7 @@ pub(super) fn members(options: &RestoreOptions, config: &Config) -> Result<BTree
     Ok(members)
 }
 
-/// The settings of the kit's nodes that have a number from this node's on: older numbers are of nodes that are gone.
+/// Loads the settings of the kit's nodes with an id of at least `from`. Lower ids belong to former nodes.
 fn configs(kit: &Path, from: u64) -> Result<Vec<Config>, String> {
     let entries = std::fs::read_dir(kit).map_err(|error| format!("read {}: {error}", kit.display()))?;
     let files = entries.filter_map(Result::ok).map(|entry| entry.path().join("holdfast.toml")).filter(|file| file.exists());
@@ -98,7 +98,7 @@ fn configs(kit: &Path, from: u64) -> Result<Vec<Config>, String> {
     Ok(configs.into_iter().filter(|config| config.node.id >= from).collect())
 }
 
-/// Writes a token where only its owner reads it.
+/// Writes a token to a new file that only its owner can read.
 pub(super) fn write_token(path: &Path, token: &str) -> std::io::Result<()> {
     use std::os::unix::fs::OpenOptionsExt;
     let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
@@ -106,7 +106,7 @@ pub(super) fn write_token(path: &Path, token: &str) -> std::io::Result<()> {
     file.sync_all()
 }
 
-/// Who runs this program, as far as the machine says.
+/// Returns the operator's user name, from the environment, and the host name.
 pub(super) fn operator() -> String {
     let name = ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok()).unwrap_or_default();
     let name = if name.is_empty() { "somebody" } else { &name };

@@ -33,7 +33,7 @@ pub enum Intent {
 
 pub(super) struct Planner<'a> {
     pub(super) platform: &'a Platform,
-    /// Where the new timeline starts.
+    /// The state at which the new timeline starts.
     pub(super) applied: &'a AppliedState,
     /// Other epochs that it replaces, if it is live.
     pub(super) replaces: Vec<u32>,
@@ -54,7 +54,7 @@ pub(super) struct Plan {
 }
 
 impl Planner<'_> {
-    /// Fails if the backup location does. `destination` is the new cluster's `backup.to`.
+    /// Plans the new timeline. Fails if the backup location cannot be read. `destination` is the new cluster's `backup.to`.
     pub(super) async fn plan(
         &self,
         backup: &Sources<'_>,
@@ -76,7 +76,8 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    /// For a timeline that starts from a node's data: the location may have been lost with the other nodes. Also returns its failure.
+    /// Plans a timeline that starts from a node's data. The backup location may have been lost with the other nodes, so its
+    /// failure is returned as a warning.
     pub(super) async fn plan_with_optional(&self, backup: Option<Sources<'_>>) -> (Plan, Option<String>) {
         let mut plan = self.initial_plan();
         let Some(backup) = backup else { return (plan, None) };
@@ -90,7 +91,7 @@ impl Planner<'_> {
     fn initial_plan(&self) -> Plan {
         let state = &self.applied.state;
         let takeover = match self.intent {
-            // Its history has trial changes, and lacks the sinks and audit streams.
+            // A test copy never becomes live: it has trial changes, and lacks the sinks and audit streams.
             _ if state.recovery().is_test_copy() => None,
             Intent::TestCopy => None,
             Intent::TakeOver => Some(Takeover::Explicit),
@@ -114,7 +115,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// The owner of `place`, if that is another location than `backup`. An off-site copy never shows that production runs.
+    /// Returns the running owner of `location`, if that differs from `backup`. An off-site copy never shows that production is
+    /// running.
     async fn running_owner(&self, backup: &Sources<'_>, location: &str) -> Option<Owner> {
         let (cluster, signer) = self.cluster_and_signer(backup);
         let open = async {
@@ -142,18 +144,18 @@ impl Planner<'_> {
 
 /// What is known about the other ways to bring the cluster back.
 pub(super) struct Alternatives {
-    /// The last record that the chosen way keeps.
+    /// The last record that the chosen method keeps.
     pub(super) reached: u64,
     /// The newest record in the backup location, or 0.
     pub(super) saved: u64,
     /// A later epoch in the backup location.
     pub(super) successor: Option<u32>,
-    /// Standbys that the chosen way does not use.
+    /// Standbys that the chosen method does not use.
     pub(super) standbys: Vec<u64>,
 }
 
 impl Alternatives {
-    /// The ways that may lose less, as sentences.
+    /// Describes the alternatives that may lose less data.
     pub(super) fn advice(&self) -> Vec<String> {
         let Alternatives { reached, saved, successor, standbys } = self;
         let mut advice = Vec::new();

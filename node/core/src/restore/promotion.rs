@@ -23,7 +23,8 @@ use std::path::Path;
 use storage::Disk;
 use tokio::runtime::Handle;
 
-/// A file in the data directory. It lets the next start undo an unfinished rewrite, which after `holdfastd recover` is left to the operator.
+/// Marker file in the data directory, which makes the next start roll back an unfinished promotion automatically. An unfinished
+/// `holdfastd recover` has no such marker, and is left to the operator.
 const MARKER: &str = "promoting";
 
 /// Moves a stopped standby into the new epoch. Blocking. [`undo_promotion`] cleans up afterwards, whatever the result.
@@ -39,7 +40,8 @@ pub fn promote(config: &Config, platform: &Platform, unsealed: Unsealed, restart
     Ok(())
 }
 
-/// Makes a node whose rewrite was interrupted the standby that it was. The data directory must be locked.
+/// Rolls back an interrupted rewrite, so that the node is a standby again, and removes leftover files. The data directory must be
+/// locked.
 pub fn undo_promotion(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     if disk.exists(&data.join(SEED_SNAPSHOT_FILE))? {
         disk.remove(&data.join(SEED_SNAPSHOT_FILE))?;
@@ -63,7 +65,8 @@ fn take_over(
     let summary = summarize(config, platform, &survivor)?;
     check_not_diverged(&summary, &config.node.data).map_err(io::Error::other)?;
     let Survivor { local, wal, mut folded, position, last_committed, .. } = survivor;
-    // A copy of the snapshot of an unfinished promotion has an epoch without a record.
+    // If this node copied the snapshot of an unfinished promotion, no record has started its epoch. Continue from the last epoch
+    // that did start.
     let parent = folded.applied.state.recovery().started_epoch();
     folded.applied.state = folded.applied.state.in_epoch(parent);
 

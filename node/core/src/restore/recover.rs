@@ -1,7 +1,7 @@
-//! Going on after a majority was lost, on the surviving node that is furthest: never by itself, and only by hand.
+//! Manual recovery from quorum loss, on the most up-to-date surviving node.
 //!
-//! Everything in this node's log counts from now on, whether it was known to be committed or not: what was acknowledged is on a majority, and
-//! this node is the furthest of what is left of it. What neither it nor the backup has is lost.
+//! Every entry in its log is treated as committed: acknowledged entries were on a majority, and this node has the most complete
+//! log of those left. What neither it nor the backup has is lost.
 
 use super::Progress;
 use super::attempt::Attempt;
@@ -33,11 +33,11 @@ use std::time::Duration;
 /// A new process may first have to fetch the credentials of an object store.
 const LOCATION_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How to recover.
+/// The options of a recovery.
 pub struct RecoverOptions {
     /// New, empty nodes that become members too.
     pub others: Vec<NodePlan>,
-    /// What other surviving nodes hold.
+    /// Summaries of the other surviving nodes' data.
     pub survivors: Vec<NodeSummary>,
     /// Whether the result is live or a test copy.
     pub intent: Intent,
@@ -48,17 +48,17 @@ pub struct RecoverOptions {
 /// What a recovery did, or would do.
 #[derive(Clone, Debug, Serialize)]
 pub struct RecoverReport {
-    /// What the node held.
+    /// A summary of the node's data before the recovery.
     pub held: NodeSummary,
     /// The epoch that starts.
     pub epoch: u32,
-    /// Records that count from now on and were not known to be committed.
+    /// The number of kept records that were not known to be committed.
     pub unsure: u64,
     /// Members that are gone.
     pub lost: Vec<u64>,
     /// Members from now on.
     pub members: Vec<u64>,
-    /// Connections and stores that wait for a check.
+    /// The number of connections and stores that stay paused until they are checked.
     pub paused: usize,
     /// The last record that is kept. Those after `held.revision` come from the backup.
     pub revision: u64,
@@ -70,17 +70,17 @@ pub struct RecoverReport {
     pub live_owner: Option<String>,
     /// What the backup shows of the time after `revision`.
     pub later: Loss,
-    /// Failures of the backup location, and ways that may lose less.
+    /// Failures of the backup location, and alternatives that may lose less data.
     pub warnings: Vec<String>,
     /// In a dry run, why the recovery would be refused.
     pub refusal: Option<String>,
 }
 
-/// Makes this node the beginning of the next timeline.
+/// Starts the next timeline from this node's data.
 ///
 /// # Errors
-/// As [`inspect`](super::inspect), or when another survivor is further, enough of them are left to go on without a loss, or the data directory cannot be
-/// written.
+/// As [`inspect`](super::inspect), or if another survivor is further ahead, the survivors still form a quorum, or the data
+/// directory cannot be written.
 pub async fn recover(
     config: &Config,
     platform: &Platform,
@@ -231,12 +231,13 @@ async fn check_none_sealed(survivor: &Survivor) -> Result<(), String> {
         .map_or(Ok(()), |sealed| Err(format!("{sealed}, and not lost: run `holdfast operator unseal`, or stop every node first")))
 }
 
-/// A member that runs may be one of a majority: then there would be two clusters, and what one of them acknowledges would be lost.
+/// Fails if another member is running. It may be part of a quorum, and a recovery would then cause a split brain that loses
+/// acknowledged writes.
 async fn check_none_running(config: &Config, platform: &Platform, survivor: &Survivor) -> Result<(), BootError> {
     let action = "check whether the other members are running";
     let members = read_position(&survivor.position).map_err(boot_error(action))?.members;
     let certificates = Certificates::load(&config.tls, config.node.id)?;
-    // A member that runs accepts this node, or does not: both say that it runs.
+    // A member is running whether it accepts or rejects this node.
     let trust = KeyringProof::new(&survivor.local.barrier).trust(certificates.peer(), &platform.build);
     let channels = PeerChannels::new(trust, platform.peers.dial());
     let running = RepairPeers::from_members(channels, members).running().await;
@@ -255,7 +256,7 @@ async fn check_none_running(config: &Config, platform: &Platform, survivor: &Sur
     )))
 }
 
-/// Refuses where data would be lost without need: the survivors are a majority and can go on, or another one has more of the log.
+/// Prevents needless data loss: fails if the survivors form a quorum, or if another one has a more recent log.
 fn check_most_recent(summary: &NodeSummary, survivors: &[NodeSummary]) -> Result<(), String> {
     let has_leaders = survivors.iter().all(|other| other.last_leader.is_some());
     let log_end = |node: &NodeSummary| (node.epoch, node.last_term, node.last_leader.filter(|_| has_leaders), node.last_index);

@@ -16,10 +16,10 @@ use storage::{DataDirLock, Disk};
 /// Files that describe the old timeline. Anything else stays: the seal and the settings may be in the data directory too.
 const TIMELINE_FILES: [&str; 6] =
     [crate::bootstrap::FILE, attempt::FILE, "came-apart.json", "members.json", "moved.json", "takeover"];
-/// It has the key of the data, so both directories need it.
+/// The identity file holds the storage key, so both directories need it.
 const IDENTITY: &str = "identity.json";
 
-/// What can be said about a node without unsealing it.
+/// A node's details that are available without unsealing it.
 #[derive(Serialize)]
 pub struct OldNode {
     node: u64,

@@ -20,7 +20,8 @@ struct SealStatus {
 
 /// Describes those that answer as sealed, if any do. A fenced node does not answer this request.
 pub(super) async fn find(cluster: &[u8; 16], members: &BTreeMap<u64, Member>) -> Option<String> {
-    // The new node may have another CA. Nothing secret is sent, and a forged answer can only keep a cluster from going live unasked.
+    // Certificates are not verified, because the new node may have another CA. Nothing secret is sent, and a forged response can
+    // only keep a cluster from going live without an explicit takeover.
     let client = &http_client::builder().no_proxy().tls_danger_accept_invalid_certs(true).timeout(TIMEOUT).build().ok()?;
     let queries = members.iter().filter(|(id, _)| !raft::is_read_node(**id)).map(|(id, member)| async move {
         let status = seal_status(client, &member.client_address).await?;

@@ -20,7 +20,7 @@ pub(super) struct NewerLocation {
     named_epoch: u32,
 }
 
-/// The named location, the `others` that answer, and all to which their settings lead.
+/// Opens the named location, the `others` that respond, and all that their saved settings refer to.
 pub(super) async fn open_reachable(
     named: &str,
     others: &[Option<&str>],
@@ -63,8 +63,10 @@ pub(super) async fn sort_newest_first(locations: &mut [Location], seal: &Unseale
     Some(NewerLocation { url: locations[0].url.clone(), history, named_epoch })
 }
 
-/// A takeover reads the newer location, also for an earlier restore point, because only that one has the later revocations.
-/// A trial tests the named one. Returns which seal opened the snapshots.
+/// Reads the backup, and returns it with the index of the seal that opened it.
+///
+/// A takeover prefers the `newer` location even for an earlier restore point, because only that location has the later
+/// revocations. Any other restore reads the location that the operator named.
 pub(super) async fn read_newest(
     newer: Option<NewerLocation>,
     seals: &[Unsealed],
@@ -100,7 +102,7 @@ pub(super) async fn read_newest(
     read_with_any(seals, platform, options, progress).await
 }
 
-/// Fails with the newest seal's error.
+/// Reads the backup with the first seal that works. If none does, returns the newest seal's error.
 async fn read_with_any(
     seals: &[Unsealed],
     platform: &Platform,

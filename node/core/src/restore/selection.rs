@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use storage_backup::{BackupSet, Entry, LocalCopy, Restorable, RestorePlan, Store, Succession};
 use storage_crypto::{PublicKey, hex};
 
-/// Whose snapshots are accepted.
+/// The cluster, signer and keys that a snapshot must match to be accepted.
 pub(super) struct Trusted<'a> {
     pub(super) cluster: [u8; 16],
     pub(super) signer: PublicKey,
@@ -15,7 +15,7 @@ pub(super) struct Trusted<'a> {
     pub(super) has_key: &'a (dyn Fn(u32) -> bool + Sync),
 }
 
-/// The files that are used, on this machine, checked.
+/// Verified local copies of the files to restore.
 pub(super) struct Selection {
     pub(super) files: Vec<(Entry, PathBuf)>,
     pub(super) location: String,
@@ -140,7 +140,8 @@ async fn check(
     Ok(faults)
 }
 
-/// The newest state is never replaced by an older one without the operator's consent.
+/// Rejects a restore of the newest state if later records are unrestorable. Falling back to an older state needs the operator's
+/// consent.
 fn check_plan(plan: Result<RestorePlan, String>, set: &BackupSet, at: RestorePoint) -> Result<RestorePlan, String> {
     let restorable = set.restorable();
     match restorable.revision {

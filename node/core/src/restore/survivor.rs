@@ -28,20 +28,20 @@ use storage::{DataDirLock, Disk, IdentityError, SnapshotReader};
 /// How much of the log is read at once.
 const READ_BYTES: usize = 4 << 20;
 
-/// What a node that does not run holds.
+/// A summary of a stopped node's data.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeSummary {
     /// The node.
     pub node: u64,
-    /// Counts restores.
+    /// The epoch of its data.
     pub epoch: u32,
     /// Term of the last entry of its log.
     pub last_term: u64,
     /// The leader that wrote it: one term can have two. Earlier releases do not report it.
     pub last_leader: Option<u64>,
-    /// Index of that entry: of survivors in one epoch the one with the highest term, then leader, then index, is the furthest.
+    /// The index of that entry. Within an epoch, logs are ordered by term, then leader, then index.
     pub last_index: u64,
-    /// Last entry that it knew to be committed; it may have been more.
+    /// The last entry that it knew to be committed. Later ones may be committed too.
     pub committed_index: u64,
     /// Newest record in its log.
     pub revision: u64,
@@ -51,7 +51,7 @@ pub struct NodeSummary {
     pub members: Vec<u64>,
     /// Those of them that vote.
     pub voters: Vec<u64>,
-    /// Why its state is not to be believed, where it had come apart from the others': its snapshots may hold what they never had.
+    /// Why its state is marked as diverged, if it is. Its snapshots may then contain data that the other members never had.
     pub came_apart: Option<String>,
 }
 
@@ -66,10 +66,10 @@ pub(super) struct Survivor {
     committed_index: u64,
 }
 
-/// Says what the data directory of a node that does not run holds.
+/// Summarizes the data directory of a stopped node.
 ///
 /// # Errors
-/// When it runs, is sealed by a key that is not at hand, or is damaged.
+/// If the node is running, cannot be unsealed, or is damaged.
 pub async fn inspect(
     config: &Config,
     platform: &Platform,
@@ -84,7 +84,8 @@ pub async fn inspect(
     restore_owner(config, inspected.await)
 }
 
-/// Opening a log makes files. Where root does it, they are for the node's user, who may start the node next: also after a refusal.
+/// Gives the data directory back to the node's user, even if `result` is an error. Opening the log as root creates files that the
+/// node needs.
 pub(super) fn restore_owner<T>(config: &Config, result: Result<T, BootError>) -> Result<T, BootError> {
     let data = &config.node.data;
     let chowned = if data.exists() { chown_to_owner(data) } else { Ok(()) };
@@ -109,7 +110,7 @@ pub(super) async fn open_stopped(
 ) -> Result<LocalNode, BootError> {
     let data = &config.node.data;
     check_not_restoring(data).map_err(boot_error("the data directory"))?;
-    // Opening what is not there would make it.
+    // Opening a missing log would create it.
     if !data.join("wal").exists() && !is_interrupted(data) {
         let cause = format!("{} contains no log, so the cluster cannot be recovered from this node", data.display());
         return Err(BootError { action: "the data directory".into(), cause });
@@ -130,7 +131,7 @@ pub(super) fn read_stopped(config: &Config, platform: &Platform, local: LocalNod
     fold_log(config, platform, local, wal, None).map_err(boot_error("read this node's data"))
 }
 
-/// The newest snapshot, and everything that is in the log behind it.
+/// Folds the newest snapshot and all log entries after it.
 ///
 /// `applied` is the state that the node had in memory. Up to it, only the values are taken from the log.
 pub(super) fn fold_log(
@@ -181,7 +182,7 @@ pub(super) fn chain_point(current: &AppliedState) -> ChainPoint {
     ChainPoint { revision: current.state.revision(), chain: current.chain }
 }
 
-/// The newest snapshot that is whole and from which the log goes on.
+/// Loads the newest intact snapshot from which the log continues.
 fn base_snapshot(
     config: &Config,
     platform: &Platform,
@@ -238,8 +239,7 @@ fn each_batch(wal: &Wal, from: u64, mut visit: impl FnMut(u64, Batch) -> io::Res
     }
 }
 
-/// The journal holds what was applied; what the log has behind it counts from now on, too.
-/// So do the `increments` that were folded after the log.
+/// Appends to the journal the log's unapplied records, which are now treated as committed, and then those of the `increments`.
 pub(super) fn catch_up_journal(
     config: &Config,
     platform: &Platform,
@@ -296,7 +296,7 @@ fn append_missing(
     increments.iter().try_for_each(|increment| super::catch_up::each_batch(increment, &mut append))
 }
 
-/// What a state holds that had come apart would count for everybody from now on.
+/// Rejects a diverged state, which would otherwise become the whole cluster's.
 pub(super) fn check_not_diverged(summary: &NodeSummary, data: &Path) -> Result<(), String> {
     let Some(why) = &summary.came_apart else { return Ok(()) };
     Err(format!(

@@ -27,9 +27,9 @@ use std::path::{Path, PathBuf};
 use storage::{Contents, Disk, SnapshotHeader, SnapshotReader, SnapshotWriter};
 use storage_crypto::entropy::random;
 
-/// Where a recovery writes the snapshot that is to be.
+/// The staging directory for a recovery's new snapshot.
 const NEXT_SNAPSHOTS: &str = "snapshots.next";
-/// How the directory starts that holds what a recovery replaced.
+/// The name prefix of the directory that keeps the files that a recovery replaced.
 pub(super) const OLD_DATA_PREFIX: &str = "before-epoch-";
 /// What a recovery replaces, in this order.
 const REPLACED_DIRS: [&str; 2] = ["snapshots", "wal"];
@@ -37,28 +37,28 @@ const REPLACED_DIRS: [&str; 2] = ["snapshots", "wal"];
 pub(super) const JOURNAL_DIRS: [&str; 2] = ["journal", "index"];
 /// Parts of a data directory that a node that never ran does not have.
 pub(super) const DATA_DIRS: [&str; 5] = ["wal", "journal", "snapshots", "state", "index"];
-/// Values between two words about progress.
+/// Values between two progress reports.
 const PROGRESS_VALUES: u64 = 4096;
 
-/// What a timeline begins with.
+/// The inputs for writing the start of a timeline.
 pub(super) struct TimelineStart<'a> {
     pub(super) config: &'a Config,
     pub(super) platform: &'a Platform,
     pub(super) local: &'a LocalNode,
-    /// Where its snapshot stands in the log.
+    /// The Raft log position of its snapshot.
     pub(super) position: Vec<u8>,
     /// The epoch that it starts.
     pub(super) epoch: u32,
     /// Its first record.
     pub(super) event: RecoveryEvent,
-    /// The token that is made with it.
+    /// The hash of the new root token, if one is created.
     pub(super) root_token: Option<TokenHash>,
     pub(super) fork: Fork,
     /// The record of a promotion, if it is one; then revocations and reserved version numbers from after the fork.
     pub(super) carried_over: Vec<Event>,
 }
 
-/// The fork at `standing`. A live one supersedes what led there, and the `others`.
+/// Builds the fork at `applied`. A live fork supersedes its ancestors and the `others`.
 pub(super) fn fork_at(applied: &AppliedState, is_test_copy: bool, others: impl IntoIterator<Item = u32>) -> Fork {
     let recovery = applied.state.recovery();
     let mut epochs: BTreeSet<u32> = others.into_iter().chain([BOOTSTRAP_EPOCH, applied.state.epoch()]).collect();
@@ -69,7 +69,7 @@ pub(super) fn fork_at(applied: &AppliedState, is_test_copy: bool, others: impl I
     Fork { revision: applied.state.revision(), chain: applied.chain, is_test_copy, supersedes }
 }
 
-/// Whether a restore may write here: nothing has run here, or a restore was cut short.
+/// Checks that a restore may write here: no node has run in the directory, or an earlier restore was interrupted.
 pub(super) fn check_empty(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     if data.join(bootstrap::FILE).exists() {
         return Err(io::Error::other(format!(
@@ -96,7 +96,7 @@ pub(super) fn mark_restoring(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     storage::disk::replace(disk, &data.join(RESTORING), b"a restore writes here\n")
 }
 
-/// Writes it all. Until the marker goes, as the last step, the node does not start. Says how many values of the state were gone.
+/// Writes the snapshot and the log, then removes the marker that blocks the node's start. Returns the number of missing values.
 pub(super) fn begin(start: &TimelineStart<'_>, folded: FoldedState, progress: Progress<'_>) -> io::Result<u64> {
     let data = &start.config.node.data;
     let disk = &*start.platform.disk;
@@ -111,8 +111,8 @@ pub(super) fn begin(start: &TimelineStart<'_>, folded: FoldedState, progress: Pr
     Ok(missing.len() as u64)
 }
 
-/// As [`begin`], over the data of a node that goes on: its snapshots, its log and `more` are set aside, in a directory beside them.
-/// The old parts move only when the new snapshot is whole, and move back where this was cut short ([`undo`]).
+/// Like [`begin`], over an existing node's data: its snapshots, its log and `more` move to a `before-epoch-N` directory. They
+/// move only once the new snapshot is complete, and [`undo`] moves them back after an interruption.
 pub(super) fn begin_in_place(
     start: &TimelineStart<'_>,
     folded: FoldedState,
@@ -158,12 +158,12 @@ pub(super) fn swap(
     remove_marker(disk, data, RECOVERING)
 }
 
-/// Whether a recovery was cut short here.
+/// Whether a recovery was interrupted in this directory.
 pub(super) fn is_interrupted(data: &Path) -> bool {
     data.join(RECOVERING).exists()
 }
 
-/// Takes back what a recovery did that was cut short, so that it can be begun again from what was there before.
+/// Rolls back an interrupted recovery, so that it can be run again.
 pub(super) fn undo(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     let marker = data.join(RECOVERING);
     if !marker.exists() {
@@ -208,7 +208,8 @@ fn write_log(start: &TimelineStart<'_>, first: Vec<u8>) -> io::Result<()> {
     begun
 }
 
-/// Says which values of the state are not there: a full snapshot lacks what was destroyed between its state and the reading of its values.
+/// Writes the new timeline's snapshot, and returns the missing values. A full snapshot lacks those destroyed while it was
+/// written.
 fn write_snapshot(
     start: &TimelineStart<'_>,
     directory: &Path,
@@ -230,7 +231,7 @@ fn write_snapshot(
     for row in state.rows() {
         writer.push(&Record::Piece(row).encode()).map_err(io::Error::other)?;
     }
-    // Only where increments ran may the full snapshot hold values that are gone.
+    // Only if later records were applied can the full snapshot contain values that the state no longer has.
     let has_advanced = full.as_ref().is_none_or(|(full, _)| applied.point() != full.header().at);
     let wanted: Option<HashSet<ValueKey>> = (!spilled.is_empty() || has_advanced).then(|| values_in(state).collect());
     let is_wanted = |key: &ValueKey| wanted.as_ref().is_none_or(|wanted| wanted.contains(key));
@@ -282,7 +283,7 @@ fn copy_values(snapshot: &SnapshotReader, mut push: impl FnMut(&[u8]) -> io::Res
     })
 }
 
-/// That values are not there is on the journal, as it was on that of the old cluster.
+/// Returns events that record the missing values as destroyed, as the old cluster's journal did.
 fn destroy_events<'a>(state: &'a State, missing: &'a HashSet<ValueKey>) -> impl Iterator<Item = Event> + 'a {
     let secrets = state.environments().flat_map(|env| env.secrets.values().map(|secret| (&env.metadata.name, secret)));
     secrets.filter(|_| !missing.is_empty()).filter_map(|(environment, secret)| {
@@ -296,7 +297,7 @@ fn destroy_events<'a>(state: &'a State, missing: &'a HashSet<ValueKey>) -> impl 
     })
 }
 
-/// A version cannot be destroyed twice.
+/// Returns the `values` that `events` do not already destroy, since a version cannot be destroyed twice.
 fn not_destroyed_by(events: &[Event], values: &HashSet<ValueKey>) -> HashSet<ValueKey> {
     let mut values = values.clone();
     for event in events {
@@ -321,7 +322,8 @@ fn header(start: &TimelineStart<'_>, state: &State, applied: &AppliedState) -> S
     }
 }
 
-/// The first record, the root token, the role, what is carried over or `gone`, and an alert. A test copy loses its sinks and streams.
+/// Builds the first batch: the first record, root token, role, carried-over events, destruction of `missing` values, and an
+/// alert. A test copy loses its sinks and streams.
 fn first_batch(start: &TimelineStart<'_>, state: &State, missing: &HashSet<ValueKey>) -> io::Result<Batch> {
     let stamp = start.platform.clock.now().as_stamp().max(node_domain::ids::Stamp(state.stamp().0 + 1));
     let system_actor =
@@ -364,7 +366,7 @@ fn first_batch(start: &TimelineStart<'_>, state: &State, missing: &HashSet<Value
         source: proto_record::source::Source::new(start.config.node.id, component).to_string(),
         events,
     };
-    // What does not fit would stop every node of the new cluster.
+    // A decision that fails to apply would stop every node of the new cluster.
     state.clone().apply(&decision).map_err(|error| io::Error::other(error.to_string()))?;
     Ok(Batch { based_on: state.revision(), decisions: vec![decision] })
 }

@@ -1,4 +1,4 @@
-//! Opens the newest seal that the operator's keys fit: a copy in the kit, or the one in the backup.
+//! Opens the newest seal for which the operator has a key: a copy in the kit, or the one in the backup.
 
 use super::locations::Location;
 use crate::kit::SealCopies;

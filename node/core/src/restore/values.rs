@@ -1,4 +1,4 @@
-//! Sealed values that came with increments: on disk, with an index in memory.
+//! Spills the encrypted values of increments and log entries to disk, with an index in memory.
 
 use crate::engine::values::ValueKey;
 use node_domain::Event;
@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
 
-/// Values in a file that goes with it.
+/// Values in a temporary file, which is deleted on drop.
 pub(super) struct SpillFile {
     file: BufWriter<File>,
     bytes: u64,
@@ -29,7 +29,7 @@ impl SpillFile {
         Ok(SpillFile { file: BufWriter::new(tempfile::tempfile()?), bytes: 0, index: HashMap::new() })
     }
 
-    /// Keeps the values that an event brings; a later one of the same version takes the place of an earlier one.
+    /// Stores an event's values. A later payload of the same version replaces an earlier one.
     pub(super) fn add_event(&mut self, event: &Event) -> io::Result<()> {
         match event {
             Event::SecretVersionAdded { environment, secret, version, sealed, .. } => {
@@ -60,7 +60,7 @@ impl SpillFile {
         self.index.is_empty()
     }
 
-    /// Every value, in no order.
+    /// Visits every value, in arbitrary order.
     pub(super) fn for_each(
         &mut self,
         mut visit: impl FnMut(&EnvironmentName, ValueKey, Payload) -> io::Result<()>,

@@ -1,17 +1,17 @@
-//! What a new cluster is founded with, whoever makes its keys: a kit, or `operator init`.
+//! The initial state of a new cluster, whether a kit or `operator init` generates its keys.
 
 use crate::engine::Barrier;
 use node_domain::command::BootstrapSpec;
 use node_domain::ids::{BadName, EnvironmentName};
 use node_domain::keys::{BootstrapKeys, SealMetadata};
 
-/// Environments that every cluster has from its first day.
+/// The environments that every cluster starts with.
 const DEFAULT_ENVIRONMENTS: [&str; 3] = ["development", "staging", "production"];
 
-/// The members of the first day, in the data directory of every node of a kit without keys.
+/// The file that lists the initial members. Every node of a kit without keys has it in its data directory.
 pub const PLAN_FILE: &str = "plan.json";
 
-/// The first environments, the system's key and the first token.
+/// Builds the default environments, the system key and the hash of the root token.
 pub(crate) fn initial_state(barrier: &Barrier, token: &str, seal: SealMetadata) -> Result<BootstrapSpec, BadName> {
     let mut environments = Vec::new();
     for name in DEFAULT_ENVIRONMENTS {

@@ -12,15 +12,15 @@ use storage_crypto::seal_file::{SealFile, SealKind};
 use storage_crypto::seal_key::SealKey;
 use zeroize::Zeroizing;
 
-/// Where a new key waits: beside the target of a symbolic link, which may be on another volume on purpose.
+/// The path of the staged key: beside the target of a symbolic link, which may be on another volume on purpose.
 pub(super) fn staged_path(path: &Path) -> io::Result<PathBuf> {
     Ok(path.canonicalize()?.with_added_extension("staged"))
 }
 
-/// Stages `key` if `path` holds the key of `current`. A key is never written where the operator keeps none.
+/// Stages `key` if `path` holds the key of `current`. Nothing is written unless the operator already keeps the key there.
 ///
-/// The old key is saved first. This may be its only copy, and a backup of the seal file, or another node or cluster that shares the key
-/// file, still needs it.
+/// The old key is saved first. This may be its only copy, and a backup of the seal file, or another node or cluster that shares
+/// the key file, still needs it.
 pub(super) fn stage(disk: &dyn Disk, path: &Path, current: &SealFile, key: &SealKey) {
     if key.kind() == SealKind::KeyFile
         && current.open(key).is_err()

@@ -1,7 +1,7 @@
-//! A seal that a key management service keeps: made with it, and opened by it without people.
+//! Creates KMS seals, and auto-unseals with them.
 //!
-//! The service is away sometimes, and its answer may take a while: a node that cannot open its seal stays sealed, says why in its seal's
-//! status, and asks again, less and less often. See `node-kms` for what the service sees and what it is told.
+//! A KMS may be slow or unavailable. A node that cannot open its seal stays sealed, reports why in its seal status, and retries
+//! with backoff. See `node-kms` for what is sent to the KMS.
 
 use super::manager::SealManager;
 use super::store::Unsealed;
@@ -16,18 +16,18 @@ use std::time::Duration;
 use storage_crypto::{Entropy, Key, KmsSeal, SealFile, hex};
 use zeroize::Zeroizing;
 
-/// How long a service may take while somebody waits for a new seal: shorter than a caller waits for the node.
+/// KMS timeouts while a seal is created or rewrapped. They are shorter than the client's deadline.
 const CREATE_TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(3), operation: Duration::from_secs(4) };
-/// A node comes back at most the longest delay after its service does.
+/// The maximum delay bounds how long a node stays sealed after its KMS has recovered.
 const RETRY: Backoff = Backoff::from_millis(1000, 30_000);
 
-/// Why a service did not open a seal.
+/// Why a KMS did not open a seal.
 #[derive(Debug, thiserror::Error)]
 pub enum KmsUnsealError {
-    /// It did not give the key.
+    /// The KMS did not return the key.
     #[error(transparent)]
     Service(#[from] KmsError),
-    /// It gave one that does not open this seal, or the seal needs none of it.
+    /// The decrypted key does not open this seal, or the seal has no KMS key.
     #[error("{0}")]
     Seal(String),
     /// Each of several keys failed, for these reasons.
@@ -36,7 +36,7 @@ pub enum KmsUnsealError {
 }
 
 impl KmsUnsealError {
-    /// For everybody: a sealed node cannot know who asks it.
+    /// A generic message that is safe for anyone to read: a sealed node cannot authenticate callers.
     fn summary(&self) -> &'static str {
         match self {
             KmsUnsealError::Service(error) => error.public_message(),
@@ -46,7 +46,7 @@ impl KmsUnsealError {
     }
 }
 
-/// The services, with what this node's settings say of where they are.
+/// Encrypts and decrypts the seal key with KMS keys, using this node's connection settings.
 #[derive(Clone)]
 pub struct SealKms {
     platform: Platform,
@@ -85,8 +85,8 @@ impl SealKms {
         self.rewrap_error.lock().clone()
     }
 
-    /// The seal with the same seal key under the newest version of its KMS key. It is unchanged if that key was not rotated, or cannot be used
-    /// at all, which the seal monitor reports.
+    /// Re-encrypts the seal key with the newest version of its KMS key. Returns the seal unchanged if the KMS key was not
+    /// rotated, or is unusable; the seal monitor reports the latter.
     pub(super) async fn rewrap(
         &self,
         seal: &KmsSeal,
@@ -101,7 +101,8 @@ impl SealKms {
             Ok(false) | Err(_) => return Ok(seal.clone()),
         }
         let new = self.encrypt(seal, cluster, key, is_one_of_several).await?;
-        // A rotation takes time to reach all of a service. Until then, each try would be a new generation of the file.
+        // A rotation takes time to propagate within the KMS. Keep the old seal until then, or each attempt would create a new
+        // generation of the seal file.
         let is_still_old = self.is_rotated(&new, cluster, is_one_of_several).await.map_err(|error| to_refused("", &error))?;
         Ok(if is_still_old { seal.clone() } else { new })
     }
@@ -174,17 +175,17 @@ impl SealKms {
         unseal_key::open(file, file.seal_key(key)).map_err(KmsUnsealError::Seal)
     }
 
-    /// The seal key as `holdfast operator root` takes it, from whoever may use the service's key.
+    /// Decrypts the seal key, and returns it in hex, as `holdfast operator root` accepts it.
     pub async fn export_key(&self, file: &SealFile) -> Result<Zeroizing<String>, KmsUnsealError> {
         Ok(Zeroizing::new(hex::encode(self.open(file).await?.key.key().expose())))
     }
 
-    /// Opens the seal of the node as soon as it has one that a service keeps, and the service answers.
+    /// Waits until the node is due for auto-unseal, and retries until a KMS opens the seal.
     pub async fn unseal(&self, manager: &SealManager) -> Unsealed {
         let mut backoff = RETRY;
         loop {
             let file = manager.wait_for_kms_seal().await;
-            // Somebody who asks while the service is slow to answer is not forgotten.
+            // Subscribe first, so that a request during a slow KMS call is not missed.
             let mut requests = manager.watch_auto_unseal();
             match self.open(&file).await {
                 Ok(unsealed) if manager.begin_unseal(&unsealed) => return unsealed,
@@ -198,7 +199,7 @@ impl SealKms {
                         why.summary(),
                         pause.as_secs()
                     ));
-                    // Somebody who knows that it is back need not wait.
+                    // An explicit auto-unseal request skips the rest of the delay.
                     let _ = tokio::time::timeout(pause, requests.changed()).await;
                 }
             }

@@ -1,4 +1,4 @@
-//! From the name of a KMS key and this node's settings to a client of its service.
+//! Builds a KMS client from the name of a key and this node's settings.
 
 use crate::config::SealConfig;
 use crate::platform::Platform;
@@ -55,7 +55,7 @@ pub(super) fn locate(seal: &KmsSeal, config: &SealConfig, is_one_of_several: boo
     KmsSeal { kind: seal.kind, kms }
 }
 
-/// A multi-Region AWS key as this node's own region has it, whatever region and endpoint the seal file names.
+/// For a multi-Region AWS key, returns the seal with this node's region and endpoint instead of those in the seal file.
 pub(super) fn local_replica(seal: &KmsSeal, config: &SealConfig) -> Option<KmsSeal> {
     let key_id = &seal.kms.key_id;
     let is_multi_region = seal.kind == SealKind::AwsKms && (key_id.starts_with("mrk-") || key_id.contains(":key/mrk-"));

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage_crypto::{KmsSeal, SealKey, SealedWith};
 
-/// How soon a node notices that it leads.
+/// How often a node checks whether it has become the leader.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY: Backoff = Backoff::from_millis(4000, 300_000);
 
@@ -68,7 +68,7 @@ impl Rotation {
         self.engine.view().state.keys().seal().is_some_and(|seal| seal.generation < self.keys.seal_store.generation())
     }
 
-    /// Puts `seals` in place of the KMS seals of `held`, and gives the file to every member.
+    /// Replaces the KMS seals of `current` with `seals`, and distributes the file to every member.
     async fn install(&self, current: &Unsealed, seals: Option<Vec<KmsSeal>>) -> Result<(), Refused> {
         let staged = self.staged.lock().await;
         self.check_leader()?;

@@ -1,4 +1,4 @@
-//! Which phase a node is in, and what it takes to get to the next: shares gathered, attempts counted, first keys made.
+//! Tracks a node's seal phase and its transitions: initialization, unsealing (with rate-limited attempts) and sealing.
 
 mod init;
 
@@ -23,10 +23,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-/// Beside an uninitialized node's data: it has never started, so its identity is still to be made.
+/// Marker file in the data directory: the node has never started, so its identity has yet to be created.
 pub const FIRST_START: &str = "first-start";
 
-/// The desk of one node's seal.
+/// The state machine of one node's seal.
 pub struct SealManager {
     node: u64,
     seal_path: PathBuf,
@@ -34,12 +34,12 @@ pub struct SealManager {
     platform: Platform,
     phase: Mutex<Phase>,
     attempts: Mutex<UnsealLimiter>,
-    /// Opened seals go to whoever starts the node with them; nobody does in a node that was started unsealed.
+    /// Passes an opened seal to the task that starts the node. `None` if the node was started unsealed.
     unseal_sender: Option<mpsc::Sender<Unsealed>>,
     seal_requested: watch::Sender<bool>,
-    /// The service that keeps the seal key, where one does.
     kms: SealKms,
-    /// Whether that service is to be asked, and how often that was said anew: by a new phase, or by somebody.
+    /// Whether auto-unseal is enabled, and a counter that increases when the node becomes sealed or a caller requests
+    /// auto-unseal.
     auto_unseal: watch::Sender<(bool, u64)>,
 }
 
@@ -50,7 +50,7 @@ enum Phase {
         shares: SharePool,
         last_error: String,
     },
-    /// Opened; the node is starting.
+    /// The seal is open and the node is starting.
     Unsealing {
         file: Box<SealFile>,
     },
@@ -58,13 +58,13 @@ enum Phase {
         seal_store: Arc<SealStore>,
         barrier: Arc<Barrier>,
     },
-    /// The node is stopping; its keys go with it.
+    /// The node is stopping and dropping its keys.
     Sealing {
         file: Box<SealFile>,
     },
 }
 
-/// The seal of a node that is sealed; nothing where it is open already, or opening.
+/// Returns the seal file of a sealed node, or `None` if the node is unsealed or unsealing.
 fn seal_to_open(phase: &Phase) -> Result<Option<Box<SealFile>>, Refused> {
     match phase {
         Phase::Sealed { file, .. } => Ok(Some(file.clone())),
@@ -75,7 +75,7 @@ fn seal_to_open(phase: &Phase) -> Result<Option<Box<SealFile>>, Refused> {
 }
 
 impl SealManager {
-    /// The desk of a node, in the phase that its files say.
+    /// Starts in the sealed phase if the node has a seal file, and uninitialized otherwise.
     pub fn new(
         config: &Config,
         platform: &Platform,
@@ -86,7 +86,7 @@ impl SealManager {
             Some(file) => sealed_phase(file),
         };
         match &phase {
-            // A crash between the first keys and the end of the code leaves it here.
+            // A crash during initialization may have left the used setup code behind.
             Phase::Sealed { .. } => setup_code::remove(&*platform.disk, &config.node.data),
             _ if !setup_code::is_required(&config.node.data) => tracing::warn!(
                 "this node is not initialized and has no setup code, so anyone who reaches it first can initialize it; a new \
@@ -108,12 +108,13 @@ impl SealManager {
         })
     }
 
-    /// The service that keeps the seal key, where one does.
+    /// Access to the seal's KMS keys.
     pub fn kms(&self) -> &SealKms {
         &self.kms
     }
 
-    /// Waits until the node is sealed by a seal that a service is to open: not while it was sealed on purpose. That seal.
+    /// Waits until the node is sealed with a KMS seal, and returns the seal file. Keeps waiting if the node was sealed on
+    /// purpose.
     pub(crate) async fn wait_for_kms_seal(&self) -> SealFile {
         let mut auto_unseal = self.auto_unseal.subscribe();
         loop {
@@ -131,16 +132,16 @@ impl SealManager {
         matches!(&*self.phase.lock(), Phase::Uninitialized)
     }
 
-    /// Changes when somebody has the service asked, from now on, or the phase does.
+    /// Subscribes to auto-unseal requests, and to the node becoming sealed or unsealed.
     pub(crate) fn watch_auto_unseal(&self) -> watch::Receiver<(bool, u64)> {
         self.auto_unseal.subscribe()
     }
 
-    /// Has the service asked now, though the node was sealed on purpose or the service did not open the seal before: until it answers,
-    /// the node is sealed and no trouble is shown.
+    /// Triggers auto-unseal now, even if the node was sealed on purpose or the last attempt failed. Clears the last error.
     ///
     /// # Errors
-    /// When it was sealed on purpose and somebody elsewhere asks: no key shows who he is, and it may have been sealed because of him.
+    /// If the caller is rate limited, or the seal has no KMS key. Also if the node was sealed on purpose and the caller is
+    /// remote: they are unauthenticated, and may be the reason that it was sealed.
     pub fn request_auto_unseal(&self, origin: Origin) -> Result<(), Refused> {
         self.attempts.lock().take(origin)?;
         if !self.auto_unseal.borrow().0 && !share_pool::is_local(origin) {
@@ -163,7 +164,7 @@ impl SealManager {
         Ok(())
     }
 
-    /// The node is starting with a seal that its service opened.
+    /// Enters the unsealing phase with a seal that a KMS opened.
     ///
     /// False if an operator has unsealed it meanwhile. Their seal must be used then, or it would stay queued and undo the next sealing.
     pub(super) fn begin_unseal(&self, unsealed: &Unsealed) -> bool {
@@ -188,7 +189,7 @@ impl SealManager {
         self.auto_unseal.send_modify(|(_, counter)| *counter += 1);
     }
 
-    /// The sealed file, where there is one and the node is sealed.
+    /// The seal file of a node that is sealed.
     pub fn sealed_file(&self) -> Option<SealFile> {
         match &*self.phase.lock() {
             Phase::Sealed { file, .. } => Some(SealFile::clone(file)),
@@ -196,21 +197,21 @@ impl SealManager {
         }
     }
 
-    /// Says why the node did not unseal by itself, in general words: everybody may ask for them.
+    /// Records why auto-unseal failed. The message must be generic, because unauthenticated clients can read it.
     pub fn set_unseal_error(&self, message: String) {
         if let Phase::Sealed { last_error, .. } = &mut *self.phase.lock() {
             *last_error = message;
         }
     }
 
-    /// The node runs with this seal.
+    /// Enters the unsealed phase, and enables auto-unseal again.
     pub fn finish_unseal(&self, seal_store: Arc<SealStore>, barrier: Arc<Barrier>) {
         self.seal_requested.send_replace(false);
         self.auto_unseal.send_modify(|(enabled, _)| *enabled = true);
         *self.phase.lock() = Phase::Unsealed { seal_store, barrier };
     }
 
-    /// The node is about to forget its keys: what the desk knows of them goes now.
+    /// Enters the sealing phase, which drops this manager's references to the keys.
     pub fn begin_seal(&self) {
         let mut phase = self.phase.lock();
         if let Phase::Unsealed { seal_store, .. } = &*phase {
@@ -219,7 +220,7 @@ impl SealManager {
         }
     }
 
-    /// The node has forgotten its keys.
+    /// Enters the sealed phase, after the node has dropped its keys.
     pub fn finish_seal(&self) -> Result<(), String> {
         let file = read_seal(&self.seal_path)?.ok_or_else(|| format!("{} is gone", self.seal_path.display()))?;
         *self.phase.lock() = sealed_phase(file);
@@ -227,12 +228,12 @@ impl SealManager {
         Ok(())
     }
 
-    /// What the node reads the time from.
+    /// The node's clock.
     pub fn clock(&self) -> Arc<dyn Clock> {
         self.platform.clock.clone()
     }
 
-    /// Whether the node can go on without its keys.
+    /// Fails on a development node, which cannot be sealed.
     pub fn check_sealable(&self) -> Result<(), Refused> {
         match self.unseal_sender {
             Some(_) => Ok(()),
@@ -240,7 +241,7 @@ impl SealManager {
         }
     }
 
-    /// Notes that the node is sealed without a record of it. Blocking.
+    /// Writes the marker that the node was sealed without an audit record. Blocking.
     pub fn write_marker(&self, marker: &UnrecordedSeal) -> Result<(), Refused> {
         let written = marker.write(&*self.platform.disk, &self.data_dir);
         written.map_err(|error| {
@@ -248,7 +249,7 @@ impl SealManager {
         })
     }
 
-    /// Asks for the keys to be forgotten.
+    /// Requests that the node seal itself, and disables auto-unseal.
     pub fn request_seal(&self) -> Result<(), Refused> {
         self.check_sealable()?;
         self.auto_unseal.send_modify(|(enabled, _)| *enabled = false);
@@ -256,14 +257,14 @@ impl SealManager {
         Ok(())
     }
 
-    /// Waits until somebody asks for the keys to be forgotten.
+    /// Waits until sealing is requested.
     pub async fn seal_requested(&self) {
         let mut requested = self.seal_requested.subscribe();
         // The sender lives as long as `self`, so waiting cannot fail.
         let _ = requested.wait_for(|requested| *requested).await;
     }
 
-    /// Where the node stands, in words that anybody may read.
+    /// The seal status, which is safe to show to unauthenticated clients.
     pub fn status(&self) -> v1::SealStatusResponse {
         let protection = storage_crypto::arena::memory_protection();
         let empty = v1::SealStatusResponse {
@@ -294,12 +295,12 @@ impl SealManager {
         }
     }
 
-    /// Takes a share, a passphrase or a key. When it is enough, the node starts. Blocking.
+    /// Submits a share, a passphrase or a key file. The node starts once the seal opens. Blocking.
     pub fn unseal(&self, credential: UnsealInput, origin: Origin) -> Result<(), Refused> {
         let refused = |why: String| Refused::invalid_argument(why);
         let Some(file) = seal_to_open(&self.phase.lock())? else { return Ok(()) };
         if let (SealedWith::Shamir(set), UnsealInput::Share(text)) = (file.sealed_with(), &credential) {
-            // What is no share is told so, and takes from nobody's measure.
+            // A malformed share is rejected without using up the rate limit.
             share_pool::check(set, text).map_err(|error| refused(error.to_string()))?;
             self.attempts.lock().take(origin)?;
             self.add_share(text, origin)?;
@@ -309,7 +310,7 @@ impl SealManager {
             return Ok(());
         }
         self.attempts.lock().take(origin)?;
-        // It may take long: meanwhile the node tells where it stands.
+        // Key derivation is slow, so it runs without the lock, which status requests need.
         let key = unseal_key::from_input(&file, &credential).map_err(|error| error.into_refused(refused))?;
         let opened = unseal_key::open(&file, key).map_err(refused)?;
         let mut phase = self.phase.lock();
@@ -336,7 +337,7 @@ impl SealManager {
         self.start_node(&mut phase, opened)
     }
 
-    /// Whether more shares were given than should be enough: then each further one is tried with many others.
+    /// Whether the threshold was reached without opening the seal. Each further share is then tried in many combinations.
     fn has_mismatched_shares(&self) -> bool {
         match &*self.phase.lock() {
             Phase::Sealed { file, shares, .. } => {
@@ -354,7 +355,7 @@ impl SealManager {
         Ok(())
     }
 
-    /// Whether these open the current seal, on a node that has opened it. Blocking.
+    /// Verifies, on an unsealed node, that these shares, this passphrase or this key open the current seal. Blocking.
     pub fn verify_key(&self, credentials: &[Zeroizing<String>], origin: Origin) -> Result<(), Refused> {
         self.attempts.lock().take(origin)?;
         let seal_store = match &*self.phase.lock() {
@@ -370,7 +371,7 @@ impl SealManager {
         Err(Refused::permission_denied(format!("this is not the {} of the current seal", file.kind())))
     }
 
-    /// Forgets the shares that were given from there. Nobody takes back what others gave.
+    /// Discards the shares submitted from the network of `origin`. Those from other networks stay.
     pub fn reset(&self, origin: Origin) -> Result<(), Refused> {
         self.attempts.lock().take(origin)?;
         if let Phase::Sealed { shares, .. } = &mut *self.phase.lock() {
@@ -391,10 +392,10 @@ fn sealed_phase(file: SealFile) -> Phase {
     Phase::Sealed { file: Box::new(file), shares: SharePool::default(), last_error: String::new() }
 }
 
-/// The seal file of a node; none where the node is still to get its first keys.
+/// Loads a node's seal file. Returns `None` if the node is uninitialized.
 ///
 /// # Errors
-/// When it cannot be read, or is missing beside the data of a node that had one.
+/// If the file cannot be read, or is missing although the data directory shows that the node had one.
 pub fn load_node_seal(config: &Config) -> Result<Option<SealFile>, String> {
     let (found, path) = (read_seal(&config.seal.file)?, config.seal.file.display());
     match init::find_existing_data(&config.node.data).filter(|_| found.is_none()) {
@@ -428,7 +429,7 @@ fn with_seal_details(file: &SealFile, status: v1::SealStatusResponse) -> v1::Sea
 
 #[cfg(test)]
 impl SealManager {
-    /// The desk of a sealed node, for tests of who opens its seal.
+    /// The manager of a sealed node, for unseal tests.
     pub fn for_test(directory: &Path, ambient: &Platform, file: &SealFile) -> SealManager {
         let path = directory.join("seal.json");
         std::fs::write(&path, file.to_json()).expect("a fresh directory takes a file");

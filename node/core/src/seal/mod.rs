@@ -1,7 +1,8 @@
-//! The seal of a node: from nothing to sealed to unsealed and back, without ending the process.
+//! A node's seal lifecycle: uninitialized, sealed, unsealed and sealed again, within one process.
 //!
-//! `run` owns the phases; `desk` knows which one it is, takes shares and makes the first keys for who shows the `setup_code`; `custody` keeps what an unsealed node must hold of its
-//! seal; `kms` opens it with a key management service; `rotation` and `rekey` make new root keys and new seals with all members, over `peers`.
+//! [`SealManager`] tracks the phase, collects shares, and generates the first keys for a caller with the setup code. [`SealStore`]
+//! holds an unsealed node's seal file and keys. `kms` unseals through a key management service. `rotation` and `rekey` replace
+//! the root key and the seal on all members, through `peers`.
 
 mod initial_state;
 mod key_file;

@@ -50,7 +50,7 @@ impl SealSpec {
         SealSpec::parse(request, None)
     }
 
-    /// `kept` is the current seal, if the request keeps what it does not replace.
+    /// `existing` is the current seal, if the request keeps what it does not replace.
     pub(super) fn parse(request: v1::RekeyRequest, mut existing: Option<Unsealed>) -> Result<SealSpec, Refused> {
         let names = Some(&request.kms).filter(|name| !name.is_empty()).into_iter().chain(&request.additional_kms);
         let mut kms = names.map(|name| kms_clients::parse(name)).collect::<Result<Vec<_>, _>>()?;
@@ -80,13 +80,13 @@ impl SealSpec {
         }
     }
 
-    /// Leaves these keys to their owners, unless this node could then not show that it opens any seal.
+    /// Delegates these keys to the members that own them, unless that leaves no seal that this node can verify itself.
     pub(super) fn with_remote(self, remote: Vec<RemoteKms>) -> SealSpec {
         let has_local_key = self.kms.iter().any(|seal| remote.iter().all(|key| key.name != seal.name()));
         if has_local_key || self.offline.is_some() || self.extended.is_some() { SealSpec { remote, ..self } } else { self }
     }
 
-    /// Whether the operator gets something new to keep.
+    /// Whether there are new shares, a new passphrase or a new key file for the operator to keep.
     pub(super) fn has_offline_seal(&self) -> bool {
         self.offline.is_some()
     }

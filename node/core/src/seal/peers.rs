@@ -1,5 +1,5 @@
-//! Seal files between members: what a node tells the others, and how it asks them. Both have proven that they hold the ring, and the keys are
-//! sealed besides.
+//! The server and client with which members exchange seal files. Both sides have proven that they hold the keyring, and the keys
+//! are also encrypted in transit.
 
 use super::kms::SealKms;
 use super::{SealStore, remote_kms};
@@ -16,10 +16,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tonic::{Request, Response, Status};
 
-/// How long another member may take to answer; it makes a file durable meanwhile.
+/// The timeout of a call to another member, which may have to sync a file to disk.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What this node needs of the ring, and where it lies.
+/// This node's keys, with the state and snapshots that depend on them.
 #[derive(Clone)]
 pub struct NodeKeys {
     pub seal_store: Arc<SealStore>,
@@ -29,7 +29,7 @@ pub struct NodeKeys {
 }
 
 impl NodeKeys {
-    /// Versions of the root key without which this node could not read something. Reads headers of files: blocking.
+    /// The root key versions that this node's state and snapshots need. Blocking: it reads file headers.
     pub fn roots_needed(&self) -> std::io::Result<BTreeSet<u32>> {
         let mut needed = self.snapshots.roots()?;
         needed.extend(self.barrier.roots_in(&self.published.view().state));
@@ -41,7 +41,7 @@ impl NodeKeys {
         if requires_proof(&self.published.view().state) { self.seal_store.offer() } else { self.seal_store.offer_to_older() }
     }
 
-    /// Takes another node's seal file.
+    /// Installs another node's seal file.
     pub async fn adopt(&self, file: Vec<u8>, handover: Vec<u8>) -> Result<u64, String> {
         let keys = self.clone();
         let adopted = raft::offload(move || {
@@ -53,7 +53,7 @@ impl NodeKeys {
     }
 }
 
-/// The service on the port for other nodes.
+/// The key service of the peer port.
 pub fn keys_service(keys: NodeKeys, kms: SealKms) -> KeysServer<KeysService> {
     KeysServer::new(KeysService { keys, kms })
 }
@@ -97,7 +97,7 @@ impl Keys for KeysService {
     }
 }
 
-/// The other members, as this node reaches them.
+/// A client for the key service of the other members.
 #[derive(Clone)]
 pub struct Peers {
     replica: Replica,
@@ -120,8 +120,8 @@ impl Peers {
 
     pub async fn describe(&self, member: &MemberState) -> Result<peer::DescribeResponse, String> {
         let mut client = self.client(member);
-        // The first call after the other side began anew may only find out that the connection is gone.
-        // Both share one timeout, or the client's deadline would pass before it learns which member is missing.
+        // The first call after the peer has restarted may fail on a stale connection. Both calls share one timeout, or the
+        // client's deadline would pass before it learns which member is missing.
         let call = async move {
             match client.describe(peer::DescribeRequest {}).await {
                 Err(_) => client.describe(peer::DescribeRequest {}).await,

@@ -1,5 +1,5 @@
-//! How often a seal may be tried: each attempt may cost 64 MiB and half a second. All networks together have one measure, and each network
-//! less than that.
+//! Rate-limits unseal attempts, which may each cost 64 MiB and half a second. There is a total limit, and a lower one per source
+//! network.
 
 use super::share_pool::{Origin, is_local};
 use crate::network::network;
@@ -7,7 +7,7 @@ use crate::status::Refused;
 use crate::unauthenticated::rate_limit::{Exhausted, NetworkLimiter, NetworkLimits, Rate};
 use tokio::time::Instant;
 
-/// Attempts at once, and how many come back each second.
+/// Burst sizes and refill rates, in attempts.
 const ATTEMPTS: NetworkLimits = NetworkLimits {
     global: Rate { burst: 16.0, per_second: 2.0 },
     per_network: Rate { burst: 12.0, per_second: 1.0 },
@@ -15,7 +15,7 @@ const ATTEMPTS: NetworkLimits = NetworkLimits {
     reserve_per_network: Rate { burst: 4.0, per_second: 1.0 / 60.0 },
 };
 
-/// What is left of the measures. The node's own machine has one for itself, so that people there always have their turn.
+/// The remaining attempts. Local callers have a separate budget, so that remote ones cannot lock out an operator on the machine.
 pub(crate) struct UnsealLimiter {
     remote: NetworkLimiter,
     local: NetworkLimiter,
@@ -26,15 +26,15 @@ impl UnsealLimiter {
         UnsealLimiter { remote: NetworkLimiter::new(ATTEMPTS, now), local: NetworkLimiter::new(ATTEMPTS, now) }
     }
 
-    /// Takes one attempt.
+    /// Consumes one attempt.
     ///
     /// # Errors
-    /// When this network, or all together, have none left for now.
+    /// If this network's limit or the total limit is reached.
     pub(crate) fn take(&mut self, origin: Origin) -> Result<(), Refused> {
         self.take_at(origin, Instant::now())
     }
 
-    /// Gives an attempt back that has cost next to nothing.
+    /// Refunds an attempt that turned out to be cheap.
     pub(crate) fn refund(&mut self, origin: Origin) {
         let budget = if is_local(origin) { &mut self.local } else { &mut self.remote };
         budget.refund(origin.map(network), 1.0, Instant::now());

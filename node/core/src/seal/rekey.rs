@@ -1,5 +1,5 @@
-//! Another seal around the same ring: new shares, another passphrase, another kind. The old one counts until somebody has shown that
-//! he has the new one, and every member has answered.
+//! Rekeying puts a new seal around the same keyring: new shares, another passphrase or another kind. The old seal stays active
+//! until the operator has confirmed the new one, and every member has responded.
 
 use super::new_seal::{SealSpec, seal_names};
 use super::rotation::Rotation;
@@ -13,16 +13,16 @@ use storage_crypto::seal_key::SealKey;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-/// How long a new seal waits to be proven.
+/// How long a new seal waits for confirmation.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// A new seal that does not count yet.
+/// A new seal that is not active yet.
 pub(crate) struct StagedSeal {
     id: String,
     key: SealKey,
     /// Whether it has new shares, a new passphrase or a new key file.
     needs_proof: bool,
-    /// The seal that its maker was allowed to change. It takes the place of no other.
+    /// The seal file that the caller was authorized to change. No other may be replaced.
     replaces: SealFile,
     staged_at: Instant,
 }
@@ -39,7 +39,8 @@ pub fn to_zeroizing(texts: &[String]) -> Vec<Zeroizing<String>> {
 }
 
 impl Rotation {
-    /// Makes a new seal in place of `current`, which the caller is allowed to change. Nothing has changed when this returns.
+    /// Stages a new seal to replace `current`, which the caller is authorized to change. It takes effect only when it is
+    /// confirmed.
     pub async fn stage(&self, request: v1::RekeyRequest, current: SealFile) -> Result<v1::RekeyResponse, Refused> {
         let mut guard = self.staged.lock().await;
         self.check_leader()?;
@@ -62,7 +63,7 @@ impl Rotation {
         Ok(response)
     }
 
-    /// Makes the new seal count, on every member: generation and record.
+    /// Activates the staged seal on every member. Returns the file's generation and the number of the audit record.
     pub async fn confirm(&self, request: v1::ConfirmRekeyRequest) -> Result<(u64, u64), Refused> {
         let mut guard = self.staged.lock().await;
         self.check_leader()?;
@@ -71,7 +72,7 @@ impl Rotation {
             Refused::failed_precondition("no rekey with this id is in progress on this node: start the rekey again")
         })?;
         let key = staged.key.duplicate();
-        // What a service keeps it has shown already that it gives back.
+        // A KMS seal needs no proof: decryption was tested when it was staged.
         if !request.without_proof && staged.needs_proof {
             let (seal_store, proof) = (self.keys.seal_store.clone(), to_zeroizing(&request.proof));
             let checked = tokio::task::spawn_blocking(move || {
@@ -87,7 +88,7 @@ impl Rotation {
         }
         let key = staged.key.duplicate();
         let others = self.sync_with_peers().await?;
-        // Looked at only now: another leader may have changed the seal, and this node has taken its file a moment ago.
+        // Checked only now, because this node may just have adopted a file that another leader changed.
         if self.keys.seal_store.file() != staged.replaces {
             return Err(Refused::failed_precondition("the seal or the root key was changed meanwhile: begin again"));
         }
@@ -95,7 +96,7 @@ impl Rotation {
         let resealed = tokio::task::spawn_blocking(move || seal_store.reseal(key)).await;
         let resealed = resealed.map_err(|error| Refused::internal(error.to_string()))?;
         let generation = resealed.map_err(|error| Refused::failed_precondition(error.to_string()))?;
-        // From here on the new seal counts somewhere: it must not be lost, and members that miss it now fetch it.
+        // The new seal is now active on this node and must not be lost. Members that miss it now fetch it later.
         *guard = None;
         fault::point("rekey: resealed");
         self.distribute(others.iter().map(|(member, _)| member)).await.map_err(|refused| {

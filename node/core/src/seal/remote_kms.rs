@@ -9,7 +9,8 @@ use raft::MemberState;
 use std::sync::Arc;
 use storage_crypto::{Key, KmsSeal, SealKey, SealedWith};
 
-/// Handovers are bound to a generation of the seal file. This key has no file yet.
+/// A seal key sent to a peer (a handover) is bound to a generation of the seal file. This placeholder is for a key that may have
+/// no file yet.
 const NO_GENERATION: u64 = u64::MAX;
 
 /// A KMS key that a standby has as `seal.own_kms_key`, and this node does not.
@@ -39,12 +40,12 @@ impl Rotation {
 }
 
 impl RemoteKms {
-    /// Has the owner run [`Keeper::encrypt`].
+    /// Has the owner run [`SealKms::encrypt`].
     pub(super) async fn encrypt(&self, kms: &SealKms, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
         self.call_owner(kms, key, is_one_of_several, false).await
     }
 
-    /// Has the owner run [`Keeper::rewrap`].
+    /// Has the owner run [`SealKms::rewrap`].
     pub(super) async fn rewrap(&self, kms: &SealKms, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
         self.call_owner(kms, key, is_one_of_several, true).await
     }
@@ -69,7 +70,7 @@ impl RemoteKms {
     }
 }
 
-/// The owner's side. It uses only the key in its own settings, so a caller cannot send the seal key elsewhere.
+/// The owner's side. It uses only the KMS key in its own settings, so a caller cannot redirect the seal key to another one.
 pub(super) async fn encrypt_for_peer(
     kms: &SealKms,
     seal_store: &SealStore,

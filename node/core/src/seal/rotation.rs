@@ -1,8 +1,8 @@
-//! New versions of the root key, with all members, from the node that leads.
+//! Root key rotation, which the leader coordinates across all members.
 //!
-//! A version is drawn once, put into the seal file of every member, durably, and only then counts, by one record that wraps all keys
-//! of the state by it. Killed anywhere, the cluster goes on with the older version, and the next rotation takes up the one that was
-//! drawn. `ops/docs/develop/decisions/0010-keys.md` says why two leaders cannot undo each other.
+//! A version is generated once and stored durably in every member's seal file. Only then is it activated, by one record that
+//! rewraps all keys of the state. After a crash before that, the cluster continues with the old version, and the next rotation
+//! reuses the generated one. `ops/docs/develop/decisions/0010-keys.md` explains why two leaders cannot undo each other's work.
 
 use super::kms::SealKms;
 use super::peers::{NodeKeys, Peers};
@@ -22,21 +22,21 @@ use std::time::Duration;
 
 /// How long one record about keys may take to commit.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a rotation is tried again because a key was added meanwhile.
+/// Maximum attempts to activate a version. An attempt fails if a key is added concurrently.
 const ATTEMPTS_MAX: u32 = 5;
 
-/// Rotations of one node; it makes them while it leads.
+/// Rotates the root key and changes the seal while this node is the leader.
 pub struct Rotation {
     pub keys: NodeKeys,
     pub peers: Peers,
     replica: Replica,
     pub(super) engine: Arc<Engine>,
     pub(super) kms: SealKms,
-    /// One change of the seal file at a time, and the new seal that waits to be proven.
+    /// The new seal that awaits confirmation. Its lock also serializes changes of the seal file.
     pub(super) staged: tokio::sync::Mutex<Option<StagedSeal>>,
 }
 
-/// What was dropped, and what stays and why.
+/// The root key versions that were dropped, and the reasons for keeping the other old ones.
 pub struct DropOutcome {
     pub versions: Vec<u32>,
     pub kept: Vec<String>,
@@ -47,7 +47,7 @@ impl Rotation {
         Rotation { keys, peers, replica, engine, kms, staged: tokio::sync::Mutex::new(None) }
     }
 
-    /// Only the leader changes the seal file; the client asks the next node.
+    /// Fails on a node that is not the leader, so that the client tries the next one. Only the leader changes the seal file.
     pub fn check_leader(&self) -> Result<(), Refused> {
         if self.replica.is_leader() {
             return Ok(());
@@ -57,7 +57,8 @@ impl Rotation {
         Err(Refused::unavailable(format!("this node is not the leader ({leader}): only the leader can change the seal")))
     }
 
-    /// Draws a new version of the root key, or takes up the one that a crash left behind, and makes it count.
+    /// Generates a root key version, or reuses the one that a crash left behind, and activates it. Returns the version and its
+    /// record.
     pub async fn rotate(&self) -> Result<(u32, u64), Refused> {
         let _guard = self.staged.lock().await;
         self.check_leader()?;
@@ -72,8 +73,8 @@ impl Rotation {
         Ok((version, index))
     }
 
-    /// What every other member holds. Nobody may be missing: what is wrapped by a key that one of them lacks is lost to it. A member
-    /// that is ahead had the last word of an earlier leader: its file is taken first.
+    /// Queries the key status of every other member. All must respond, because a member cannot read data wrapped by a key that it
+    /// lacks. If one has a newer seal file, from an earlier leader, this node adopts it.
     pub(super) async fn sync_with_peers(&self) -> Result<Vec<(MemberState, DescribeResponse)>, Refused> {
         let members = self.peers.others();
         let responses = futures::future::join_all(members.iter().map(|member| self.peers.describe(member))).await;
@@ -103,7 +104,7 @@ impl Rotation {
         Ok(statuses)
     }
 
-    /// The version that is to count: one beyond every version that anybody holds, or one that was drawn and never counted.
+    /// Returns the version to activate: a pending one, or else a newly generated one, numbered above those of all members.
     async fn prepare_version(&self, others: &[(MemberState, DescribeResponse)]) -> Result<u32, Refused> {
         let current = self.engine.view().state.keys().root();
         let local = self.keys.seal_store.roots();
@@ -121,7 +122,7 @@ impl Rotation {
         Ok(version)
     }
 
-    /// Hands this node's seal file to these members; durable on all of them on return.
+    /// Sends this node's seal file to these members. On success it is durable on all of them.
     pub(super) async fn distribute(&self, members: impl Iterator<Item = &MemberState>) -> Result<(), Refused> {
         let (file, handover) = self.keys.offer();
         for (at, member) in members.enumerate() {
@@ -150,7 +151,7 @@ impl Rotation {
         Err(Refused::aborted("keys are added faster than the root key can be rotated: try again"))
     }
 
-    /// Says in the journal what the seal is now.
+    /// Records the current seal in the journal.
     pub(super) async fn record_seal(&self) -> Result<u64, Refused> {
         let changed = self.submit(KeysSystemCommand::SealChanged(self.keys.seal_store.metadata())).await?;
         changed.map_err(Refused::from)
@@ -160,14 +161,14 @@ impl Rotation {
         submit(&self.engine, "keys", system_command).await
     }
 
-    /// Forgets versions of the root key that nobody needs: neither the state, nor a snapshot on any member, nor the backups.
+    /// Drops old root key versions that are not needed by the state, by a snapshot on any member, or by the backups.
     pub async fn drop_old(&self, backups: &RootKeysInUse) -> Result<DropOutcome, Refused> {
         let _guard = self.staged.lock().await;
         self.check_leader()?;
         let others = self.sync_with_peers().await?;
         let current = self.engine.view().state.keys().root();
         if self.keys.barrier.roots_in(&self.engine.view().state).iter().any(|version| *version != current) {
-            // Something was wrapped by the older version while the newer one came: it comes along now.
+            // A key was wrapped by the old version during the rotation. Rewrap it now.
             self.activate(current, &others).await?;
         }
         let keys = self.keys.clone();
@@ -209,7 +210,7 @@ impl Rotation {
     }
 }
 
-/// Has the cluster ask something of itself about keys; its last record, or the refusal.
+/// Submits a system command about keys. Returns the number of its last record, or the rejection.
 pub async fn submit(engine: &Engine, source: &str, keys_command: KeysSystemCommand) -> Result<Result<u64, Rejection>, Refused> {
     let command = Command::System(Box::new(SystemCommand::Keys(keys_command)));
     let submitted = engine.submit_system(source, command, COMMIT_TIMEOUT).await;

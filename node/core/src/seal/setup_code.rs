@@ -1,5 +1,5 @@
-//! The setup code of a node without keys. Whoever gives such a node its first keys shows the code that the kit wrote beside the node's data,
-//! and keeps beside `client.toml`. It is used up with the first success.
+//! The one-time code that authorizes the initialization of a node. The kit writes it to the node's data directory and beside
+//! `client.toml`. The node deletes its copy once it is initialized.
 
 use crate::config::text;
 use crate::status::Refused;
@@ -10,7 +10,7 @@ use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::hex;
 use zeroize::Zeroizing;
 
-/// The file's name: in a node's data directory, and beside the settings of the command line.
+/// The file's name, both in a node's data directory and beside the CLI's settings.
 pub(crate) const SETUP_CODE_FILE: &str = "setup-code";
 
 /// A new code: 128 random bits as text.
@@ -18,14 +18,14 @@ pub(crate) fn generate(entropy: &dyn Entropy) -> Zeroizing<String> {
     Zeroizing::new(hex::encode(&*Zeroizing::new(random::<16>(entropy))))
 }
 
-/// Whether this node asks for a code. A directory that an earlier release laid out has none.
+/// Whether this node requires a code. A data directory from an earlier release has none.
 pub(crate) fn is_required(data_dir: &Path) -> bool {
-    // What cannot be read counts as one that nobody can show.
+    // Fail closed: an unreadable code is still required.
     !matches!(read(data_dir), Ok(None))
 }
 
 /// # Errors
-/// When the node asks for a code and `shown` is another.
+/// If the node requires a code and `presented` does not match it, or the code cannot be read.
 pub(crate) fn check(data_dir: &Path, presented: &str) -> Result<(), Refused> {
     match read(data_dir) {
         Ok(None) => Ok(()),
@@ -54,7 +54,7 @@ fn read(data_dir: &Path) -> io::Result<Option<Zeroizing<String>>> {
     }
 }
 
-/// Removes the code for good, where there is one: the node has its keys.
+/// Durably deletes the code, if there is one, once the node is initialized.
 pub(crate) fn remove(disk: &dyn Disk, data_dir: &Path) {
     let path = data_dir.join(SETUP_CODE_FILE);
     let removed = disk.exists(&path).and_then(|exists| {

@@ -1,6 +1,8 @@
-//! Shares on their way to being enough. Anybody who reaches the port may give one, and its checksum proves no origin: a forged share
-//! must neither take the place of a true one nor cost the others what they gave. So all that could be true are kept, by where they came
-//! from, and whichever of them fit together are the key. What is given on the node's own machine gives way to nobody else's.
+//! Collects unseal shares until some of them combine to the seal key.
+//!
+//! Anyone who reaches the port can submit a share, and its checksum does not authenticate it. A forged share must neither replace
+//! a genuine one nor reset the progress. So all well-formed shares are kept with their source network, and combinations of them
+//! are tried. Shares submitted on the node's own machine are evicted last.
 
 use crate::network::{Network, network};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,24 +12,24 @@ use storage_crypto::shamir::Shares;
 use storage_crypto::share::{ShareError, ShareSet};
 use zeroize::Zeroizing;
 
-/// Whether a text is a share of this set at all: its form and its checksum. It costs next to nothing.
+/// Checks the format and checksum of a share, which is cheap.
 ///
 /// # Errors
-/// When it is not.
+/// If the text is not a share of this set.
 pub(crate) fn check(set: &ShareSet, text: &str) -> Result<(), ShareError> {
     Shares::new(set).add(text).map(drop)
 }
 
-/// Shares kept, beyond those of a set once; more make the place that gave most forget its oldest.
+/// Capacity beyond one full set of shares. Above it, the network that submitted the most loses its oldest share.
 const EXTRA_SHARES_MAX: usize = 32;
-/// Shares that are combined to find the key that a new one may give: 10,000 combinations of three, 1,000 of 32, each about 40 ms of work.
-/// Shares of places that gave few are tried first, so that who gives many hides nothing.
+/// Work limit for one submission, in shares combined: 10,000 combinations of three or 1,000 of 32, about 40 ms either way.
+/// Networks that submitted few shares are tried first, so that a flood cannot hide genuine ones.
 const COMBINED_MAX: usize = 32 << 10;
 
 /// Where a share came from. Shares of one network are counted together.
 pub(crate) type Origin = Network;
 
-/// Whether somebody asks on the node's own machine.
+/// Whether the request comes from the node's own machine.
 pub(crate) fn is_local(origin: Origin) -> bool {
     origin.is_none_or(|address| address.to_canonical().is_loopback())
 }
@@ -40,34 +42,34 @@ struct Candidate {
 }
 
 impl Candidate {
-    /// Its number, as a bit. Invariant: a set has fewer than 64 shares.
+    /// The share's index as a bit mask. Invariant: a set has fewer than 64 shares.
     fn bit(&self) -> u64 {
         1_u64.wrapping_shl(self.index.into())
     }
 }
 
-/// What was given so far, the oldest first.
+/// The shares submitted so far, oldest first.
 #[derive(Default)]
 pub(crate) struct SharePool {
     submitted: Vec<Candidate>,
 }
 
 impl SharePool {
-    /// How many different shares were given.
+    /// The number of distinct share indexes submitted.
     pub(crate) fn progress(&self) -> usize {
         self.submitted.iter().map(|candidate| candidate.index).collect::<BTreeSet<_>>().len()
     }
 
-    /// Forgets what was given from there.
+    /// Discards the shares from the network of `origin`.
     pub(crate) fn discard(&mut self, origin: Origin) {
         let origin = origin.map(network);
         self.submitted.retain(|candidate| candidate.origin != origin);
     }
 
-    /// Takes one more share; the key, where some of what was given make it.
+    /// Adds a share. Returns the seal key, or `None` below the threshold.
     ///
     /// # Errors
-    /// When the text is no share of this set, was given already, or those that should be enough by now are not.
+    /// If the text is not a share of this set or is a duplicate, or the threshold is reached but no valid combination is found.
     pub(crate) fn add(&mut self, set: &ShareSet, text: &str, origin: Origin) -> Result<Option<SealKey>, ShareError> {
         check(set, text)?;
         let share = Share::parse(text)?;
@@ -94,8 +96,8 @@ impl SharePool {
         counts
     }
 
-    /// Makes room for the newest: by the oldest of the network that gave most. Who gives a whole set, as from one bastion, does not drive
-    /// out his own.
+    /// Evicts the oldest share of the network that submitted the most. A network that submits up to one full set, such as a
+    /// bastion host, does not evict its own shares.
     fn evict_one(&mut self, set: &ShareSet) {
         let counts = self.count_by_origin();
         let Some(newest) = self.submitted.last().map(|newest| newest.origin) else { return };
@@ -109,7 +111,7 @@ impl SharePool {
         self.submitted.remove(at);
     }
 
-    /// The key of the first shares that fit together, the newest among them.
+    /// Returns the key from the first valid combination that includes the newest share.
     fn combine(&self, set: &ShareSet) -> Result<SealKey, ShareError> {
         let counts = self.count_by_origin();
         let Some((newest, older)) = self.submitted.split_last() else { return Err(ShareError::WrongKey) };
@@ -121,7 +123,8 @@ impl SharePool {
     }
 }
 
-/// Adds shares to those that are chosen until there are enough, one way after the other. `work` is how many may still be combined.
+/// Extends `chosen` to the threshold by backtracking, until a combination is valid. `budget` is how many shares may still be
+/// combined.
 fn search<'a>(
     set: &ShareSet,
     candidates: &[&'a Candidate],
@@ -136,7 +139,7 @@ fn search<'a>(
         return SealKey::from_shares(&shares).ok();
     }
     let taken = chosen.iter().fold(0, |taken, candidate| taken | candidate.bit());
-    // The numbers of the shares before the next one. Where they are too few, no choice among them is ever enough.
+    // Bit mask of the share indexes before `next`. If they are too few to reach the threshold, the branch is skipped.
     let mut before = 0;
     for (at, next) in candidates.iter().enumerate() {
         if *budget == 0 {

@@ -1,8 +1,8 @@
-//! What an unsealed node holds of its seal: the file, the key that opens it and the ring inside. Every change of the file is durable
-//! before the ring in memory changes.
+//! Holds an unsealed node's seal file, seal key and keyring. Every change to the file is durable before the keyring in memory
+//! changes.
 //!
-//! The rules that keep two leaders from tearing the ring apart: a generation is taken once and only upwards; a version of the root key
-//! never means two keys; and no version that something needs is dropped. See `ops/docs/develop/decisions/0010-keys.md`.
+//! Three rules keep two leaders from forking the keyring: generations only increase; a root key version never refers to two keys;
+//! and no version in use is dropped. See `ops/docs/develop/decisions/0010-keys.md`.
 
 use super::key_file;
 use crate::backups::{SealParts, SealSource};
@@ -29,25 +29,25 @@ pub struct Unsealed {
     pub keyring: Keyring,
 }
 
-/// Why a seal file was not taken.
+/// Why a seal file was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum SealStoreError {
     /// It cannot be read or opened.
     #[error("the seal file: {0}")]
     File(#[from] SealFileError),
-    /// The key that came with it does not open.
+    /// The seal key sent with it cannot be decrypted.
     #[error("the key that came with the seal file: {0}")]
     Handover(OpenError),
-    /// The ring does not take the change.
+    /// The keyring rejects the change.
     #[error("the keyring: {0}")]
     Keyring(#[from] KeyringError),
-    /// Another cluster's.
+    /// It belongs to another cluster.
     #[error("the seal file belongs to cluster {found}, but this node belongs to cluster {expected}")]
     OtherCluster { found: String, expected: String },
-    /// An older one, or another one of the same generation.
+    /// It is older, or a different file of the same generation.
     #[error("this node has generation {held} of the seal file, and was offered another generation {offered}")]
     NotNewer { held: u64, offered: u64 },
-    /// The ring in it is not this one grown or trimmed.
+    /// Its keyring conflicts with the current one, or lacks a needed key.
     #[error("the seal file {0}")]
     OtherKeyring(String),
     /// It could not be written; nothing changed.
@@ -55,7 +55,7 @@ pub enum SealStoreError {
     Write { path: String, cause: std::io::Error },
 }
 
-/// The seal of an unsealed node.
+/// Holds and updates the seal of an unsealed node.
 pub struct SealStore {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -77,13 +77,13 @@ impl SealStore {
         SealStore { disk, path: config.file.clone(), key_file: config.key_file.clone(), entropy, barrier, seal: Mutex::new(seal) }
     }
 
-    /// The same once more, for a node that starts again.
+    /// Returns a copy of the opened seal, as needed for a restart.
     pub fn unsealed(&self) -> Unsealed {
         let seal = self.seal.lock();
         Unsealed { file: seal.file.clone(), key: seal.key.duplicate(), keyring: seal.keyring.duplicate() }
     }
 
-    /// What the journal keeps of the seal.
+    /// Returns the seal's metadata, as the journal records it.
     pub fn metadata(&self) -> SealMetadata {
         seal_metadata(&self.seal.lock().file)
     }
@@ -107,15 +107,15 @@ impl SealStore {
         (seal.file.to_json(), handover)
     }
 
-    /// The same in the form that older releases read.
+    /// Like [`offer`](Self::offer), in the format that older releases read.
     pub(crate) fn offer_to_older(&self) -> (Vec<u8>, Vec<u8>) {
         let seal = self.seal.lock();
         let handover = seal.key.wrap_for_legacy_peer(&seal.keyring, &seal.file.cluster(), seal.file.generation(), &*self.entropy);
         (seal.file.to_json(), handover)
     }
 
-    /// Takes a newer seal file from another node. `needed` are versions of the root key without which this node could not read
-    /// something; `root` is the version that counts. Blocking; durable on return.
+    /// Adopts a newer seal file from another node. `needed` are the root key versions that this node still uses, and `root` is
+    /// the active one. Blocking; durable on return.
     pub fn adopt(&self, json: &[u8], handover: &[u8], needed: &BTreeSet<u32>, root: u32) -> Result<u64, SealStoreError> {
         let file = SealFile::parse(json)?;
         let mut seal = self.seal.lock();
@@ -136,12 +136,12 @@ impl SealStore {
         self.persist(&mut seal, file, key, keyring)
     }
 
-    /// Adds a version of the root key: the next generation.
+    /// Adds a root key version, and returns the new generation.
     pub(crate) fn add_root(&self, version: u32, key: Key) -> Result<u64, SealStoreError> {
         self.update_keyring(|keyring| Ok(keyring.add_root(version, key)?))
     }
 
-    /// Forgets versions of the root key: the next generation.
+    /// Removes root key versions, and returns the new generation.
     pub(crate) fn drop_roots(&self, versions: &[u32], current: u32) -> Result<u64, SealStoreError> {
         self.update_keyring(|keyring| {
             keyring.make_current(current)?;
@@ -161,7 +161,7 @@ impl SealStore {
         self.persist(&mut seal, file, key, keyring)
     }
 
-    /// Another seal around the same ring: the next generation.
+    /// Seals the same keyring with another key, and returns the new generation.
     pub fn reseal(&self, key: SealKey) -> Result<u64, SealStoreError> {
         let mut seal = self.seal.lock();
         let keyring = seal.keyring.duplicate();
@@ -169,14 +169,14 @@ impl SealStore {
         self.persist(&mut seal, file, key, keyring)
     }
 
-    /// Whether `proof` opens what `key` seals: whoever proves it has the shares, the passphrase or the key file.
+    /// Whether `proof` opens what `key` seals, which shows that the caller has the shares, the passphrase or the key file.
     pub(crate) fn is_same_key(&self, key: &SealKey, proof: &SealKey) -> bool {
         let seal = self.seal.lock();
         let resealed = seal.file.reseal(key, &seal.keyring, &*self.entropy);
         resealed.is_ok_and(|file| file.open(proof).is_ok())
     }
 
-    /// Whether `proof` opens the seal that counts.
+    /// Whether `proof` opens the current seal.
     pub(crate) fn is_opened_by(&self, proof: &SealKey) -> bool {
         self.seal.lock().file.open(proof).is_ok()
     }
@@ -205,8 +205,7 @@ impl SealSource for SealStore {
     }
 }
 
-/// A newer ring holds all that the older one held, but for versions that nothing was ever wrapped by (above `root`) and those that
-/// nothing is wrapped by any more (below it).
+/// Checks that the `offered` keyring changes no existing key, and still has the active `root` and all `needed` versions.
 fn check_successor(current: &Keyring, offered: &Keyring, needed: &BTreeSet<u32>, root: u32) -> Result<(), SealStoreError> {
     let refused = |why: String| Err(SealStoreError::OtherKeyring(why));
     if current.identity() != offered.identity() || current.lookup() != offered.lookup() {
@@ -226,7 +225,7 @@ fn check_successor(current: &Keyring, offered: &Keyring, needed: &BTreeSet<u32>,
     Ok(())
 }
 
-/// What the journal keeps of a seal.
+/// Returns a seal's metadata, as the journal records it.
 pub(crate) fn seal_metadata(file: &SealFile) -> SealMetadata {
     let generation = file.generation();
     let kind = file.kinds().map(storage_crypto::SealKind::name).collect::<Vec<_>>().join("+");

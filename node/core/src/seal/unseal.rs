@@ -1,4 +1,4 @@
-//! Opening a seal without a running node: by what lies beside it, by a service, or by what people give.
+//! Opens a seal without a running node: with the key file, a KMS, or credentials from the operator.
 
 use super::kms::SealKms;
 use super::manager::read_seal;
@@ -10,7 +10,7 @@ use storage_crypto::seal_file::{SealFile, SealKind};
 use storage_crypto::seal_key::SealKey;
 use zeroize::Zeroizing;
 
-/// Opens the seal of a node that does not run: by what lies beside it, or by `texts` (shares, or a passphrase) where people hold the key.
+/// Opens the seal of a stopped node with `credentials` (shares or a passphrase), or else with its key file or a KMS.
 pub(crate) async fn unseal_offline(
     config: &Config,
     platform: &Platform,
@@ -19,7 +19,7 @@ pub(crate) async fn unseal_offline(
     let path = &config.seal.file;
     let file = read_seal(path)?
         .ok_or_else(|| format!("seal file {} is missing: copy it from another node of the cluster", path.display()))?;
-    // What the operator gives comes first: the key management service may be the reason for the restore.
+    // The operator's credentials come first: a KMS outage may be the reason for the restore.
     if !credentials.is_empty() && file.kms().is_none() {
         return unseal_key::open(&file, unseal_key::derive_for_file(&file, &credentials).map_err(|error| error.to_string())?);
     }
@@ -33,36 +33,36 @@ pub(crate) async fn unseal_offline(
     }
 }
 
-/// What opens the seal of a node whose key a service keeps, for `holdfast operator root`. The node may run meanwhile.
+/// Decrypts a node's seal key with its KMS, for `holdfast operator root`. The node may be running.
 ///
 /// # Errors
-/// When people or a file hold the key, or the service does not give it.
+/// If the seal has no KMS key, or the KMS does not return the seal key.
 pub async fn export_seal_key(config: &Config, platform: &Platform) -> Result<Zeroizing<String>, String> {
     decrypt_seal_key(&config.seal, platform).await
 }
 
-/// The same for a seal file that belongs to no node on this machine.
+/// Like [`export_seal_key`], for a seal file that belongs to no node on this machine.
 ///
 /// # Errors
-/// When no KMS key opens it.
+/// If no KMS key opens it.
 pub async fn decrypt_seal_key(config: &SealConfig, platform: &Platform) -> Result<Zeroizing<String>, String> {
     let path = &config.file;
     let file = read_seal(path)?.ok_or_else(|| format!("seal file {} is missing", path.display()))?;
     SealKms::new(platform, config).export_key(&file).await.map_err(|why| why.to_string())
 }
 
-/// Why a seal did not open by itself.
+/// Why auto-unseal failed.
 #[derive(Debug, thiserror::Error)]
 pub enum UnsealError {
-    /// What opens it is not there now.
+    /// The key file is missing, or no KMS opened the seal.
     #[error("{0}")]
     Unavailable(String),
-    /// What should open it does not.
+    /// The key file is unreadable or does not open the seal.
     #[error("{0}")]
     Invalid(String),
 }
 
-/// The seal opened with what lies beside it; `None` where people are needed.
+/// Opens the seal with the key file or a KMS. Returns `None` if it must be unsealed manually.
 pub async fn auto_unseal(config: &Config, kms: &SealKms, file: &SealFile) -> Option<Result<Unsealed, UnsealError>> {
     match try_key_file(config, file).await {
         None | Some(Err(_)) if file.has_kms() => {
@@ -72,7 +72,7 @@ pub async fn auto_unseal(config: &Config, kms: &SealKms, file: &SealFile) -> Opt
     }
 }
 
-/// The seal opened with `seal.key_file`; `None` if no key file opens it.
+/// Opens the seal with `seal.key_file`. Returns `None` if it is not a key file seal.
 pub async fn try_key_file(config: &Config, file: &SealFile) -> Option<Result<Unsealed, UnsealError>> {
     if file.kind() != SealKind::KeyFile {
         return None;
@@ -82,13 +82,13 @@ pub async fn try_key_file(config: &Config, file: &SealFile) -> Option<Result<Uns
     Some(opened.unwrap_or_else(|error| Err(UnsealError::Invalid(error.to_string()))))
 }
 
-/// The seal opened by the key in the file at `path`, or by the one that an interrupted rekey has staged beside it.
+/// Opens the seal with the key at `path`, or with the one that an interrupted rekey has staged beside it.
 pub fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, UnsealError> {
     let try_staged = || open_with_key_at(&key_file::staged_path(path).ok()?, file).ok();
     open_with_key_at(path, file).or_else(|why| try_staged().ok_or(why))
 }
 
-/// The seal opened by the key in exactly this file.
+/// Opens the seal with the key at `path`, ignoring any staged key.
 pub fn open_with_key_at(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, UnsealError> {
     let text = text::read(path).map_err(|error| {
         let why = format!("setting seal.key_file: read {}: {error}", path.display());

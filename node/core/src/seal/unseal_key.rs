@@ -1,4 +1,4 @@
-//! Coming by the seal key: from what people give, or by itself.
+//! Derives the seal key from shares, a passphrase or a key that an operator submits.
 
 use super::store::Unsealed;
 use crate::status::Refused;
@@ -13,31 +13,31 @@ use storage_crypto::secret_bytes::SecretBytes;
 use storage_crypto::shamir::Shares;
 use zeroize::Zeroizing;
 
-/// Held while a passphrase is stretched: 64 MiB and half a second each. One at a time in this process, whoever asks.
+/// Allows one passphrase derivation at a time in this process, because each takes 64 MiB and half a second.
 static KDF_LOCK: Mutex<()> = Mutex::new(());
-/// How long a caller waits for its turn.
+/// How long a caller waits for `KDF_LOCK`.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What somebody gives to unseal, or to prove that he could.
+/// A credential that an operator submits to unseal a node.
 pub enum UnsealInput {
     Share(Zeroizing<String>),
     Passphrase(Zeroizing<String>),
     KeyFile(Zeroizing<String>),
 }
 
-/// Why what was given is no seal key.
+/// Why no seal key could be derived from the input.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DeriveError {
-    /// It cannot be one.
+    /// The input is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// Too many passphrases are being checked; this one was not looked at.
+    /// Too many passphrases are being checked, so this one was not.
     #[error("other passphrases are being checked: try again in a moment")]
     Busy,
 }
 
 impl DeriveError {
-    /// As an answer; `wrong` gives the one for what cannot be a key.
+    /// Converts to an API error. `on_invalid` builds the one for invalid input.
     pub(crate) fn into_refused(self, on_invalid: impl FnOnce(String) -> Refused) -> Refused {
         match self {
             DeriveError::Invalid(why) => on_invalid(why),
@@ -50,14 +50,14 @@ fn invalid(error: impl std::fmt::Display) -> DeriveError {
     DeriveError::Invalid(error.to_string())
 }
 
-/// The seal key that a passphrase gives. Blocking: not on a thread that serves.
+/// Derives the seal key from a passphrase. Blocking: do not call it on a thread that serves requests.
 pub(crate) fn stretch_passphrase(passphrase: &Zeroizing<String>, kdf: &Kdf) -> Result<SealKey, DeriveError> {
     let _guard = KDF_LOCK.try_lock_for(LOCK_TIMEOUT).ok_or(DeriveError::Busy)?;
     let passphrase = SecretBytes::from(String::clone(passphrase));
     SealKey::from_passphrase(&passphrase, kdf).map_err(invalid)
 }
 
-/// The seal key that a passphrase or a key file gives. Blocking.
+/// Derives the seal key from a passphrase or a key file. Blocking.
 pub(crate) fn from_input(file: &SealFile, input: &UnsealInput) -> Result<SealKey, DeriveError> {
     let wrong_kind =
         |what: &str| Err(DeriveError::Invalid(format!("this seal is of kind {}: {what} cannot unseal it", file.kind())));
@@ -70,7 +70,7 @@ pub(crate) fn from_input(file: &SealFile, input: &UnsealInput) -> Result<SealKey
     }
 }
 
-/// The seal key that these texts give by any seal of the file. Blocking.
+/// Derives the seal key from the credentials of any of the file's seals. Blocking.
 pub(crate) fn derive_for_file(file: &SealFile, texts: &[Zeroizing<String>]) -> Result<SealKey, DeriveError> {
     if let ([text], true) = (texts, file.has_kms())
         && let Ok(exported) = SealKey::from_key_file(text)
@@ -84,7 +84,7 @@ pub(crate) fn derive_for_file(file: &SealFile, texts: &[Zeroizing<String>]) -> R
     derive_for_seal(file.sealed_with(), texts)
 }
 
-/// The seal key that these texts give together, by the kind of the seal that `with` describes. Blocking.
+/// Derives the seal key from the credentials of the seal that `method` describes. Blocking.
 pub(crate) fn derive_for_seal(method: &SealedWith, texts: &[Zeroizing<String>]) -> Result<SealKey, DeriveError> {
     let single = || texts.first().filter(|_| texts.len() == 1).ok_or_else(|| invalid("give exactly one"));
     match method {
@@ -101,7 +101,7 @@ pub(crate) fn derive_for_seal(method: &SealedWith, texts: &[Zeroizing<String>]) 
     }
 }
 
-/// The seal key as a node that may use the service has shown it.
+/// Parses the key of a KMS seal, as `holdfastd seal-key` prints it.
 fn parse_exported_key(texts: &[Zeroizing<String>], method: &SealedWith) -> Result<SealKey, DeriveError> {
     let hint = "a key management service keeps this seal's key: `holdfastd seal-key` prints it where a node may use the service";
     let [text] = texts else { return Err(invalid(hint)) };

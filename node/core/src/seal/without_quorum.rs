@@ -1,7 +1,7 @@
-//! A node that is sealed while no quorum can record it: it forgets its keys all the same, and says so when it is unsealed again.
+//! Seals a node while no quorum can record that: it drops its keys anyway, and records the event once it is unsealed again.
 //!
-//! Whoever seals every node takes the quorum away before the last one; whoever seals in an emergency may have none to begin with. A
-//! record that has to wait is better than keys that stay: the note beside the data says by which token and when, and nothing else.
+//! Sealing every node loses the quorum before the last one, and in an emergency there may be none to begin with. A late record is
+//! better than keys that stay in memory. A note in the data directory holds only the token's accessor and the time.
 
 use crate::engine::Engine;
 use crate::seal::rotation::submit;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use storage::disk::Disk;
 
-/// The note's name, beside a node's data.
+/// The note's file name, in the data directory.
 const NOTE: &str = "sealed-alone.json";
 
 /// By which token the node was sealed, and when by its own clock, in milliseconds since 1970.
@@ -26,7 +26,7 @@ impl UnrecordedSeal {
         UnrecordedSeal { accessor: accessor.to_string(), at_ms: now.as_ms() }
     }
 
-    /// Durable when it returns.
+    /// Writes the note durably.
     pub fn write(&self, disk: &dyn Disk, data: &Path) -> std::io::Result<()> {
         storage::disk::replace(disk, &note_path(data), &serde_json::to_vec(self)?)
     }
@@ -36,10 +36,10 @@ fn note_path(data: &Path) -> PathBuf {
     data.join(NOTE)
 }
 
-/// Tells the journal of a sealing that it does not know of, where there was one.
+/// Records a pending seal event in the journal, if there is one.
 ///
 /// # Errors
-/// When the journal cannot be told now: try again.
+/// If the note cannot be read, recorded or removed. The caller should retry.
 pub async fn record_pending(engine: &Engine, data: &Path) -> Result<(), String> {
     let path = note_path(data);
     let note = match std::fs::read(&path) {
@@ -49,11 +49,11 @@ pub async fn record_pending(engine: &Engine, data: &Path) -> Result<(), String> 
     };
     let parsed = serde_json::from_slice::<UnrecordedSeal>(&note).ok();
     let parsed = parsed.and_then(|note| Some((Accessor::parse(&note.accessor).ok()?, note.at_ms)));
-    // A note that says nothing is no reason to say nothing: the node was sealed, by whom and when is not known.
+    // A corrupt note is still recorded, with an unknown token and time.
     let (accessor, at_ms) = parsed.unwrap_or((Accessor([0; 12]), 0));
     let command = KeysSystemCommand::NodeSealedAlone { node: engine.node_id, accessor, at_ms };
     let result = submit(engine, "seal", command).await.map_err(|refused| refused.to_string())?;
     result.map_err(|rejection| rejection.to_string())?;
-    // Told twice is better than not at all: the note goes when its record has committed.
+    // Remove the note only after its record has committed: a duplicate is better than a missing record.
     std::fs::remove_file(&path).map_err(|error| format!("remove {}: {error}", path.display()))
 }

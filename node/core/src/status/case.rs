@@ -1,6 +1,7 @@
 //! The exact cause of a rejection, for clients that give advice: a word, and after a space the id or name that the advice needs.
 //!
-//! Rejections are stored, so they cannot get new fields. Their texts never change either, and only this module and `told` read them.
+//! Rejections are stored, so they cannot get new fields. Their texts never change either, and only this module and `message` read
+//! them.
 
 use node_domain::Rejection;
 use node_domain::areas::protection::Restriction;

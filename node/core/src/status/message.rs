@@ -1,4 +1,4 @@
-//! Refusals as callers are told them: whole sentences, times as people read them, and what to do next.
+//! User-facing messages for rejections: full sentences, readable times, and hints on what to do next.
 //!
 //! The text of a [`Rejection`] itself is part of records and never changes.
 
@@ -8,7 +8,7 @@ use node_domain::Rejection;
 use node_domain::limits::TOKEN_POLICIES_MAX;
 use node_domain::rejection::{ABSENT, NO_RULE, SYSTEM};
 
-/// What the refusal says.
+/// Formats the message of a rejection.
 pub(crate) fn describe(rejection: &Rejection) -> String {
     match rejection {
         Rejection::Denied { principal, capability, subject, environment, why } => {
@@ -39,7 +39,7 @@ pub(crate) fn describe(rejection: &Rejection) -> String {
     }
 }
 
-/// What to do about it, where that is known here.
+/// Suggests how to fix a rejection, if a fix is known.
 pub(crate) fn hint(rejection: &Rejection) -> Option<String> {
     if let Rejection::NotFound { what, .. } = rejection {
         let (_, command) = LIST_COMMANDS.iter().find(|(kind, _)| kind == what)?;
@@ -59,7 +59,7 @@ pub(crate) fn hint(rejection: &Rejection) -> Option<String> {
     Some(format!("ask for a policy that allows '{rule}'; `holdfast token lookup` shows this token's policies"))
 }
 
-/// Kinds of things that requests about something else refer to, each with the command that lists them.
+/// The kinds of objects that requests refer to, each with the CLI command that lists them.
 const LIST_COMMANDS: [(&str, &str); 6] = [
     ("environment", "env"),
     ("policy", "policy"),
@@ -84,7 +84,7 @@ fn describe_conflict(path: &str, found: &str, expected: &str) -> String {
     }
 }
 
-/// What a capability allows, on this subject, as the end of "ana may not …".
+/// Describes the denied action, to complete "ana may not …".
 fn describe_action(capability: &str, subject: &str, environment: &str) -> String {
     let action = match capability {
         "tokens" => "see or change tokens",
@@ -109,7 +109,7 @@ fn format_time(ms: u64) -> String {
     stamp.map_or_else(|| format!("{ms} ms"), |stamp| format!("{stamp:.0}"))
 }
 
-/// `86400000 ms` as `1d`.
+/// Rewrites durations such as `86400000 ms` as `1d`.
 fn humanize_durations(text: &str) -> String {
     let mut words: Vec<String> = text.split(' ').map(str::to_owned).collect();
     for at in 1..words.len() {

@@ -1,4 +1,4 @@
-//! Refusals and faults for callers that speak plain HTTP: a status code, and `application/problem+json` (RFC 9457).
+//! Errors for plain HTTP clients: a status code, and an `application/problem+json` body (RFC 9457).
 
 use super::{HINT, OUTCOME, REASON, RETRY_AFTER};
 use serde::Serialize;
@@ -7,17 +7,17 @@ use tonic::codegen::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER as R
 use tonic::codegen::http::{HeaderValue, Response, StatusCode};
 use tonic::{Code, Status};
 
-/// What a caller without a quorum, or at a node that stops, is told to wait.
+/// The default `Retry-After` of a 503 response, such as without a quorum or during shutdown.
 const UNAVAILABLE_SECONDS: u64 = 1;
 
-/// A failed request, as a caller of HTTP reads it.
+/// The body of an HTTP error response.
 #[derive(Serialize)]
 struct Problem<'a> {
     title: &'a str,
     status: u16,
-    /// For people; it may change.
+    /// A human-readable message, which may change.
     detail: &'a str,
-    /// For programs: one word, which stays.
+    /// A stable, machine-readable code.
     reason: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<&'a str>,
@@ -31,7 +31,7 @@ struct Problem<'a> {
     retry_after_ms: Option<u64>,
 }
 
-/// The HTTP status that says the same as `status`.
+/// The HTTP equivalent of a gRPC status.
 pub fn http_status(status: &Status) -> StatusCode {
     match (status.code(), metadata_str(status, REASON)) {
         (_, Some("not-readable")) => StatusCode::GONE,
@@ -50,12 +50,12 @@ pub fn http_status(status: &Status) -> StatusCode {
     }
 }
 
-/// The answer to a request that failed with `status`.
+/// Builds the HTTP response for a request that failed with `status`.
 pub fn problem(status: &Status) -> Response<Body> {
     problem_with(status, http_status(status))
 }
 
-/// As `problem`, for a stream of answers that ends with it.
+/// Returns only the body of [`problem()`], as the last item of a response stream.
 pub fn problem_text(status: &Status) -> Vec<u8> {
     body(status, http_status(status))
 }
@@ -78,7 +78,7 @@ fn body(status: &Status, code: StatusCode) -> Vec<u8> {
     serde_json::to_vec(&problem).unwrap_or_default()
 }
 
-/// As `problem`, where the request itself decides the code.
+/// Like [`problem()`], with an explicit HTTP status code.
 pub fn problem_with(status: &Status, code: StatusCode) -> Response<Body> {
     let is_unavailable = code == StatusCode::SERVICE_UNAVAILABLE;
     let mut response = Response::new(Body::new(http_body_util::Full::from(body(status, code))));
@@ -100,7 +100,7 @@ fn metadata_str<'a>(status: &'a Status, key: &str) -> Option<&'a str> {
     status.metadata().get(key).and_then(|value| value.to_str().ok())
 }
 
-/// The reason of a failure that is no refusal of the rules.
+/// The reason for a status that has none in its metadata.
 fn default_reason(code: Code) -> &'static str {
     match code {
         Code::Ok => "ok",

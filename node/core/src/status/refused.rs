@@ -1,40 +1,41 @@
-//! What a call gets that is no answer, whichever protocol it came by.
+//! The protocol-independent error type of API calls.
 
 use super::message;
 use crate::engine::{NotLive, SubmitError};
 use node_domain::Rejection;
 use node_domain::ids::BadName;
 
-/// What a call gets that is no answer.
+/// Why an API call failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Refused {
-    /// The rules refuse it.
+    /// The domain logic rejected the request.
     #[error("{}", message::describe(.0))]
     Rejected(Box<Rejection>),
-    /// The rules refuse it, and every other attempt of this request. With `is_replay`, an earlier attempt was refused first.
+    /// The request was rejected, and so is every other attempt of it. `is_replay` means that an earlier attempt was rejected
+    /// first.
     #[error("{}", message::describe(.rejection))]
     Final { rejection: Box<Rejection>, request: uuid::Uuid, is_replay: bool },
-    /// Its command has no outcome.
+    /// The command could not be committed, or its outcome is unknown.
     #[error("{0}")]
     Submit(SubmitError),
-    /// This node does not take it, and another one may.
+    /// This node cannot serve the request, but another one may.
     #[error("{0}")]
     TryOtherNode(String),
-    /// Something outside refused: asking again at once would only have it refuse once more.
+    /// An external system refused, and an immediate retry would fail again.
     #[error("{0}")]
     RetryLater(String),
     /// This unseal share was submitted before.
     #[error("{0}")]
     RepeatedShare(String),
-    /// Everything else, in a sentence.
+    /// Any other error, as a code and a message.
     #[error("{1}")]
     Plain(Code, String),
 }
 
-/// Codes of refusals that are only a sentence, each with its number in the contract and the function that makes one.
+/// Defines `Code` with its gRPC numbers, and a constructor of `Refused::Plain` for each code.
 macro_rules! codes {
     ($($code:ident = $number:literal, $make:ident;)*) => {
-        /// Of which kind a refusal is. Clients know it by its name and its number in gRPC.
+        /// The kind of an error. Names and numbers are those of the gRPC status codes.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Code {
             $($code = $number,)*
@@ -71,7 +72,7 @@ codes! {
 }
 
 impl Refused {
-    /// A fault of this node: logged whole, told in few words.
+    /// Logs a failure of this node, and returns it as an internal error.
     pub fn fault(action: &str, error: &dyn std::fmt::Display) -> Refused {
         tracing::error!(%error, "cannot {action}");
         Refused::internal(format!("cannot {action}: {error}"))
@@ -114,7 +115,7 @@ impl From<SubmitError> for Refused {
     }
 }
 
-/// The code of a rejection, and its reason in one word.
+/// Returns the status code and the machine-readable reason of a rejection.
 pub(super) fn kind(rejection: &Rejection) -> (Code, &'static str) {
     match rejection {
         Rejection::NotAuthenticated => (Code::Unauthenticated, "unauthenticated"),

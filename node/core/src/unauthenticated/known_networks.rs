@@ -1,14 +1,14 @@
-//! Counts the connections of each network that showed a valid token or logged in. As many of its next connections are let in like those of
-//! callers, and all others like those of strangers.
+//! Gives a network one credit for each connection that presented a valid token or logged in. A new connection with a credit is
+//! admitted like an authenticated one.
 //!
-//! Callers and strangers may share an address, behind a balancer or in one office. So each new connection takes one from the count, and only a
-//! caller's gives it back.
+//! Authenticated and unauthenticated clients may share an address, behind a load balancer or in one office. So each new
+//! connection uses up a credit, and earns it back only by authenticating.
 
 use crate::network::Network;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 
-/// Maximum number of networks that are remembered, and of connections that count for each.
+/// Maximum number of networks that are tracked.
 const NETWORKS_MAX: usize = 4096;
 const CREDITS_MAX: u32 = 1024;
 
@@ -16,18 +16,18 @@ const CREDITS_MAX: u32 = 1024;
 pub struct KnownNetworks(Mutex<HashMap<Network, u32>>);
 
 impl KnownNetworks {
-    /// A connection from there has turned out to be a caller's.
+    /// Adds a credit for a connection that has authenticated.
     pub fn add(&self, network: Network) {
         let mut networks = self.0.lock();
         if networks.len() >= NETWORKS_MAX && !networks.contains_key(&network) {
-            // Callers are let in among strangers once more, and are known again after that.
+            // Clients are admitted as unauthenticated once more, and then earn their credits again.
             networks.clear();
         }
         let credits = networks.entry(network).or_default();
         *credits = (*credits + 1).min(CREDITS_MAX);
     }
 
-    /// Whether one more connection from there is taken for a caller's.
+    /// Uses up one credit. Returns false if the network has none.
     pub fn take(&self, network: Network) -> bool {
         let mut networks = self.0.lock();
         let Some(credits) = networks.get_mut(&network).filter(|credits| **credits > 0) else { return false };

@@ -1,7 +1,7 @@
-//! What callers may take before a token of theirs is known to be valid: small, fixed shares of memory, connections, files, processor time
-//! and records, whatever `limits` in the settings says.
+//! Resource limits for clients that have not yet presented a valid token: small, fixed budgets of memory, connections, files, CPU
+//! time and audit records, independent of the `limits` settings.
 //!
-//! Callers with a valid token take nothing from them, and a login that succeeds gives back what it took.
+//! Authenticated callers do not use these budgets, and a successful login is refunded.
 
 pub mod known_networks;
 pub mod poll_limit;
@@ -14,33 +14,34 @@ use slots::SlotPool;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Connections of strangers at a time. Each takes about 50 KiB.
+/// Maximum concurrent unauthenticated connections. Each takes about 50 KiB.
 pub const CONNECTIONS_MAX: usize = 768;
-/// Connections that wait to be let in. Each takes an open file and about 1 KiB.
+/// Maximum connections waiting for admission. Each takes a file descriptor and about 1 KiB.
 pub const WAITING_MAX: usize = 8192;
-/// Connections to the port for health.
+/// Maximum connections to the health port.
 pub const HEALTH_CONNECTIONS_MAX: usize = 96;
-/// How long a stranger's connection may lie idle.
+/// How long an unauthenticated connection may be idle.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Calls of strangers under way at a time.
+/// Maximum unauthenticated calls in flight.
 pub const CALLS_MAX: usize = 1536;
-/// Those of them that take much: streams, and descriptions of the services. Up to 4 MiB that came wait until a stream goes on, and up to
-/// 400 KiB of an answer for who reads slowly.
+/// Maximum expensive calls among those: streams and service descriptions. Each may buffer up to 4 MiB of input, and up to 400 KiB
+/// of output for a slow reader.
 pub const STREAMS_MAX: usize = 24;
-/// Bytes that a stranger may send with one call: more than any login needs.
+/// Maximum size of an unauthenticated request: more than any login needs.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 10;
-/// Fields that a message of these bytes may have, however deep. Each takes up to 0.4 KiB when it is decoded.
+/// Maximum fields in such a request, at any depth. Each takes up to 0.4 KiB when decoded.
 pub const FIELDS_MAX: usize = 1024;
-/// As `FIELDS_MAX`, for values of JSON.
+/// Like `FIELDS_MAX`, for JSON values.
 pub const VALUES_MAX: usize = 256;
 /// How long a message may take to arrive.
 pub const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long an answer may wait until its caller takes it.
+/// How long a response may wait for the client to read it.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Calls without a valid token, in a row or at the same time, after which a connection is closed, once its network has used up `ANSWERS`.
+/// A connection is closed after this many consecutive or concurrent calls without a valid token, once its network has used up
+/// `RESPONSES`.
 pub const TOKENLESS_CALLS_MAX: u32 = 16;
 
-/// Handshakes, each about 0.3 ms of processor time. A connection that shows a valid token gives its own back.
+/// Rate limits for TLS handshakes, each about 0.3 ms of CPU time. A connection that presents a valid token is refunded.
 pub const HANDSHAKES: NetworkLimits = NetworkLimits {
     global: Rate { burst: 1024.0, per_second: 40.0 },
     per_network: Rate { burst: 512.0, per_second: 15.0 },
@@ -48,13 +49,13 @@ pub const HANDSHAKES: NetworkLimits = NetworkLimits {
     reserve_per_network: Rate { burst: 16.0, per_second: 1.0 },
 };
 
-/// Handshakes that a network loses for a connection that was closed because of its calls: they have cost about as much.
+/// Handshakes charged to a network when a connection is closed because of its calls, which have cost about as much.
 pub const CLOSE_PENALTY: f64 = 20.0;
 
 /// Password hashes at normal priority. Each takes about 0.2 s at the default cost, so this rate is a tenth of one processor.
 pub const PASSWORD_HASHES: Rate = Rate { burst: 16.0, per_second: 0.5 };
 
-/// Answers to strangers, each about 0.05 ms of processor time. Beyond them the connections on which the calls come are closed.
+/// Rate limits for responses to unauthenticated calls, each about 0.05 ms of CPU time. Connections that exceed them are closed.
 pub const RESPONSES: NetworkLimits = NetworkLimits {
     global: Rate { burst: 4000.0, per_second: 250.0 },
     per_network: Rate { burst: 2000.0, per_second: 30.0 },
@@ -62,7 +63,7 @@ pub const RESPONSES: NetworkLimits = NetworkLimits {
     reserve_per_network: Rate { burst: 100.0, per_second: 1.0 },
 };
 
-/// Records of refused calls. Each node has this measure: five minutes at three nodes are fewer than 1,000 records.
+/// Per-node rate limits for audit records of refused calls. Three nodes write fewer than 1,000 records in five minutes.
 pub const RECORDS: NetworkLimits = NetworkLimits {
     global: Rate { burst: 100.0, per_second: 0.25 },
     per_network: Rate { burst: 100.0, per_second: 0.25 },
@@ -75,7 +76,7 @@ const _: () = {
     assert!(3.0 * (RECORDS.global.burst + RECORDS.reserve.burst + 300.0 * sustained) < 800.0);
 };
 
-/// `all` places, two thirds of them for one network at most.
+/// Creates a pool of `capacity` slots, of which one network may hold at most two thirds.
 pub fn slot_pool(capacity: usize) -> Arc<SlotPool> {
     SlotPool::new(capacity, capacity * 2 / 3)
 }

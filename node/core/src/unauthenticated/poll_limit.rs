@@ -1,5 +1,5 @@
-//! Turns to work on the calls of strangers. A connection may bring a hundred calls at once: they occupy one worker thread, and the calls of
-//! others go on at the rest.
+//! Limits how many unauthenticated calls are polled at once. A connection may carry a hundred concurrent calls: they occupy one
+//! worker thread, and leave the rest to other callers.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -11,12 +11,12 @@ use tokio_util::sync::PollSemaphore;
 pub struct PollLimiter(Arc<Semaphore>);
 
 impl PollLimiter {
-    /// `at_once` is the maximum number of calls that are worked on at the same time.
+    /// `concurrency` is the maximum number of calls that are polled at the same time.
     pub fn new(concurrency: usize) -> PollLimiter {
         PollLimiter(Arc::new(Semaphore::new(concurrency)))
     }
 
-    /// Works on a call whenever it can go on and has a turn. While it waits for a message, a disk or another node, others have the turn.
+    /// Runs `call`, holding a permit during each poll, but not while it waits for a message, a disk or another node.
     pub async fn run<F: Future>(&self, call: F) -> F::Output {
         let mut semaphore = PollSemaphore::new(self.0.clone());
         let mut call = pin!(call);

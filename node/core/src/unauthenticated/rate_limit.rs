@@ -1,6 +1,6 @@
-//! Measures that fill again with time: one for all networks together, and one for each network, which is less.
+//! Token bucket rate limits: a global one, and one for each network.
 //!
-//! Some networks together can use up what all have. So a part is kept for networks that took little of late.
+//! A few networks together can exhaust the global bucket, so there is a reserve for networks that have used little recently.
 
 use crate::network::Network;
 use std::collections::{HashMap, VecDeque};
@@ -8,7 +8,7 @@ use std::hash::Hash;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How much a full bucket holds, and how fast it fills.
+/// The capacity and refill rate of a token bucket.
 #[derive(Clone, Copy, Debug)]
 pub struct Rate {
     pub burst: f64,
@@ -26,7 +26,7 @@ impl Rate {
         Bucket { tokens: self.burst, updated_at: now }
     }
 
-    /// What is in a bucket at `now`.
+    /// Returns the bucket with the tokens that it has gained by `now`.
     fn refill(&self, bucket: Bucket, now: Instant) -> Bucket {
         let elapsed = now.saturating_duration_since(bucket.updated_at).as_secs_f64();
         Bucket { tokens: (bucket.tokens + elapsed * self.per_second).min(self.burst), updated_at: now }
@@ -39,16 +39,16 @@ impl Rate {
     }
 }
 
-/// Buckets of one measure, one for each key. There are never more than a set number, and no call looks at more than a few of them.
+/// One token bucket for each key, all with the same rate. Their number is bounded, and each call examines only a few.
 pub struct Buckets<K> {
     rate: Rate,
     keys_max: usize,
     buckets: HashMap<K, Bucket>,
-    /// Every key once, those first that have not been looked at for longest.
+    /// The eviction queue. It has each key once, with the least recently added or probed first.
     order: VecDeque<K>,
 }
 
-/// Keys that a new one may have looked at to find one that can be forgotten.
+/// Maximum number of keys that one eviction examines.
 const PROBES_MAX: usize = 4;
 
 impl<K: Hash + Eq + Clone> Buckets<K> {
@@ -56,28 +56,28 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
         Buckets { rate, keys_max, buckets: HashMap::new(), order: VecDeque::new() }
     }
 
-    /// Takes `weight`, a full bucket at most.
+    /// Takes `weight` tokens, capped at the bucket's capacity.
     ///
     /// # Errors
-    /// How long until there is so much.
+    /// If there are too few, returns the time until there are enough.
     pub fn take(&mut self, key: &K, weight: f64, now: Instant) -> Result<(), Duration> {
         self.wait(key, weight, now).map_or(Ok(()), Err)?;
         self.adjust(key, -weight.min(self.rate.burst), now);
         Ok(())
     }
 
-    /// Gives back what was taken: it was not needed.
+    /// Returns tokens that were taken but not needed.
     pub fn refund(&mut self, key: &K, weight: f64, now: Instant) {
         self.adjust(key, weight, now);
     }
 
-    /// How long until there is `weight` for this key; `None` when there is.
+    /// How long until this key has `weight` tokens; `None` if it has them now.
     fn wait(&self, key: &K, weight: f64, now: Instant) -> Option<Duration> {
         let bucket = *self.buckets.get(key)?;
         self.rate.wait(self.rate.refill(bucket, now), weight.min(self.rate.burst))
     }
 
-    /// Adds to a bucket, or takes from it what is known to be there.
+    /// Adds `weight` tokens, up to the capacity. A negative weight is deducted without checking the balance.
     fn adjust(&mut self, key: &K, weight: f64, now: Instant) {
         if !self.buckets.contains_key(key) {
             self.evict_if_full(now);
@@ -89,7 +89,7 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
         bucket.tokens = (bucket.tokens + weight).min(self.rate.burst);
     }
 
-    /// Forgets a key where there is no room for another: one whose bucket is full again, if one is found soon.
+    /// Evicts one key if the table is full, preferring one with a completely refilled bucket.
     fn evict_if_full(&mut self, now: Instant) {
         if self.buckets.len() < self.keys_max {
             return;
@@ -106,21 +106,21 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
     }
 }
 
-/// The measures of one thing.
+/// The rate limits for one resource.
 #[derive(Clone, Copy, Debug)]
 pub struct NetworkLimits {
-    /// Of all networks together, and of each.
+    /// The limit for all networks together.
     pub global: Rate,
     pub per_network: Rate,
-    /// Kept for networks that took little of late, for when the measure of all is used up; and how much of it each has.
+    /// Used when `global` is exhausted. `reserve_per_network` caps one network's part of it.
     pub reserve: Rate,
     pub reserve_per_network: Rate,
 }
 
-/// Networks remembered.
+/// Maximum number of networks that are tracked.
 const NETWORKS_MAX: usize = 4096;
 
-/// What is left of the measures of one thing.
+/// Enforces [`NetworkLimits`] for one resource.
 pub struct NetworkLimiter {
     limits: NetworkLimits,
     global: Bucket,
@@ -129,12 +129,12 @@ pub struct NetworkLimiter {
     reserve_per_network: Buckets<Network>,
 }
 
-/// Whose measure is used up, and how long until there is more.
+/// Which limit was reached, and how long to wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exhausted {
-    /// That of the network itself.
+    /// The limit of the caller's network.
     Network(Duration),
-    /// That of all networks together.
+    /// The limit for all networks together.
     Global(Duration),
 }
 
@@ -166,10 +166,10 @@ impl NetworkLimiter {
         self.per_network.wait(&network, weight, now).is_none() && (has(self.limits.global, self.global) || has_reserve())
     }
 
-    /// Takes `weight` for this network.
+    /// Takes `weight` tokens for this network.
     ///
     /// # Errors
-    /// Whose measure is used up. Nothing was taken then.
+    /// If a limit is reached. No tokens are taken then.
     pub fn take(&mut self, network: Network, weight: f64, now: Instant) -> Result<(), Exhausted> {
         self.global = self.limits.global.refill(self.global, now);
         self.reserve = self.limits.reserve.refill(self.reserve, now);
@@ -188,7 +188,7 @@ impl NetworkLimiter {
         Ok(())
     }
 
-    /// Takes `weight` from the measure of this network alone, even if that is used up. The network then owes `weight` at most.
+    /// Deducts `weight` from this network's bucket only, even if it is empty. The debt is capped at `weight`.
     pub fn charge(&mut self, network: Network, weight: f64, now: Instant) {
         self.per_network.adjust(&network, -weight, now);
         if let Some(bucket) = self.per_network.buckets.get_mut(&network) {
@@ -196,7 +196,7 @@ impl NetworkLimiter {
         }
     }
 
-    /// Gives back what was taken: it was not needed.
+    /// Returns tokens that were taken but not needed.
     pub fn refund(&mut self, network: Network, weight: f64, now: Instant) {
         self.global = self.limits.global.refill(self.global, now);
         self.global.tokens = (self.global.tokens + weight).min(self.limits.global.burst);

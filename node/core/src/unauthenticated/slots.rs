@@ -1,7 +1,7 @@
-//! Places for strangers: a set number for all of them together, and a share for each network.
+//! Concurrency limits for unauthenticated clients: a fixed number of slots in total, and a cap for each network.
 //!
-//! A newcomer always gets a place. When there is none left, the network that has the most gives up one: one that lies idle if it has
-//! such, and the oldest of those. So what one network holds on to never keeps others out.
+//! A new client always gets a slot. If the pool is full, the network with the most slots loses its oldest idle one, or else its
+//! oldest. So one network can never lock others out.
 
 use crate::network::Network;
 use futures::task::AtomicWaker;
@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Places of one kind.
+/// The slots for one kind of resource.
 pub struct SlotPool {
     capacity: usize,
     per_network: usize,
@@ -23,9 +23,9 @@ pub struct SlotPool {
 #[derive(Default)]
 struct PoolState {
     last_id: u64,
-    /// By the order in which they came.
+    /// Keyed by id, which is the order of arrival.
     entries: BTreeMap<u64, PoolEntry>,
-    /// How many each network has. Invariant: none is 0.
+    /// The number of slots that each network holds. Invariant: none is 0.
     by_network: HashMap<Network, usize>,
 }
 
@@ -34,36 +34,36 @@ struct PoolEntry {
     slot: Arc<Slot>,
 }
 
-/// What the holder of a place is told, and what it tells.
+/// The state that the pool shares with the holder of a slot.
 pub struct Slot {
-    /// Set when the holder is to leave.
+    /// Set when the holder must release the slot.
     is_closed: AtomicBool,
     waker: AtomicWaker,
-    /// How much is under way there.
+    /// The number of operations in progress.
     in_flight: AtomicU32,
-    /// Since when nothing is.
+    /// When the slot was acquired, or its last operation finished.
     idle_since: Mutex<Instant>,
-    /// Set when the holder has turned out to be no stranger.
+    /// Set once the holder has authenticated.
     is_authenticated: AtomicBool,
 }
 
-/// A place, until it is dropped.
+/// Releases its slot when dropped.
 pub struct SlotGuard {
     id: u64,
     pool: Arc<SlotPool>,
     slot: Arc<Slot>,
 }
 
-/// Something under way at a seat, until it is dropped.
+/// Marks a slot as busy until dropped.
 pub struct BusyGuard(Arc<Slot>);
 
 impl SlotPool {
-    /// `all` places, of which one network has `each` at most.
+    /// Creates `capacity` slots, of which one network may hold at most `per_network`.
     pub fn new(capacity: usize, per_network: usize) -> Arc<SlotPool> {
         Arc::new(SlotPool { capacity: capacity.max(1), per_network: per_network.max(1), state: Mutex::default() })
     }
 
-    /// Takes a place, if need be that of another.
+    /// Acquires a slot, evicting another holder if necessary.
     pub fn acquire(self: &Arc<Self>, network: Network) -> SlotGuard {
         let mut state = self.state.lock();
         if state.by_network.get(&network).is_some_and(|count| *count >= self.per_network) {
@@ -79,12 +79,12 @@ impl SlotPool {
         SlotGuard { id, pool: self.clone(), slot }
     }
 
-    /// Has one of them leave: room is needed for something else.
+    /// Evicts one holder from the network with the most slots, to free resources.
     pub fn evict_one(&self) {
         self.state.lock().evict_one();
     }
 
-    /// Has all leave where nothing was under way for so long.
+    /// Evicts all holders that have been idle for at least `timeout`.
     pub fn evict_idle(&self, timeout: Duration, now: Instant) {
         let mut state = self.state.lock();
         let is_idle = |slot: &Slot| !slot.is_busy() && now.saturating_duration_since(*slot.idle_since.lock()) >= timeout;
@@ -96,7 +96,7 @@ impl SlotPool {
 impl PoolState {
     fn evict_one(&mut self) {
         let max_count = self.by_network.values().max().copied();
-        // Of several networks with as many, the one that came first.
+        // On a tie, choose the network with the oldest slot.
         let fullest =
             self.entries.values().map(|entry| entry.network).find(|network| self.by_network.get(network).copied() == max_count);
         if let Some(network) = fullest {
@@ -133,7 +133,7 @@ impl SlotGuard {
         &self.slot
     }
 
-    /// Waits until the place is needed for another.
+    /// Waits until the slot is closed, as by an eviction.
     pub async fn closed(&self) {
         std::future::poll_fn(|context| self.slot.poll_closed(context)).await;
     }
@@ -156,35 +156,35 @@ impl Slot {
         }
     }
 
-    /// Has its holder leave.
+    /// Signals the holder to release the slot.
     pub fn close(&self) {
         self.is_closed.store(true, Ordering::Release);
         self.waker.wake();
     }
 
-    /// Whether its holder is to leave, or has left.
+    /// Whether the holder has been signalled to release the slot.
     pub fn is_closed(&self) -> bool {
         self.is_closed.load(Ordering::Acquire)
     }
 
-    /// Ready once the holder is to leave. One task at a time is woken.
+    /// Ready once the slot is closed. Only the task that polled last is woken.
     pub fn poll_closed(&self, context: &Context<'_>) -> Poll<()> {
         self.waker.register(context.waker());
         if self.is_closed() { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// Something is under way here now.
+    /// Registers an operation, which lasts until the guard is dropped.
     pub fn begin(self: &Arc<Self>) -> BusyGuard {
         self.in_flight.fetch_add(1, Ordering::Relaxed);
         BusyGuard(self.clone())
     }
 
-    /// How much is under way here.
+    /// The number of operations in progress.
     pub fn in_flight(&self) -> u32 {
         self.in_flight.load(Ordering::Relaxed)
     }
 
-    /// Something is under way here until the end.
+    /// Marks the slot as busy permanently.
     pub fn stay_busy(&self) {
         self.in_flight.fetch_add(1, Ordering::Relaxed);
     }
@@ -193,7 +193,7 @@ impl Slot {
         self.is_authenticated.load(Ordering::Relaxed)
     }
 
-    /// Its holder is no stranger from now on; whether it was one before.
+    /// Marks the holder as authenticated. Returns true the first time.
     pub fn mark_authenticated(&self) -> bool {
         !self.is_authenticated() && !self.is_authenticated.swap(true, Ordering::Relaxed)
     }

@@ -1,7 +1,8 @@
-//! Threads that give way to those that answer callers. On one of them strangers are let in: a handshake takes up to a millisecond of processor
-//! time, and on a worker thread the calls of others would wait for it. The others hash passwords during a flood of logins.
+//! Low-priority threads for unauthenticated work. One runs TLS handshakes, which take up to a millisecond of CPU time and would
+//! delay other calls on a worker thread. The others hash passwords during a flood of logins.
 //!
-//! A socket stays with the runtime that has accepted it, wherever it is polled. So a connection that was let in here goes on there as it is.
+//! A socket stays registered with the runtime that accepted it, wherever it is polled. So after its handshake here, a connection
+//! continues on that runtime unchanged.
 
 use super::PASSWORD_HASHES;
 use super::rate_limit::Buckets;
@@ -15,14 +16,14 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// Their name, as `ps -L` shows it.
+/// The thread name, as `ps -L` shows it.
 const NAME: &str = "strangers";
 
-/// By how much they give way to other threads. Where all processors are busy each still has about a tenth of one, and the handshakes that
-/// strangers are allowed take less. With the lowest priority nobody new might get in then, and worker threads would wait for their locks.
+/// The threads' nice value. With all CPUs busy, each still gets about a tenth of one, which covers the allowed handshakes. At the
+/// lowest priority, new connections could starve, and worker threads would wait for locks that these threads hold.
 const NICE: i32 = 10;
 
-/// Where strangers are let in. It starts when it is first needed, and ends with the process, whose nodes share it.
+/// The low-priority runtime. It starts on first use and never stops. All nodes in the process share it.
 static HANDLE: LazyLock<Option<&'static Handle>> = LazyLock::new(|| {
     start().inspect_err(|error| tracing::warn!(%error, "no separate threads could be started for TLS handshakes, so they share the threads that serve requests")).ok()
 });
@@ -38,7 +39,7 @@ pub fn keep_normal_priority() {
     NORMAL_PRIORITY.store(true, Ordering::Relaxed);
 }
 
-/// Where strangers are let in; `None` where the system gave no thread for it, or after [`keep_normal_priority`].
+/// The low-priority runtime; `None` if it could not be started, or after [`keep_normal_priority`].
 pub fn handle() -> Option<&'static Handle> {
     if NORMAL_PRIORITY.load(Ordering::Relaxed) { None } else { *HANDLE }
 }

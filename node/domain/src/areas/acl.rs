@@ -1,7 +1,7 @@
-//! Vault policies that are evaluated as Vault does (`state::acl`).
+//! Vault ACL policies, evaluated with Vault's semantics (see `state::acl`).
 //!
-//! Each has a native policy of the same name, which gives it its version and lets tokens and roles name it. Writing or deleting that policy
-//! removes the row here.
+//! Each has a native policy of the same name, which holds its version and lets tokens and roles refer to it. Writing or deleting
+//! the native policy removes the Vault policy stored here.
 
 use super::{Area, Described, Recorded};
 use crate::ids::{EnvironmentName, PolicyName};
@@ -17,46 +17,47 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub struct AclPolicies {
     policies: OrdMap<PolicyName, Arc<AclPolicy>>,
-    /// Invariant: the sum over `policies`.
+    /// The total size of `policies`.
     bytes: usize,
 }
 
-/// What callers ask.
+/// Client commands for Vault policies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AclCommand {
     /// Writes a policy.
     Put {
         /// The policy.
         policy: Arc<AclPolicy>,
-        /// Native rules that come close to it, for reports.
+        /// Native rules that approximate it, for reports.
         summary: Vec<Rule>,
     },
-    /// Replaces the translation of a stored policy by its text.
+    /// Switches a policy that was translated into native rules to being evaluated from its original Vault text.
     Confirm {
         /// The parsed text.
         policy: Arc<AclPolicy>,
-        /// The version of the translation.
+        /// The version of the translated native policy.
         version: u64,
     },
-    /// Asks the leader about a request to the Vault API that this node would refuse. The fields describe it in the record of the refusal.
+    /// Asks the leader to authorize a Vault API request that this node would deny. The fields describe the request in the audit
+    /// record of a denial.
     Authorize {
-        /// What the request stands for.
+        /// The equivalent native operation.
         operation: Operation,
         /// Its environment, or empty.
         environment: String,
-        /// What it is about.
+        /// The subject of its audit record.
         subject: String,
     },
 }
 
-/// The leader asks nothing by itself.
+/// This area has no system commands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AclSystemCommand {}
 
-/// What happens to Vault policies. New kinds are added at the end.
+/// Vault policy events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AclEvent {
-    /// The policy that the previous record wrote is evaluated by this text.
+    /// The native policy that the previous record wrote is now evaluated as this Vault policy.
     Enforced(Arc<AclPolicy>),
 }
 
@@ -150,7 +151,8 @@ impl Area for AclPolicies {
     }
 
     fn new_names<'a>(&self, _event: &'a AclEvent) -> Vec<&'a str> {
-        // The record before it has the name, and `AclPolicy::check` refuses a token in the text.
+        // The native policy's record, which precedes this one, introduces the name. `AclPolicy::check` rejects a token in the
+        // text.
         Vec::new()
     }
 

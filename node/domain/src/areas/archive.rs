@@ -1,4 +1,4 @@
-//! The journal's archive: segments that lie in the backup store, so that nodes may let go of their own copies.
+//! The journal archive: segments uploaded to the backup store, so that nodes can delete their local copies.
 
 use super::{Area, Described, Recorded};
 use crate::ids::{EnvironmentName, Revision, Stamp};
@@ -7,25 +7,26 @@ use crate::record::{AuditTarget, Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-/// A file in the store that holds one segment of the journal, as the node had it that led.
+/// A file in the backup store that contains one of the leader's journal segments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchivedSegment {
-    /// Its first record. It may lie in the file before, too: segments of two nodes begin at different records.
+    /// Its first record. The previous file may contain it too, because segment boundaries differ between nodes.
     pub first: Revision,
     /// Its last record.
     pub last: Revision,
-    /// The chain after its last record.
+    /// The chain hash after its last record.
     pub chain: [u8; 32],
-    /// Stamp of its last record.
+    /// The timestamp of its last record.
     pub stamp: Stamp,
     /// BLAKE3 of the file.
     pub digest: [u8; 32],
-    /// Bytes of the file.
+    /// The file size.
     pub bytes: u64,
 }
 
 impl ArchivedSegment {
-    /// Where the file lies in the store. Files of two nodes never have one name, and one that is sent again takes its own place.
+    /// Returns the file's path in the store. It includes a prefix of the digest, so different nodes' files do not collide and a
+    /// repeated upload overwrites itself.
     #[must_use]
     pub fn file(&self) -> String {
         let [a, b, c, d, ..] = self.digest;
@@ -33,16 +34,16 @@ impl ArchivedSegment {
     }
 }
 
-/// Which segments lie in the store, by their last records.
+/// The archived segments, keyed by their last record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Archive {
     segments: OrdMap<Revision, ArchivedSegment>,
-    /// The first record of each run of segments without a gap. It follows from `segments`.
+    /// The first record of each contiguous run of segments. Derived from `segments`.
     starts: OrdSet<Revision>,
 }
 
 impl Archive {
-    /// The newest record in the store; 0 where there is none.
+    /// The newest archived record, or 0 if there is none.
     #[must_use]
     pub fn newest(&self) -> Revision {
         self.segments.get_max().map_or(Revision(0), |(last, _)| *last)
@@ -54,14 +55,15 @@ impl Archive {
         self.segments.len()
     }
 
-    /// The segment that holds this record, where one does.
+    /// Returns the segment that contains this record, if any.
     #[must_use]
     pub fn segment_of(&self, record: Revision) -> Option<&ArchivedSegment> {
         let (_, segment) = self.segments.range(record..).next()?;
         (segment.first <= record).then_some(segment)
     }
 
-    /// The oldest record from which the store leads without a gap to `held`, the first that a node has itself; `held` where it does not.
+    /// Returns the oldest record from which the archive is contiguous up to `first_local`, a node's first local record. Returns
+    /// `first_local` if the record before it is not archived.
     #[must_use]
     pub fn oldest_before(&self, first_local: Revision) -> Revision {
         let before = Revision(first_local.0.saturating_sub(1));
@@ -80,25 +82,25 @@ impl Archive {
     }
 }
 
-/// Only the node that leads archives records: callers have no command for it.
+/// There are no client commands: only the leader archives records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArchiveCommand {}
 
-/// What the node that leads says.
+/// Commands that the leader issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArchiveSystemCommand {
-    /// The file is in the store: it was read back from there, and is whole.
+    /// The file was uploaded, read back and verified.
     Stored(ArchivedSegment),
 }
 
-/// What happens to the archive. New kinds are added at the end.
+/// Archive events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArchiveEvent {
-    /// A segment lies in the store.
+    /// A segment was archived.
     Stored {
-        /// The name of its file there.
+        /// The file's path in the store.
         file: String,
-        /// What every node holds the file against.
+        /// The metadata against which nodes verify the file.
         segment: ArchivedSegment,
     },
 }
@@ -162,7 +164,7 @@ impl Area for Archive {
     }
 
     fn new_names<'a>(&self, _event: &'a ArchiveEvent) -> Vec<&'a str> {
-        // Nobody types the name of a file.
+        // File names are generated, not user input.
         Vec::new()
     }
 

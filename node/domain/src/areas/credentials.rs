@@ -17,33 +17,36 @@ pub struct Credentials(OrdMap<PrincipalName, Arc<ResetHistory>>);
 pub struct ResetHistory {
     /// The user.
     pub user: PrincipalName,
-    /// Who has reset them, each followed by those who control that caller's token. Invariant: at most `limits::HANDS_MAX`.
+    /// The principals who reset the credentials, each followed by those who control the token that was used. Invariant: at most
+    /// `limits::CONTROLLERS_MAX`.
     pub reset_by: Vec<PrincipalName>,
-    /// Who was in `reset_by` at some time before `replaced`. Their earlier requests, approvals and orphan tokens are still theirs.
+    /// The principals who were in `reset_by` at some time before `replaced`. The user's requests, approvals and orphan tokens
+    /// from before then are still attributed to them.
     pub formerly: Vec<PrincipalName>,
     /// When another person last replaced the password.
     pub replaced: Stamp,
     /// Whether the password was last set through the user's own login.
     pub is_password_own: bool,
-    /// Who had created or reset the creator's login or token when the user was created. They count as creators until the password is reset.
+    /// The principals who controlled the creator's login or token when this user was created. They are treated as this user's
+    /// creators until the password is reset.
     pub created_under: Vec<PrincipalName>,
 }
 
-/// The area has no requests: its records accompany those about users.
+/// An empty command type. This area has no commands: its events are side effects of commands about users.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NoRequest {}
 
-/// What happens. New kinds are added at the end.
+/// Credential history events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CredentialsEvent {
-    /// The history of a user is now this.
+    /// A user's reset history was replaced.
     Changed(Arc<ResetHistory>),
-    /// There is no room to remember this deleted user.
+    /// The history of this deleted user is dropped, because the limit is reached.
     Forgotten(PrincipalName),
 }
 
 impl Credentials {
-    /// What is recorded of this user.
+    /// Returns the reset history of this user.
     #[must_use]
     pub fn history(&self, user: &PrincipalName) -> Option<&ResetHistory> {
         self.0.get(user).map(|history| &**history)

@@ -1,21 +1,22 @@
-//! The types that hold every area of the list, and what leads from them to the area that is meant.
+//! The macro that generates the types that combine all areas, and the dispatch to each area.
 
-/// `Variant field: Type;` for each area, where the type is its part of the state. Exported for `tests/it/areas.rs`, which makes a list of its own.
+/// Takes `Variant field: Type;` for each area, where the type is its part of the state. Exported for `tests/it/areas.rs`, which
+/// defines its own list.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! areas {
     ($($name:ident $field:ident: $area:ty;)*) => {
-        /// What callers ask of areas.
+        /// A client command for one area.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs)]
         pub enum AreaCommand { $($name(<$area as Area>::Command),)* }
 
-        /// What the node that leads asks of areas by itself.
+        /// A command that the cluster itself issues for one area.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs)]
         pub enum AreaSystemCommand { $($name(<$area as Area>::SystemCommand),)* }
 
-        /// What happens in areas.
+        /// An event of one area.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs)]
         pub enum AreaEvent { $($name(<$area as Area>::Event),)* }
@@ -70,17 +71,17 @@ macro_rules! areas {
                 match row { $(AreaRow::$name(row) => self.$field.load_row(row),)* }
             }
 
-            /// Names in the event that stand in no record yet.
+            /// Returns the names that the event records for the first time.
             pub(crate) fn new_names<'a>(&self, event: &'a AreaEvent) -> Vec<&'a str> {
                 match *event { $(AreaEvent::$name(ref event) => self.$field.new_names(event),)* }
             }
 
-            /// Adds all rows to a digest that is computed anew.
+            /// Adds all rows to a digest that is being recomputed.
             pub(crate) fn add_rows(&self, digest: &mut Digest) {
                 $(self.$field.rows().for_each(|row| digest.add(<$area as Area>::ROWS, &row));)*
             }
 
-            /// What any of the areas has sealed by this version of an environment's key, in words for people.
+            /// Describes an object of any area that is encrypted with this version of an environment key, if any.
             #[must_use]
             pub fn sealed_by(&self, environment: &$crate::ids::EnvironmentName, version: u32) -> Option<&'static str> {
                 std::iter::empty::<&'static str>()$(.chain(self.$field.sealed_by(environment, version)))*.next()

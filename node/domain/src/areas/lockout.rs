@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The system path by which policies and records refer to the setting.
 pub const PATH: &str = "settings/lockout";
 
-/// The setting, unless it has always been the default.
+/// The lockout period setting; `None` if it was never changed from the default.
 #[derive(Clone, Debug, Default)]
 pub struct Lockout(Option<LockoutRow>);
 
@@ -22,7 +22,7 @@ pub enum LockoutRow {
     Period { period_ms: u64, since: Stamp },
 }
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum LockoutCommand {
@@ -30,7 +30,7 @@ pub enum LockoutCommand {
     Read,
 }
 
-/// What happens. New kinds are added at the end.
+/// Lockout setting events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum LockoutEvent {

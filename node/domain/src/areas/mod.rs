@@ -1,8 +1,8 @@
-//! The list of areas: features with commands, events and a part of the state of their own.
+//! The list of areas: features that have their own commands, events and part of the state.
 //!
-//! An area is a file or folder here, with its rules in `decide/areas`. Commands, events, pieces and the state hold all areas of this list
-//! in one place each, so a new one needs no other. `keys`, `identity`, `guard`, `recovery`, `repair`, `members` and `rotation` are older: their records
-//! were released with places of their own.
+//! An area is a file or folder here, with its decision logic in `decide/areas`. The command, event, row and state types are
+//! generated from this list, so a new area is registered only here. `keys`, `identity`, `guard`, `recovery`, `repair`, `members`
+//! and `rotation` predate the list, and keep their own variants in the released record format.
 
 pub mod acl;
 pub mod administration;
@@ -36,11 +36,11 @@ use crate::operation::Operation;
 use crate::record::{Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 
-/// The list of areas. It is given to the macro `$given`, which makes the types here, and in `decide/areas` what finds the rules.
+/// Passes the list of areas to the macro `$given`, which generates the types here, or the dispatch functions in `decide/areas`.
 macro_rules! each_area {
     ($given:ident) => {
         $given! {
-            // `Name field: module::Type;` Records and snapshots hold the position: new areas go to the end.
+            // `Name field: module::Type;` Records and snapshots store the position, so add new areas at the end.
             Leases leases: leases::Leases;
             Transit transit: transit::Transit;
             Archive archive: archive::Archive;

@@ -86,7 +86,7 @@ impl Scan {
     }
 }
 
-/// What callers ask.
+/// Client commands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ScanCommand {
@@ -98,7 +98,8 @@ pub enum ScanCommand {
         environment: EnvironmentName,
         prefix: String,
     },
-    /// The node that received a report has verified a proof of this version. `is_current`: the newest version has the same value.
+    /// Records a leak, after the receiving node has verified the scanner's proof that it found this version's value. `is_current`
+    /// is set if the newest version has the same value.
     RecordLeak {
         environment: EnvironmentName,
         path: SecretPath,
@@ -117,7 +118,7 @@ pub enum ScanCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ScanSystemCommand {}
 
-/// What happens. New kinds are added at the end.
+/// Leak and consent events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ScanEvent {

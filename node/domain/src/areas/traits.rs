@@ -1,4 +1,4 @@
-//! What an area consists of.
+//! The traits that an area and its commands and events implement.
 
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
@@ -7,74 +7,75 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 
-/// An area. The type of its part of the state implements it.
+/// A feature area, implemented by the type that holds its part of the state.
 pub trait Area: Clone + Debug + Default {
-    /// What callers ask of it.
+    /// Its client commands.
     type Command: Described;
-    /// What the node that leads asks by itself: an `enum` without variants where there is nothing.
+    /// The commands that the cluster itself issues; an empty `enum` if there are none.
     type SystemCommand: Described;
-    /// What happens in it. New kinds are added at the end.
+    /// Its events. New kinds are added at the end.
     type Event: Recorded;
-    /// Its state in rows, as snapshots hold them.
+    /// One row of its state, as stored in snapshots.
     type Row: Clone + Debug + PartialEq + Serialize + DeserializeOwned;
 
-    /// Kind of its rows in the digest of the state: from 192 on, and no other area's.
+    /// The tag of its rows in the state digest: at least 192, and unique among areas.
     const ROWS: u8;
 
-    /// Changes the state as the event says. Each row that changes is subtracted from `digest` as it was, and added as it is now.
+    /// Applies an event. For each changed row, the old value is subtracted from `digest` and the new one is added.
     ///
     /// # Errors
-    /// When the event does not fit the state: the node stops.
+    /// If the event is inconsistent with the state. The node then stops.
     fn fold(&mut self, event: &Self::Event, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str>;
 
     /// All rows, lazily.
     fn rows(&self) -> impl Iterator<Item = Self::Row> + '_;
 
-    /// Takes in one row of a snapshot.
+    /// Loads one row from a snapshot.
     fn load_row(&mut self, row: Self::Row);
 
-    /// Names in the event that stand in no record yet, because the area has nothing that is called so. None of them may look like a token.
+    /// Returns the names that the event records for the first time. They are rejected if they look like a token.
     fn new_names<'a>(&self, event: &'a Self::Event) -> Vec<&'a str>;
 
-    /// What the area has sealed by this version of an environment's key, in words for people. While there is something, the key cannot go.
+    /// Describes an object of this area that is encrypted with this version of an environment key, if any. While one exists, the
+    /// version cannot be retired.
     fn sealed_by(&self, environment: &EnvironmentName, version: u32) -> Option<&'static str>;
 }
 
-/// A command, for the record of a request that is not done.
+/// Describes a command for an audit record, such as that of a rejected request.
 pub trait Described {
-    /// Operation, environment and subject.
+    /// Returns the operation, environment and subject.
     fn describe(&self) -> (Operation, String, String);
 }
 
-/// An event, for the record that holds it.
+/// Describes an event for its audit record.
 pub trait Recorded {
-    /// What was asked.
+    /// The operation that it is recorded as.
     fn operation(&self) -> Operation;
 
-    /// Environment, subject, secret and version.
+    /// Returns the record's environment, subject, secret and version.
     fn audit_target(&self) -> AuditTarget<'_>;
 
-    /// Whether the state changes by it.
+    /// Whether it changes the state.
     fn is_change(&self) -> bool {
         true
     }
 
-    /// Whether it goes along with a request instead of being what was asked.
+    /// Whether it is a side effect of a request, rather than the requested operation.
     fn is_side_effect(&self) -> bool {
         false
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the bytes that its variable-length fields take in the log. Must not underestimate by much.
     fn varying_bytes(&self) -> usize {
         0
     }
 
-    /// Takes out what a journal leaf does not hold: sealed bytes, whose digest stays. Whether there was something.
+    /// Removes data that journal leaves omit, such as ciphertext (its digest stays). Returns whether anything was removed.
     fn drop_payload(&mut self) -> bool {
         false
     }
 
-    /// Texts that people typed: what looks like a token in them is blanked before it is recorded.
+    /// Returns its free-text fields, in which anything that looks like a token is redacted before recording.
     fn texts(&mut self) -> Vec<&mut String> {
         Vec::new()
     }

@@ -1,4 +1,4 @@
-//! Caps on what administrators set up. A full one refuses the next change, and running programs go on.
+//! Caps on configuration objects. Reaching one blocks further configuration changes, but does not affect running workloads.
 
 use super::Cap;
 use crate::areas::exposures::EXPOSURES_MAX;

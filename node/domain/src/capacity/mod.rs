@@ -11,15 +11,15 @@ use crate::ids::{EnvironmentName, Stamp};
 use crate::state::State;
 use std::collections::BTreeMap;
 
-/// One limit, how its use is measured, and how to make room.
+/// One limit, how its use is measured, and how to free capacity.
 pub struct Cap {
     /// Its label in metrics.
     pub name: &'static str,
     /// The use at which requests begin to be refused.
     pub max: usize,
-    /// The arguments of `holdfast` that show what fills it. `HOLDER` stands for [`Usage::holder`].
+    /// The `holdfast` CLI arguments that list what uses up the cap. `HOLDER` is a placeholder for [`Usage::holder`].
     pub command: &'static str,
-    /// What a person does to make room.
+    /// What an operator can do to free capacity.
     pub remedy: &'static str,
     measure: fn(&State, &mut Meter),
 }
@@ -57,7 +57,7 @@ pub fn is_near(used: usize, max: usize) -> bool {
 }
 
 impl Usage {
-    /// A warning from 80 % on. A full cap is critical if programs are refused by it.
+    /// Returns a warning from 80 % usage on. A full cap is critical if it blocks running workloads.
     #[must_use]
     pub fn severity(&self) -> Option<Severity> {
         if self.used >= self.cap.max && workload::CAPS.iter().any(|cap| cap.name == self.cap.name) {

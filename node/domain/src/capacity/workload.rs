@@ -1,4 +1,4 @@
-//! Caps that running programs fill. A full one refuses logins, credentials or emergency work.
+//! Caps that running workloads use up. Reaching one blocks logins, new credentials or emergency operations.
 
 use super::Cap;
 use crate::areas::protection::MEASURES_MAX;
@@ -213,7 +213,7 @@ fn valid_count(state: &State, tokens: &OrdSet<Accessor>, now: Stamp) -> usize {
     tokens.iter().filter_map(|accessor| state.token_by_accessor(accessor)).filter(|token| token.is_valid_at(now)).count()
 }
 
-/// The creator and the bytes of each.
+/// The creator and size in bytes of each unexpired wrapping.
 fn wrappings(state: &State, now: Stamp) -> impl Iterator<Item = (&str, usize)> {
     let valid = state.identity.all_wrapped().filter(move |wrapped| now < wrapped.expires);
     valid.map(|wrapped| (wrapped.created_by.as_str(), wrapped.payload.len()))

@@ -42,7 +42,7 @@ impl<'a, K, T> Iter<'a, K, T> {
         }
     }
 
-    /// The next item that only one side has. Of two different items with one key, it is this side's.
+    /// Returns the next item that differs between this tree and `old`. If both have its key, returns this tree's item.
     pub(super) fn next_difference(&mut self, old: &mut Self) -> Option<&'a T>
     where
         K: Ord,

@@ -1,4 +1,4 @@
-//! Environments and tokens.
+//! Creates environments, and creates and revokes tokens.
 
 use super::identity::admit;
 use super::{CommandReply, DecideResult, RequestContext, SYSTEM_PRINCIPAL};
@@ -25,7 +25,8 @@ impl RequestContext<'_> {
         if self.state.environments.contains_key(&name) {
             return Err(Rejection::Exists { what: "environment".into(), name: name.to_string() });
         }
-        // An environment takes over the path of its name, and the namespace `root` is the whole cluster.
+        // In the Vault API, an environment occupies the mount path with its name, and the namespace `root` means the whole
+        // cluster.
         if name.as_str() == ROOT || RESERVED_PATHS.contains(&name.as_str()) {
             return Err(Rejection::invalid(format!("the name {name} is reserved in the Vault API: choose another name")));
         }
@@ -77,21 +78,23 @@ impl RequestContext<'_> {
         Ok((self.add_attributes(events, self.inherit_no_default(attributes), is_orphan)?, CommandReply::Done))
     }
 
-    /// Refuses a token that the caller may not make.
+    /// Checks that the caller may create this token.
     ///
-    /// A token takes `tokens` on the name that it has. In his own name the caller makes one by a smaller right, too: that token may no more than
-    /// his and ends with his. If it outlives his, he needs the right to make such tokens as well.
+    /// That needs `tokens` on the new token's principal. For the caller's own name, the permission on `OWN_TOKENS` is enough,
+    /// because such a token has no more permissions than its parent and expires with it. An orphan also needs the permission to
+    /// create orphans.
     fn check_may_create_token(&self, spec: &TokenSpec) -> Result<(), Rejection> {
         self.check_delegated_name(spec)?;
         let Err(denied) = self.permit_system(Capability::Tokens, spec.principal.as_str()) else { return Ok(()) };
-        // The smaller right does not overrule a denial.
+        // The permission for own tokens does not override a deny rule.
         let verdict = self.state.evaluate(&self.access(), Capability::Tokens, None, spec.principal.as_str());
         let is_denied = matches!(verdict, Verdict::Denied(_));
         let is_own = spec.principal == self.token.principal && !is_denied && (!spec.orphan || self.may_create_orphans());
         if is_own && self.may_use_token_path(Capability::Tokens, OWN_TOKENS) { Ok(()) } else { Err(denied) }
     }
 
-    /// A Vault policy lets its holder name an alias for a token. It never lets them create one in the name of somebody with native policies.
+    /// A Vault policy lets its holder name an alias for a token, but never create one in the name of a principal with native
+    /// policies.
     fn check_delegated_name(&self, spec: &TokenSpec) -> Result<(), Rejection> {
         let name = spec.principal.as_str();
         let delegation = self.delegation().filter(|_| spec.principal != self.token.principal);
@@ -101,7 +104,7 @@ impl RequestContext<'_> {
         self.state.authorize(&AccessContext { vault: None, ..self.access() }, Capability::Tokens, None, name).map(drop)
     }
 
-    /// Refuses names that mean something else in the journal: the cluster itself, and a holder of the policy root.
+    /// Protects the principals that are reserved in the journal: the cluster itself, and `root`.
     fn check_principal(&self, TokenSpec { principal, policies, .. }: &TokenSpec) -> Result<(), Rejection> {
         match principal.as_str() {
             SYSTEM_PRINCIPAL => Err(Rejection::invalid(format!(
@@ -114,7 +117,8 @@ impl RequestContext<'_> {
                 environment: "the system".into(),
                 why: "only a holder of the policy root may create a token for root".into(),
             }),
-            // A setting that takes effect later has all rights if its author is called root, whatever his token may do.
+            // Settings that take effect later run with every permission if their author is named root, whatever policies the
+            // author's token had.
             ROOT if policies.iter().all(|policy| policy.as_str() != ROOT) => {
                 Err(Rejection::invalid("a token with the name root must have the policy root: choose another name"))
             }
@@ -126,7 +130,7 @@ impl RequestContext<'_> {
         let is_own = self.token.accessor == accessor && self.check_default_policy().is_ok();
         let found = self.state.token_by_accessor(&accessor);
         if !is_own && self.permit_system(Capability::Tokens, found.map_or("", |token| token.principal.as_str())).is_err() {
-            // The same words whether there is such a token or not, and whosever it is.
+            // The same error for every accessor, so that it reveals neither whether the token exists nor its owner.
             return Err(Rejection::Denied {
                 principal: self.token.principal.to_string(),
                 capability: Capability::Tokens.word().into(),

@@ -1,4 +1,5 @@
-//! Which paths a way to log in may have, for clients of Vault. People show their passwords at a path, and names of roles begin with it.
+//! Restricts the paths of Vault auth mounts. The path determines where users send their passwords, and prefixes the mount's role
+//! names.
 
 use super::RequestContext;
 use crate::command::{TransactChange, TransactItem};
@@ -11,14 +12,14 @@ use crate::rejection::Rejection;
 use crate::secret::{Secret, SecretMetadata};
 use crate::state::Environment;
 
-/// The type that sends the passwords that it is shown to a server of its own.
+/// The mount type that forwards passwords to an external server.
 const LDAP: &str = "ldap";
-/// Types that may pass on what they are shown, or send a browser somewhere.
+/// Mount types that may forward credentials or redirect a browser.
 const EXTERNAL_TYPES: [&str; 5] = [LDAP, "aws", "kubernetes", "jwt", "oidc"];
 /// Built-in mounts that work without settings, because they accept the issuers that `holdfast issuer` makes.
 const FOR_ALL_ISSUERS: [&str; 2] = ["jwt", "kubernetes"];
 
-/// The type of a way to log in; `None` where it is disabled.
+/// The type of an auth mount; `None` if it is disabled.
 fn type_of(metadata: &SecretMetadata) -> Option<&str> {
     metadata.custom.get(AUTH_TYPE).map(String::as_str).filter(|_| !metadata.custom.contains_key(UNMOUNTED))
 }
@@ -40,8 +41,8 @@ fn mounts(vault_env: &Environment) -> Result<impl Iterator<Item = &str>, Rejecti
 }
 
 impl RequestContext<'_> {
-    /// Refuses a new way to log in that would get the names of another one, or the passwords of users, unless the caller holds root. `after` is the
-    /// metadata that its entry will have.
+    /// Rejects a new auth mount that would capture another mount's names or its users' passwords, unless the caller holds root.
+    /// `after` is the new metadata of its entry.
     pub(super) fn check_auth_mount(
         &self,
         (environment, entry): (&EnvironmentName, &SecretPath),
@@ -79,8 +80,8 @@ impl RequestContext<'_> {
         if EXTERNAL_TYPES.contains(&kind) { self.permit_shadowing(vault_env, path) } else { Ok(()) }
     }
 
-    /// Refuses to take a way to log in away from under its users, unless the caller holds root. They would show their passwords to whatever
-    /// answers at that path then.
+    /// Rejects removing a userpass mount that still has users, unless the caller holds root. They would send their passwords to
+    /// whatever is mounted there next.
     pub(super) fn check_no_users_left(&self, environment: &EnvironmentName, entry: &str) -> Result<(), Rejection> {
         let Some(path) = entry.strip_prefix(AUTH_MOUNTS).filter(|_| environment.as_str() == VAULT_ENV && !self.holds_root())
         else {
@@ -107,14 +108,14 @@ impl RequestContext<'_> {
         }
     }
 
-    /// A mount at `staging/ldap` hides the cluster's `ldap` from clients of the namespace `staging`, and gets their passwords or tokens. So its
-    /// maker needs the rights that it takes to change the settings of `ldap`.
+    /// A mount at `staging/ldap` shadows the cluster's `ldap` for clients of the namespace `staging`, and receives their
+    /// passwords or tokens. So its creator needs permission to reconfigure `ldap`.
     fn permit_shadowing(&self, vault_env: &Environment, path: &str) -> Result<(), Rejection> {
         let Some((namespace, shadowed)) = path.split_once('/') else { return Ok(()) };
         if !self.state.environments.contains_key(namespace) || !self.is_in_use(vault_env, shadowed)? {
             return Ok(());
         }
-        // Its settings go by its path, and its roles by their names.
+        // Policy rules address its settings by path, and its roles by name.
         for subject in [shadowed.to_owned(), shadowed.replace('/', ".")] {
             let permit = self.state.authorize(&self.access(), Capability::Identities, None, subject);
             permit.map_err(|rejection| {
@@ -132,14 +133,14 @@ impl RequestContext<'_> {
         self.check_could_grant_roles(Capability::Update, names.chain(others))
     }
 
-    /// Names of the issuers that people come by at any mount for signed tokens.
+    /// The names of issuers that belong to no mount, and so work at any JWT mount.
     fn unmounted_issuers(&self, vault_env: &Environment) -> Result<Vec<String>, Rejection> {
         let paths: Vec<&str> = mounts(vault_env)?.collect();
         let names = self.state.identity.issuers().map(|issuer| issuer.name.to_string());
         Ok(names.filter(|name| !paths.iter().any(|path| name_in_mount(path, name).is_some())).collect())
     }
 
-    /// Whether people whom others vouch for can log in at this path.
+    /// Whether externally authenticated users can log in at this path.
     fn is_in_use(&self, vault_env: &Environment, path: &str) -> Result<bool, Rejection> {
         let settings = vault_env.secrets.get(format!("{EXTERNAL_AUTH}{path}").as_str());
         let is_enabled = type_at(vault_env, path).is_some_and(|kind| EXTERNAL_TYPES.contains(&kind));
@@ -149,7 +150,8 @@ impl RequestContext<'_> {
         Ok(FOR_ALL_ISSUERS.contains(&path) && !self.unmounted_issuers(vault_env)?.is_empty())
     }
 
-    /// Whether users log in at this path. Clients that name a namespace, also one that is made later, find the mounts of the cluster below its name.
+    /// Whether password logins use this path. The cluster's mounts are also reachable below any namespace, including one created
+    /// later.
     fn takes_passwords(&self, vault_env: &Environment, path: &str) -> bool {
         let is_for_users = |path: &str| {
             path == USERPASS

@@ -1,4 +1,4 @@
-//! The first decision of a cluster.
+//! Initializes a new cluster: its keys, environments and root token.
 
 use super::{CommandReply, Context, start_at_level};
 use crate::command::BootstrapSpec;
@@ -19,7 +19,7 @@ pub(super) fn initialize(
     bootstrap: BootstrapSpec,
     level: u32,
 ) -> Result<(Vec<Event>, CommandReply), Rejection> {
-    // Requests that came earlier were refused and are records already; what counts is that nothing was founded.
+    // The journal may already contain records of rejected requests, so it need not be empty.
     if state.is_initialized() {
         return Err(Rejection::invalid("the cluster is already initialized"));
     }
@@ -44,10 +44,10 @@ pub(super) fn initialize(
 }
 
 impl Token {
-    /// A token with every right. No other token made it: whoever opens the seal gets it.
+    /// Creates a root token. It has no parent: it is issued to the holder of the unseal keys.
     ///
     /// # Errors
-    /// Never: the names in it are names.
+    /// Never, because the built-in names are valid.
     pub(crate) fn new_root(hash: TokenHash, created: Stamp, expires: Option<Stamp>) -> Result<Token, Rejection> {
         Ok(Token {
             accessor: Accessor::from_hash(&hash),

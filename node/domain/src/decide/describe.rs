@@ -7,14 +7,14 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::redaction::{mask_tokens, path_or_placeholder};
 
-/// As `describe`, and bounded: a request that does not parse, or asks for too much, may quote anything.
+/// Like `describe`, but truncated and with tokens removed: a malformed or oversized request can contain anything.
 pub(super) fn describe_briefly(command: &Command) -> (Operation, String, String) {
     let (operation, environment, subject) = describe(command);
     let truncate = |text, max| limits::truncate(mask_tokens(text), max);
     (operation, truncate(environment, limits::NAME_BYTES_MAX), truncate(subject, limits::PATH_BYTES_MAX))
 }
 
-/// Operation, environment and subject of a command, for the record of a request that is not done.
+/// The operation, environment and subject of a command, for the audit record of a request that is not executed.
 fn describe(command: &Command) -> (Operation, String, String) {
     use Command as C;
     let secret =

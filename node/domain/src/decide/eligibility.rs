@@ -1,8 +1,8 @@
-//! Who can approve something.
+//! Determines which principals can approve a request.
 //!
-//! No rule of approval is repeated here. `Approvers::passing` runs the check that decides a real approval, for each known principal: with
-//! their valid tokens, and with the token that they would get by repeating their last login. So people count while they are logged out,
-//! and a group or role counts only through members who have logged in.
+//! No approval rule is duplicated here. `Approvers::passing` runs the real approval check for each known principal: with their
+//! valid tokens, and with the token that they would get by repeating their last login. So people are included while they are
+//! logged out, but the members of a group or role only once they have logged in.
 
 use super::two_person::{Person, logins, next_login};
 use super::{Context, RequestContext};
@@ -22,11 +22,11 @@ const ADMINISTRATION: [Capability; 3] = [Capability::Approve, Capability::Identi
 const MINUTE_US: u64 = 60_000_000;
 const DAY_US: u64 = 24 * 60 * MINUTE_US;
 
-/// Everyone who might approve something. Collecting them takes one pass over all logins and tokens, so keep it for several questions.
+/// All potential approvers. Collecting them takes a pass over all logins and tokens, so reuse the value for several queries.
 pub struct Approvers<'a> {
     pub(super) state: &'a State,
     pub(super) now: Stamp,
-    /// Invariant: those of one principal are adjacent.
+    /// Invariant: the candidates of one principal are adjacent.
     candidates: Vec<Candidate>,
 }
 
@@ -35,7 +35,7 @@ pub struct Approvers<'a> {
 pub struct Headcount {
     /// How many there are, up to one more than the required approvals.
     pub people: usize,
-    /// The required approvals, plus one if an approver also requests changes: nobody approves their own.
+    /// The required approvals, plus one if an approver also requests changes, because they cannot approve their own.
     pub needed: usize,
 }
 
@@ -76,7 +76,8 @@ impl State {
         mut names: Vec<&'a PrincipalName>,
         enough: usize,
     ) -> (Vec<&'a PrincipalName>, Vec<String>) {
-        // Users before their creators: an administrator excludes everyone whom they created, but those people do not exclude each other.
+        // Consider users before their creators. Choosing an administrator first would rule out every user whom they created,
+        // although those users are distinct from each other.
         names.sort_by_cached_key(|name| Reverse(self.login_controllers(name).len()));
         let (mut people, mut reasons) = (Vec::<Person<'a>>::new(), Vec::new());
         for name in names {
@@ -184,7 +185,8 @@ pub(super) fn approving_rules(grants: &Grants) -> impl Iterator<Item = &Rule> {
     grants.estimate().filter(|rule| !rule.deny && rule.capabilities.has(Capability::Approve))
 }
 
-/// A team is meant to revoke such a token, so it cannot rely on it.
+/// Whether the caller has a root token that is not from a login. Teams are meant to revoke those, so they are not relied on for
+/// approvals.
 pub(super) fn is_root_token(ctx: &RequestContext<'_>) -> bool {
     ctx.holds_root() && !ctx.token.login.is_auth_method()
 }
@@ -198,7 +200,8 @@ fn are_alike(state: &State, one: &Token, other: &Token) -> bool {
         && state.provider_changes_behind(one) == state.provider_changes_behind(other)
 }
 
-/// The addresses and times worth trying: an approver can go to the office, or wait until the morning. Without conditions there is one.
+/// The request contexts to try, with addresses and times chosen to satisfy the conditions of the rules. Without conditions there
+/// is only one.
 fn contexts(grants: &Grants, now: Stamp) -> Vec<Context> {
     // An unknown address would match every deny rule for a network.
     let (mut addresses, mut clocks) = (BTreeSet::from([IpAddr::V4(Ipv4Addr::UNSPECIFIED)]), BTreeSet::new());

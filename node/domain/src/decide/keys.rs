@@ -1,4 +1,4 @@
-//! What a request about keys leads to.
+//! Decides commands on encryption keys and seals: rotation, rewrapping, retirement, sealing and root token generation.
 
 use super::identity::admit;
 use super::{CommandReply, Context, DecideResult, RequestContext};
@@ -126,7 +126,7 @@ fn check_wrapped(wrapped: &Bytes) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// What the cluster asks of itself.
+/// Decides the cluster's own key commands.
 pub(crate) fn system_command(state: &State, context: &Context, command: &KeysSystemCommand) -> DecideResult {
     match command {
         KeysSystemCommand::RotateRoot { version, wrapped } => rotate_root(state, *version, wrapped),
@@ -150,7 +150,7 @@ pub(crate) fn system_command(state: &State, context: &Context, command: &KeysSys
     }
 }
 
-/// The events of a founding that are about keys.
+/// The key events of cluster initialization.
 pub(crate) fn bootstrap_events(keys: BootstrapKeys) -> Result<[Event; 2], Rejection> {
     let BootstrapKeys { system_key, seal } = keys;
     check_wrapped(&system_key)?;
@@ -158,10 +158,10 @@ pub(crate) fn bootstrap_events(keys: BootstrapKeys) -> Result<[Event; 2], Reject
     Ok([Event::Keys(KeysEvent::SealInitialized { seal }), Event::Keys(KeysEvent::system_key_added(1, system_key))])
 }
 
-/// What is wrapped must be all that there is and nothing else: a key that was added meanwhile would be left under the old root.
+/// `wrapped` must contain exactly the current keys: one that was added meanwhile would stay under the old root key.
 fn rotate_root(state: &State, version: u32, wrapped: &WrappedKeys) -> DecideResult {
     let current = state.keys.root();
-    // The same version once more takes in what was wrapped by an older one while the root was rotated.
+    // Repeating the current version covers keys that an older root key wrapped during the rotation.
     if version != current && version != current.saturating_add(1) {
         return Err(Rejection::Conflict {
             path: "the root key".into(),
@@ -192,7 +192,7 @@ trait ByVersions<'a>: Iterator<Item = (&'a EnvironmentName, &'a Vec<(u32, Bytes)
 
 impl<'a, T: Iterator<Item = (&'a EnvironmentName, &'a Vec<(u32, Bytes)>)>> ByVersions<'a> for T {}
 
-/// Items that no longer fit (moved, destroyed, written over, rewrapped before) are left out.
+/// Skips stale items: those that were moved, destroyed, overwritten or already rewrapped.
 fn rewrap(state: &State, environment: &EnvironmentName, items: &[Rewrap]) -> DecideResult {
     let env = state.environment(environment)?;
     state.keys.check_unsealed(environment)?;

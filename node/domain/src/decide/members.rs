@@ -1,4 +1,4 @@
-//! What a report about members leads to.
+//! Decides reports about cluster members, and raises the feature level.
 
 use super::areas::posture;
 use super::{CommandReply, Context, DecideResult};
@@ -10,7 +10,7 @@ use crate::record::RecordContext;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-/// What the leader sees and what a node says of itself is taken as it is; the state keeps what is new in it.
+/// Records membership as the leader and nodes report it, and raises the feature level once all members support a higher one.
 pub(crate) fn system_command(state: &State, context: &Context, command: &MembersSystemCommand) -> DecideResult {
     let mut projected = state.members.clone();
     let record_ctx = RecordContext { seq: state.revision(), stamp: context.stamp, actor: None, level: state.members.level };
@@ -46,7 +46,7 @@ pub(crate) fn system_command(state: &State, context: &Context, command: &Members
     Ok((events.into_iter().map(Event::Members).chain(upgraded).collect(), CommandReply::Done))
 }
 
-/// What is different from what the state has.
+/// The events for the differences between `members` and the stored membership.
 fn membership_changes(state: &State, members: &[(u64, Placement)]) -> Result<Vec<MembersEvent>, Rejection> {
     if members.is_empty() || members.len() > limits::MEMBERS_MAX {
         return Err(Rejection::invalid(format!("a cluster has 1 to {} members", limits::MEMBERS_MAX)));

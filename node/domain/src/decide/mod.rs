@@ -1,4 +1,4 @@
-//! What a request leads to: the one place where anything is allowed or refused.
+//! Turns a request into events or a rejection. All authorization decisions are made here.
 
 mod access;
 pub mod after_restore;
@@ -63,7 +63,7 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// What is known of a request besides the command. Time is an input, stamped by the leader.
+/// The inputs of a decision other than the state and the command. The leader supplies the time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Context {
     /// The leader's stamp for the first record.
@@ -72,9 +72,9 @@ pub struct Context {
     pub clock: ClockTime,
     /// The clock without recent forward jumps, for deletions by age.
     pub retention: ClockTime,
-    /// Keyed hash of the token shown.
+    /// The keyed hash of the presented token.
     pub credential: Option<TokenHash>,
-    /// Where the request came from, where that is known.
+    /// The client's address, if known.
     pub address: Option<IpAddr>,
     /// The caller's request id.
     pub request: RequestId,
@@ -92,7 +92,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// A request of which only the time is known, while the clock agrees with the log.
+    /// Creates a context that has only a time, with the clock equal to log time.
     #[must_use]
     pub fn at(stamp: Stamp) -> Context {
         let Times { clock, retention, .. } = Times::at(stamp);
@@ -114,7 +114,7 @@ impl Context {
         Times { log: self.stamp, clock: self.clock, retention: self.retention }
     }
 
-    /// Moves what a command says about its request into the context.
+    /// Unwraps `Command::Vault` and `Command::Attempt`, and moves their data into the context.
     pub(crate) fn unwrap_command(self, command: Command) -> (Context, Command) {
         let (context, command) = match command {
             Command::Vault { request, command } => (Context { vault: Some(request), ..self }, *command),
@@ -127,27 +127,27 @@ impl Context {
     }
 }
 
-/// What the caller is told when the records have committed. Listings are read from the view by the node that took the request.
+/// The result that the caller gets once the records have committed. The receiving node reads listings from its own view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CommandReply {
-    /// Done; nothing more to say.
+    /// Success, without data.
     Done,
     /// A version was added.
     Written {
         /// Its number.
         version: u64,
-        /// When it stops being valid.
+        /// When it expires.
         expires: Option<Stamp>,
     },
-    /// The versions that were changed, or that each item of a transaction is at.
+    /// The changed versions, or the resulting version of each item of a transaction.
     Versions(Vec<u64>),
-    /// What may be opened, item by item, in the order asked.
+    /// For each requested item, in order, the version that may be decrypted or a rejection.
     Readable(Vec<Result<Readable, Rejection>>),
-    /// What only requests about keys are answered with.
+    /// The reply to a key management request.
     Keys(Box<KeysReply>),
-    /// What only requests about identities are answered with.
+    /// The reply to an identity request.
     Identity(Box<IdentityReply>),
-    /// What only requests about alerts, promotions and rules for values are answered with.
+    /// The reply to a request about alerts, promotions or value rules.
     Guard(Box<GuardReply>),
 }
 
@@ -165,14 +165,14 @@ impl CommandReply {
 /// Decides one request on `state`, which it does not change.
 ///
 /// # Errors
-/// The refusal. The caller journals it (see [`refusal`]) before anybody is told.
+/// The rejection, which must be journaled (see [`refusal`]) before the client sees it.
 pub fn decide(state: &State, context: &Context, command: Command) -> Result<(Vec<Event>, CommandReply), Rejection> {
     let (context, command) = context.clone().unwrap_command(command);
     let token = authenticate(state, &context, &command);
     decide_as(state, &context, token.ok(), command)
 }
 
-/// As [`decide()`], for a caller who is known already: `token` is the one that counts, where one does.
+/// Like [`decide()`], after authentication: `token` is the caller's valid token, if any.
 pub(crate) fn decide_as(
     state: &State,
     context: &Context,
@@ -213,7 +213,7 @@ fn decide_new(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     Ok((events, reply))
 }
 
-/// Decides a command whose request id is new.
+/// Passes a command to its handler.
 fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     match command {
         Command::Put { environment, path, sealed, expect, about: metadata, patch } => {
@@ -286,7 +286,7 @@ fn log_in(state: &State, context: &Context, login: &LoginCommand) -> Result<(Vec
     }
 }
 
-/// What nodes and managers ask by themselves.
+/// Decides a command that the cluster itself has issued.
 fn decide_system_command(state: &State, context: &Context, system_command: &SystemCommand) -> DecideResult {
     match system_command {
         SystemCommand::Keys(system_command) => keys::system_command(state, context, system_command),
@@ -300,10 +300,10 @@ fn decide_system_command(state: &State, context: &Context, system_command: &Syst
     }
 }
 
-/// Whose token was shown. What goes with an answer needs no more than that the answer was earned.
+/// Returns the caller's token. A token that has just spent its last use is still accepted for wrapping the response to that use.
 ///
 /// # Errors
-/// When none was that counts.
+/// If no valid token was presented.
 pub(crate) fn authenticate<'a>(state: &'a State, context: &Context, command: &Command) -> Result<&'a Arc<Token>, Rejection> {
     let (credential, address, now) = (context.credential.as_ref(), context.address, context.stamp);
     match state.authenticate(credential, address, now) {
@@ -312,15 +312,16 @@ pub(crate) fn authenticate<'a>(state: &'a State, context: &Context, command: &Co
     }
 }
 
-/// Whether it is the second half of a request that has been counted: wrapping what the caller was given.
+/// Whether the command wraps the response to a request that has already consumed a token use.
 fn wraps_response(command: &Command) -> bool {
     matches!(command, Command::Identity(command) if matches!(**command, IdentityCommand::Wrap(_)))
 }
 
-/// Whether it counts as a use of the token it is asked with: what a node asks for its own sake does not.
+/// Whether the command consumes one of the token's uses. Commands that a node submits for its own purposes do not.
 pub(crate) fn is_token_use(command: &Command, rejection: Option<&Rejection>) -> bool {
     let is_retried = matches!(rejection, Some(Rejection::RulesMoved { .. }));
-    // A cache reopens its watch after reading another secret, which would halve the reads that a token is good for.
+    // Watching named paths is free: a client cache reopens its watch after each new read, which would otherwise cost two token
+    // uses per read.
     let is_free = areas::acl::is_authorization_check(command) || matches!(command, Command::WatchPaths { prefix: None, .. });
     let is_granted = rejection.is_none() && is_free;
     !is_retried && !is_granted && !wraps_response(command) && !matches!(command, Command::CatchUp)
@@ -344,7 +345,7 @@ pub fn refusal(command: &Command, rejection: &Rejection) -> Event {
     Event::Refused { operation, environment, subject, rejection: rejection.clone() }
 }
 
-/// One request at the desk: who asks, on which state, when.
+/// An authenticated request that is being decided: the state, the request's inputs and the caller's token.
 pub(crate) struct RequestContext<'a> {
     pub(crate) state: &'a State,
     pub(crate) context: &'a Context,
@@ -354,7 +355,7 @@ pub(crate) struct RequestContext<'a> {
 pub(crate) type DecideResult = Result<(Vec<Event>, CommandReply), Rejection>;
 
 impl RequestContext<'_> {
-    /// Who asks, from where, when.
+    /// The caller's token, address and time, for policy evaluation.
     pub(crate) fn access(&self) -> AccessContext<'_> {
         let Context { address, stamp: now, clock, .. } = *self.context;
         AccessContext { token: self.token, address, now, clock, vault: self.context.vault.as_deref() }
@@ -365,7 +366,7 @@ impl RequestContext<'_> {
         self.state.delegation(&self.access())
     }
 
-    /// Number of the record that the `at`-th event of this decision will be.
+    /// The record number that the event at `index` in this decision will get.
     pub(crate) fn seq(&self, index: usize) -> Revision {
         Revision(self.state.revision.0 + 1 + index as u64)
     }
@@ -376,10 +377,10 @@ impl RequestContext<'_> {
         environment: &EnvironmentName,
         path: SecretPath,
     ) -> Result<Permit<SecretPath>, Rejection> {
-        // A path is a counted reference: keeping it costs nothing.
+        // Paths are reference-counted, so the clone is cheap.
         let permit = self.state.authorize(&self.access(), capability, Some(environment), path.clone());
         let permit = permit.map_err(|rejection| self.classify_denial(environment, path.as_str(), rejection))?;
-        // After the rules, so that whoever may do nothing there is not told that it is sealed; root is no exception.
+        // Checked after authorization, so that unauthorized callers do not learn that it is sealed. It applies to root too.
         self.gate().check_unsealed(environment, path.as_str())?;
         self.check_vault_setting(capability, environment, path.as_str())?;
         Ok(permit)
@@ -389,12 +390,13 @@ impl RequestContext<'_> {
         self.state.authorize(&self.access(), capability, None, subject.to_owned())
     }
 
-    /// A denial in an environment that the caller has nothing to do with is told as what it is.
+    /// Turns a denial into a violation if the caller has permissions only in other environments.
     pub(crate) fn classify_denial(&self, environment: &EnvironmentName, subject: &str, rejection: Rejection) -> Rejection {
         guard::isolation::classify_denial(self.state, &self.access(), environment, subject, rejection)
     }
 
-    /// As `sharpened`, for a denial at the door: it says itself where it was, which need not be what the request is about.
+    /// Like `classify_denial`, for a rejection from the API layer. A denial names its own environment and subject, which may
+    /// differ from the request's.
     fn classify_api_denial(&self, environment: &str, subject: &str, rejection: Rejection) -> Rejection {
         let (name, path) = match &rejection {
             Rejection::Denied { environment, subject, .. } => (environment.clone(), subject.clone()),
@@ -407,7 +409,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// What does not fit a batch would take everything down that is decided beside it.
+/// Rejects a decision that is too large for a batch, because it would fail all other decisions in that batch.
 pub(crate) fn check_size((events, reply): (Vec<Event>, CommandReply)) -> Result<(Vec<Event>, CommandReply), Rejection> {
     let bytes = codec::encoded_bytes(&events);
     if bytes <= limits::DECISION_BYTES_MAX {

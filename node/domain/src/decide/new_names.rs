@@ -1,6 +1,6 @@
-//! Names that a decision would be the first to record. They stand in the journal for ever, and people paste tokens where a name belongs.
+//! Rejects new names that look like tokens. Users paste tokens by mistake, and a name stays in the journal forever.
 //!
-//! What exists already keeps its name, and goes on working.
+//! Existing objects keep their names and keep working.
 
 use crate::event::Event;
 use crate::guard::GuardEvent;
@@ -11,7 +11,7 @@ use crate::rejection::Rejection;
 use crate::rotation::{RotationEvent, Schedule};
 use crate::state::{Environment, State};
 
-/// Refuses a decision that gives something new a name in which a token stands. `state` is what it was decided on.
+/// Rejects events that create a name containing a token. `state` is the state before them.
 pub(super) fn check(state: &State, events: &[Event]) -> Result<(), Rejection> {
     if events.iter().any(|event| names_a_token(state, event)) {
         let why = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
@@ -20,7 +20,7 @@ pub(super) fn check(state: &State, events: &[Event]) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Whether something has a token in its name from this event on. Names of environments have no `_`, so none of them holds one.
+/// Whether this event introduces a name that contains a token. Environment names cannot, because they have no `_`.
 fn names_a_token(state: &State, event: &Event) -> bool {
     match event {
         Event::SecretVersionAdded { environment, path, .. } | Event::SecretRenamed { environment, to: path, .. } => {
@@ -67,13 +67,13 @@ fn identity_names_a_token(state: &State, event: &IdentityEvent) -> bool {
     }
 }
 
-/// Whether the path looks like a token, and no secret stands there.
+/// Whether the path looks like a token, and no secret exists there.
 fn is_pasted_path(state: &State, environment: &EnvironmentName, path: &SecretPath) -> bool {
     let is_known = || state.environments.get(environment).is_some_and(|env| env.secrets.contains_key(path));
     contains_token(path.as_str()) && !is_known()
 }
 
-/// Whether the name looks like a token, and nobody has it: neither by a login nor by a token that was made for him.
+/// Whether the name looks like a token, and no login or token has it yet.
 fn is_pasted_principal(state: &State, principal: &PrincipalName) -> bool {
     let has_token = || state.tokens().any(|token| token.principal == *principal);
     contains_token(principal.as_str()) && state.identity.login_source(principal).is_none() && !has_token()

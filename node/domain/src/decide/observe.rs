@@ -1,4 +1,4 @@
-//! Looking: what changes no state and is journalled all the same.
+//! Read-only requests, which change no state but are recorded in the journal.
 
 use super::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
@@ -13,7 +13,7 @@ use crate::rejection::Rejection;
 pub(super) const READ_NODES: &str = "read-nodes";
 
 impl RequestContext<'_> {
-    /// A listing, search or watch of what stands under `prefix`.
+    /// Decides a listing, search or watch of the paths under `prefix`.
     pub(super) fn list(&self, environment: EnvironmentName, prefix: String, operation: Operation) -> DecideResult {
         if prefix.len() > limits::PATH_BYTES_MAX {
             return Err(Rejection::invalid(format!("a prefix is at most {} bytes", limits::PATH_BYTES_MAX)));
@@ -25,7 +25,8 @@ impl RequestContext<'_> {
         Ok((vec![Event::Observed { operation, environment: Some(environment), subject: permit.subject }], CommandReply::Done))
     }
 
-    /// A watch of named secrets, which need not exist. Only the first is recorded, because a cache names them all again for each new one.
+    /// Decides a watch of named secrets, which need not exist. Only the first path is recorded, because a client cache resends
+    /// the whole list whenever it adds a secret.
     pub(super) fn watch_paths(&self, environment: EnvironmentName, paths: &[SecretPath], prefix: Option<String>) -> DecideResult {
         self.state.check_feature(FOLDERS_LEVEL, "watching named secrets")?;
         let Some(first) = paths.first().filter(|_| paths.len() <= limits::WATCH_PATHS_MAX) else {
@@ -41,7 +42,7 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Done))
     }
 
-    /// Reading the journal. It is no path that is asked about, so whoever may `audit` some paths may not ask.
+    /// Decides a journal query. It needs `audit` on the system; `audit` on some paths is not enough.
     pub(super) fn query_journal(&self, operation: Operation, subject: String) -> DecideResult {
         if !operation.is_journal_query() {
             return Err(Rejection::invalid(format!("{} is not a journal query", operation.word())));
@@ -54,8 +55,8 @@ impl RequestContext<'_> {
         Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))
     }
 
-    /// Who has read a secret. Whoever may `audit` its path may ask, so that a team can look after what is its own. That the environment is
-    /// sealed hides nothing: no value is shown.
+    /// Decides a query for a secret's readers. `audit` on its path is enough, so that teams can audit their own secrets. It
+    /// reveals no value, so it works in a sealed environment.
     pub(super) fn query_readers(&self, environment: EnvironmentName, path: SecretPath) -> DecideResult {
         let permit = self.state.authorize(&self.access(), Capability::Audit, Some(&environment), path.clone());
         let permit = permit.map_err(|rejection| self.classify_denial(&environment, path.as_str(), rejection))?;
@@ -67,14 +68,14 @@ impl RequestContext<'_> {
         ))
     }
 
-    /// Looking at the cluster, or changing its members: what changes is no part of this state.
+    /// Authorizes and records a cluster query or membership change. The change itself happens outside this state.
     pub(super) fn decide_cluster(&self, operation: Operation, node: u64) -> DecideResult {
         if !operation.is_cluster_request() {
             return Err(Rejection::invalid(format!("{} is not an operation of the cluster", operation.word())));
         }
         let subject = format!("node-{node}");
         let is_for_read_nodes = match operation {
-            // It names the leader.
+            // A read node needs the status to find the leader.
             Operation::ClusterStatus => true,
             Operation::ClusterAddLearner | Operation::ClusterRemove => READ_NODE_IDS.contains(&node),
             _ => false,
@@ -94,7 +95,7 @@ impl RequestContext<'_> {
         Ok((vec![Event::Observed { operation, environment: None, subject: permit.subject }], CommandReply::Done))
     }
 
-    /// Everybody with a token may have a node look again before it answers.
+    /// Any valid token may make a node catch up with the leader before it responds.
     pub(super) fn catch_up(&self) -> DecideResult {
         let event = Event::Observed { operation: Operation::CatchUp, environment: None, subject: String::new() };
         Ok((vec![event], CommandReply::Done))

@@ -1,7 +1,7 @@
-//! A new version inherits the age and the generator of its value.
+//! Determines the origin of a new version: if its value already exists, the version inherits that value's age and generator.
 //!
-//! Both are visible without `read`. So a value that a client sends is compared only with those that the caller may read: otherwise its
-//! due date would confirm a guess.
+//! Both are visible without `read`. So a value that a client sends is compared only with values that the caller may read:
+//! otherwise the inherited due date would confirm a guess.
 
 use super::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Cause;
@@ -35,7 +35,7 @@ impl RequestContext<'_> {
             Cause::Rollback { to } => inherit((environment, existing?, existing?.version(*to)?)),
             Cause::Copy { from, version } => inherit(self.source_at(environment, from, *version)?),
             Cause::Promotion(from) => inherit(self.source_at(&from.environment, &from.path, from.version)?),
-            // A restore from a snapshot states it.
+            // A restore from a snapshot supplies the origin itself.
             Cause::Transaction if new.origin().is_some() => new.origin()?.clone(),
             _ => inherit(own.or_else(|| self.source_by_credential(new))?),
         };
@@ -43,7 +43,7 @@ impl RequestContext<'_> {
             *created = own.and_then(|(.., old)| old.credential_created(credential)).unwrap_or(now).min(*created);
         }
         let rotation = self.state.rotation.environment(environment);
-        // Someone who has cancelled a rotation gets a new interval.
+        // After a cancelled rotation, writing the same value again restarts the rotation interval.
         let continued =
             own.filter(|(_, secret, old)| old.number == secret.newest && !rotation.cancelled.contains_key(&secret.id));
         origin.in_use_since = continued.map_or(now, |(.., old)| old.in_use_since()).max(*origin.created.iter().min()?);
@@ -78,7 +78,8 @@ impl RequestContext<'_> {
 }
 
 impl State {
-    /// What `new` inherits from a version in this state. Credentials that it does not have get the last possible time.
+    /// The origin that `new` inherits from `source`. Credentials that the source lacks get the maximum timestamp as their
+    /// creation time.
     #[must_use]
     pub fn origin_from(&self, source: Source<'_>, new: &Fingerprints) -> Origin {
         let (_, secret, version) = source;
@@ -105,7 +106,8 @@ impl State {
             return GeneratedFor::No;
         }
         let is_rotated = |version: &Version| version.created_by.as_str() == SYSTEM_PRINCIPAL;
-        // The stored generator names its latest version, and has moved there by rotations and by inheritance.
+        // The stored generator refers only to the latest generated version. Walk back from it through rotations and inherited
+        // values to find the earlier ones.
         let latest = rotation.generated.get(&secret.id).and_then(|(number, _)| secret.version(*number));
         let mut ancestors = std::iter::successors(latest, |later| match later.reuse.origin() {
             Some(origin) => {
@@ -120,7 +122,8 @@ impl State {
     }
 }
 
-/// A certificate that is renewed for the same key is a new value.
+/// Whether `new` has the value or a credential of `old`. For TLS secrets only the whole value is compared, because a certificate
+/// renewed for the same key is a new value.
 fn shares_credential(secret: &Secret, old: &Version, new: &Fingerprints) -> bool {
     old.reuse.is_same_value(new)
         || (secret.about.kind != SecretType::Tls && new.primary().iter().any(|credential| old.credentials().contains(credential)))

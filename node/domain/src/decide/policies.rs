@@ -1,9 +1,9 @@
-//! Policies and roles: who writes them, who gives them on, and what they would do.
+//! Writing, granting and testing policies and roles.
 //!
-//! Writing policies must not amount to writing one's own. Whoever does not hold root neither writes nor deletes a policy or role
-//! that his own token holds, one that it made or that made it, or any other in his hands (`two_people`); he puts root into no role;
-//! and a role is given on by a token that names it, whatever the role gives. It takes two.
-//! The exceptions, for approved requests and for callers who already have every capability, are in `areas/administration`.
+//! Permission to write policies must not allow self-escalation. A caller without root cannot write or delete a policy or role
+//! held by their own token, by its ancestors or descendants, or by another token they control (`two_person`). They cannot put
+//! root into a role, and can grant a role only if their token names it. Escalation therefore takes two people. The exceptions,
+//! for approved requests and for callers who already have every capability, are in `areas/administration`.
 
 use super::two_person::{logins, next_login};
 use super::{CommandReply, DecideResult, RequestContext};
@@ -22,7 +22,8 @@ use crate::token::Token;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The flags of `holdfast policy grant` that a refusal names: to add a policy, and to create a grantee or let someone use it.
+/// The `holdfast policy grant` flags that a denial suggests: `PROPOSE` to add a policy, and `DELEGATE` to create a grantee or
+/// give someone access to it.
 pub(super) const PROPOSE: &str = "--propose";
 pub(super) const DELEGATE: &str = "--delegate --propose";
 
@@ -53,7 +54,7 @@ impl RequestContext<'_> {
     }
 
     pub(super) fn read_policy(&self, name: &PolicyName) -> DecideResult {
-        // The holder of a policy may know what it says.
+        // A policy's holder may read it.
         if !self.holds_policy(name) {
             self.permit_system(Capability::Policies, name.as_str())?;
         }
@@ -113,7 +114,7 @@ impl RequestContext<'_> {
         Ok((vec![Event::RoleDeleted { name }], CommandReply::Done))
     }
 
-    /// What somebody may do. Whoever asks about himself needs no right: he would find out by trying.
+    /// Authorizes a policy test. Testing one's own access needs no permission, because trying would reveal the same.
     pub(super) fn test_policy(&self, request: &AccessRequest) -> DecideResult {
         if request.whom != TestedCaller::Oneself {
             self.permit_system(Capability::Policies, "")?;
@@ -130,7 +131,7 @@ impl RequestContext<'_> {
         Ok((vec![Event::Observed { operation: Operation::PolicyTest, environment, subject }], CommandReply::Done))
     }
 
-    /// What a policy would change: a look at policies, and at the journal.
+    /// Authorizes a simulation of a policy change, which reads both policies and the journal.
     pub(super) fn simulate_policy(&self, name: &PolicyName, rules: &[Rule]) -> DecideResult {
         self.permit_system(Capability::Policies, name.as_str())?;
         self.permit_system(Capability::Audit, "")?;
@@ -138,10 +139,10 @@ impl RequestContext<'_> {
         Ok(observed(Operation::PolicySimulate, name.to_string()))
     }
 
-    /// Whoever gives policies and roles on gives no more than he holds himself, and does not learn which there are.
+    /// Checks that the caller may grant these policies and roles. A denial does not reveal which ones exist.
     ///
     /// # Errors
-    /// When he does not hold one, when one is not there, or when there are none or too many.
+    /// If the caller may not grant one, one does not exist, a deny rule would be dropped, or there are none or too many.
     pub(crate) fn check_grants(&self, policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
         self.check_grants_to(None, policies, roles, PROPOSE)
     }
@@ -162,7 +163,7 @@ impl RequestContext<'_> {
             self.state.role(name).is_some_and(|role| role.policies.iter().any(|policy| policy.as_str() == ROOT))
         };
         for role in roles {
-            // By name: what a role gives today is no right to what it will give tomorrow.
+            // The caller must hold the role itself, not only its policies, because those can change.
             let may_grant = self.holds_root()
                 || self.token.roles.contains(role)
                 || (self.state.is_unrestricted(self.token) && !grants_root(role));
@@ -212,8 +213,8 @@ impl RequestContext<'_> {
         }
     }
 
-    /// The policies that entities give to people whom others vouch for: one set for each person. Refuses a caller who lacks any of these policies.
-    /// Whoever decides whom a role lets in can log in as any of these people.
+    /// Returns the entity policies of users who log in through an issuer or CA, one set for each, and fails unless the caller may
+    /// grant them all. A caller who controls a login role can log in as any of these users.
     pub(super) fn check_federated_policies(&self, role: Option<&Grantee>) -> Result<BTreeSet<BTreeSet<PolicyName>>, Rejection> {
         let granted = self.state.areas.entities.external_policy_sets();
         let all: BTreeSet<PolicyName> = granted.iter().flatten().cloned().collect();
@@ -221,10 +222,11 @@ impl RequestContext<'_> {
         Ok(granted)
     }
 
-    /// Refuses to give rights without their denials. If a policy denies the caller some of what he gives, he has to give that policy, too.
+    /// Rejects granting permissions without their deny rules: a policy that denies the caller part of the grant must be granted
+    /// too.
     ///
-    /// People who get these rights may have more policies by their entities: `besides` has one set for each person. A denial in one of these sets
-    /// binds that person only.
+    /// `entity_policies` has each grantee's additional entity policies. A deny rule in one of these sets applies only to that
+    /// grantee.
     pub(super) fn check_denials_kept(
         &self,
         policies: &[PolicyName],
@@ -245,14 +247,15 @@ impl RequestContext<'_> {
             let (vault, native): (Vec<_>, Vec<_>) =
                 granted.iter().copied().chain(more).partition(|policy| policy.native().is_none());
             let allowed: Vec<_> = native.iter().flat_map(|policy| policy.native_rules()).filter(|rule| !rule.deny).collect();
-            // Beyond what is worth comparing, all that denies has to go along.
+            // Past the comparison limit, every deny rule is assumed to overlap.
             let rules_overlap = held.native_rules().iter().filter(|rule| rule.deny).any(|denial| {
                 allowed.iter().any(|rule| {
                     compared += 1;
                     compared > limits::DENIALS_COMPARED_MAX || rule.may_overlap(denial)
                 })
             });
-            // Rules of the two kinds cannot be compared. Among Vault policies, Vault lets a caller leave out a deny rule.
+            // Native and Vault rules cannot be compared, so they are assumed to overlap. If only Vault policies are involved, a
+            // Vault API request may omit a deny rule, as in Vault.
             let overlaps = match held.native().is_none() {
                 true => !allowed.is_empty() || (!vault.is_empty() && self.delegation().is_none()),
                 false => rules_overlap || !vault.is_empty(),
@@ -269,10 +272,11 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// Whoever takes policies from somebody takes none that denies something and that he could not change: it may be what binds him.
+    /// Checks that the caller may remove these policies from their holders. Removing a deny rule could lift the caller's own
+    /// restriction.
     ///
     /// # Errors
-    /// When there is such a policy among these.
+    /// If one has deny rules, and the caller could not change it.
     pub(crate) fn check_policy_removal(&self, policies: &BTreeSet<PolicyName>) -> Result<(), Rejection> {
         let mut denying = policies.iter().filter(|name| self.state.has_denials(name));
         denying.try_for_each(|name| self.check_changeable(name)).map_err(|mut rejection| {
@@ -297,17 +301,17 @@ impl RequestContext<'_> {
         }
     }
 
-    /// Whether the token may everything.
+    /// Whether the caller has the root policy.
     pub(crate) fn holds_root(&self) -> bool {
         self.state.has_root(self.token)
     }
 
-    /// Whether the token names the policy, or a role that gives it.
+    /// Whether the caller has the policy directly, or through a role or entity.
     pub(crate) fn holds_policy(&self, name: &PolicyName) -> bool {
         self.state.has_policy(self.token, name)
     }
 
-    /// Refuses a change of a policy that the caller holds, by this token or by another way that is open to him.
+    /// Rejects a change of a policy that the caller holds, through this token or another token or login that they control.
     pub(super) fn check_changeable(&self, name: &PolicyName) -> Result<(), Rejection> {
         check_not_root(name)?;
         // In Vault, a caller may write a policy that their own token has.
@@ -328,8 +332,9 @@ impl RequestContext<'_> {
         self.check_not_in_logins("policy", name.as_str(), is_granted_by, entities.iter().cloned())
     }
 
-    /// Nobody changes what counts for himself, nor for a token that he has in hand another way: one that made his, one that his made,
-    /// or one in the name of whoever made his, or logs in for it. Looks at all live tokens: policies are written seldom.
+    /// Rejects a change of a policy or role held by the caller's token or a related one: an ancestor, a descendant, or a token of
+    /// a principal who controls, or is controlled by, the caller. Scans all live tokens, which is acceptable because policy
+    /// writes are rare.
     fn check_not_held(&self, what: &str, name: &str, holds: impl Fn(&Token) -> bool) -> Result<(), Rejection> {
         if self.holds_root() {
             return Ok(());
@@ -346,7 +351,7 @@ impl RequestContext<'_> {
         }
         let own = self.token;
         let (controllers, is_indirect) = (self.state.controllers(own), self.state.has_indirect_login(own));
-        // Many tokens are of few names.
+        // Cached by name, because many tokens share few principals.
         let controlled = RefCell::new(BTreeMap::new());
         let is_controlled = |token: &Token| {
             let mut cache = controlled.borrow_mut();
@@ -377,7 +382,7 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// Nor what his next login would give him, by itself or by an entity: `by_entity` are all that one gives it to.
+    /// Like `check_not_held`, for what a future login would grant. `by_entity` lists the principals who get it through an entity.
     fn check_not_in_logins(
         &self,
         what: &str,
@@ -391,7 +396,7 @@ impl RequestContext<'_> {
         let own = &self.token.principal;
         let controllers = self.state.controllers(self.token);
         let identity = &self.state.identity;
-        // `logins` are users and machines. `hands` also has the names of people whom an issuer or a certificate role lets in.
+        // `logins` covers users and machines. `controllers` also has principals of issuers and certificate roles.
         let by_own = controllers.iter().any(|who| next_login(identity, who).is_some_and(&is_granted_by));
         let grantees = logins(identity).filter(|(_, grants)| is_granted_by(grants)).map(|(who, _)| who);
         let is_related = |who: &PrincipalName| {

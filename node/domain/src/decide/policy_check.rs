@@ -1,4 +1,4 @@
-//! Questions about rights: would a request be allowed? Nothing is done.
+//! Evaluates whether a request would be allowed, without executing it.
 
 use super::{Context, RequestContext};
 use crate::ids::{ClockTime, PolicyName, PrincipalName, RoleName, Stamp};
@@ -11,18 +11,18 @@ use crate::token::{Token, synthetic_token};
 use std::sync::Arc;
 
 impl AccessRequest {
-    /// The answer, by the rules in `state`. `own` is the token of the caller.
+    /// Evaluates the request for each token that it selects. `own` is the caller's token.
     ///
     /// # Errors
-    /// When there is nobody to ask it about.
+    /// If a named token, policy or role does not exist, or the principal has no active token.
     pub fn evaluate(&self, state: &State, own: &Token) -> Result<Vec<(Token, Explanation)>, Rejection> {
         self.evaluate_during(state, own, None, state.stamp().as_clock_time())
     }
 
-    /// As `answer`. A question about the caller is answered for the request to the Vault API that it is part of.
+    /// Like `evaluate`. A test of the caller's own access is evaluated in the context of the Vault API `request`.
     ///
     /// # Errors
-    /// When there is nobody to ask it about.
+    /// As for `evaluate`.
     pub fn evaluate_during(
         &self,
         state: &State,
@@ -71,15 +71,15 @@ impl AccessRequest {
 }
 
 impl State {
-    /// Whether the holder of this token could change the policy, if he may change policies at all. Nobody changes a policy that he holds himself, by
-    /// this token or by another way that is open to him.
+    /// Whether this token could change the policy, assuming it has the `policies` capability. A caller cannot normally change a
+    /// policy that they hold through any token or login.
     #[must_use]
     pub fn could_change(&self, token: &Arc<Token>, policy: &PolicyName) -> bool {
         let context = Context::at(self.stamp());
         RequestContext { state: self, context: &context, token }.check_changeable(policy).is_ok()
     }
 
-    /// As `could_change`, for somebody who logs in under this name.
+    /// Like `could_change`, for a login of this principal.
     #[must_use]
     pub fn could_change_as(&self, who: &PrincipalName, policy: &PolicyName) -> bool {
         let token = synthetic_token(Vec::new(), Vec::new(), self.stamp());

@@ -1,4 +1,4 @@
-//! Limits that several people or teams share. Each gives a holder a share, so that one of them cannot use up the room of all.
+//! Limits that several people or teams share. Each holder gets a share, so that none can exhaust the whole limit.
 
 use crate::areas::protection::{CANARIES_MAX, SILENCES_MAX};
 use crate::areas::scan::CONSENTS_MAX;
@@ -65,7 +65,8 @@ impl Quota {
         Quota { what, total, share, unreserved: 0, advice }
     }
 
-    /// For things of which one holder may rightly have most. The last fifth is reserved for holders with less than 2 % of the total.
+    /// A quota of which one holder may legitimately use most. The last fifth is reserved for holders with less than 2 % of the
+    /// total.
     const fn with_reserve(what: &'static str, total: usize, advice: &'static str) -> Quota {
         Quota { what, total, share: total / 50, unreserved: limits::unreserved(total), advice }
     }

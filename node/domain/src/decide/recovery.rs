@@ -1,4 +1,4 @@
-//! What a request about snapshots leads to.
+//! Decides backup and recovery commands: snapshots, restores, drills and failback branches.
 
 use super::observe::READ_NODES;
 use super::{CommandReply, Context, DecideResult, RequestContext};
@@ -14,7 +14,8 @@ use crate::state::State;
 impl RequestContext<'_> {
     pub(crate) fn decide_recovery(&self, command: RecoveryCommand) -> DecideResult {
         let (_, _, subject) = command.describe();
-        // The caller chooses the subject, and the permission of read nodes must not cover a directory of that name.
+        // The subject is a backup location that the caller chooses. A directory named `read-nodes` must not be authorized by the
+        // permission meant for read nodes.
         if subject == READ_NODES {
             self.permit_system(Capability::Cluster, "")?;
         }
@@ -38,7 +39,8 @@ impl RequestContext<'_> {
         self.observe_system(Capability::Cluster, operation, subject)
     }
 
-    /// Whoever restores is shown what differs, as far as he may list or write it; what comes back he must be able to write besides.
+    /// Authorizes a restore. The caller sees the differences for secrets that they may list or write, and also needs permission
+    /// to write each restored value.
     fn restore_in_place(&self, environment: EnvironmentName, subject: String) -> DecideResult {
         check_text(&subject)?;
         let permit = self.permit_system(Capability::Cluster, &subject)?;
@@ -77,7 +79,7 @@ fn check_text(text: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// What the cluster asks of itself: what became of a snapshot.
+/// Records what nodes report about snapshots and retained branches.
 pub(crate) fn system_command(state: &State, _context: &Context, command: &RecoverySystemCommand) -> DecideResult {
     let cut = |text: &str| limits::truncate(text.to_owned(), limits::TEXT_BYTES_MAX);
     let event = match command {

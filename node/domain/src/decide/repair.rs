@@ -1,4 +1,4 @@
-//! What a node's report about its repairs leads to.
+//! Records the reports of nodes about self-repair and state checks.
 
 use super::{CommandReply, DecideResult};
 use crate::event::Event;
@@ -6,7 +6,7 @@ use crate::rejection::Rejection;
 use crate::repair::{RepairEvent, RepairSystemCommand};
 use crate::state::State;
 
-/// What a node says of itself is taken as it is; what it says of the past of the state must lie in the past.
+/// Trusts a node's report, but rejects a state check for a revision that does not exist yet.
 pub(crate) fn system_command(state: &State, command: &RepairSystemCommand) -> DecideResult {
     let event = match command {
         RepairSystemCommand::Report { node, part, step } => {

@@ -1,4 +1,4 @@
-//! What a write takes besides `update`: changing what is said of a secret, and pushing out versions of others.
+//! Permissions that a write needs besides `update`: to change metadata, and to prune versions.
 
 use super::RequestContext;
 use crate::folder::Folder;
@@ -12,7 +12,8 @@ use crate::secret::{MetadataPatch, Secret, SecretMetadata, VersionState};
 use crate::token::Token;
 
 impl RequestContext<'_> {
-    /// What a write changes of what is said of a secret that stands: it takes `metadata`. What was said before is no change.
+    /// Requires `metadata` if a write changes an existing secret's metadata. Returns the change, which is empty if nothing
+    /// differs.
     pub(super) fn permit_metadata_change(
         &self,
         environment: &EnvironmentName,
@@ -46,7 +47,7 @@ impl RequestContext<'_> {
         permit.map(drop).map_err(|rejection| rejection.with_detail("; you can still write the value alone"))
     }
 
-    /// That the caller may have fewer versions kept, where some would go for it; `added` is how many come.
+    /// Requires `destroy` if a lower version limit would prune versions. `added` is the number of versions being written.
     pub(super) fn permit_retention(
         &self,
         environment: &EnvironmentName,
@@ -54,7 +55,7 @@ impl RequestContext<'_> {
         after: &SecretMetadata,
         added: u64,
     ) -> Result<(), Rejection> {
-        // Versions go by their numbers, whatever has become of those between.
+        // Pruning goes by version number, whatever the state of the versions in between.
         let (newest, floor) = (secret.newest + added, secret.retention_floor(secret.newest + added));
         let oldest = secret.versions.iter().find(|version| version.state != VersionState::Destroyed && version.number >= floor);
         let needed = oldest.map_or(0, |oldest| newest + 1 - oldest.number);
@@ -66,8 +67,8 @@ impl RequestContext<'_> {
         self.permit(Capability::Destroy, environment, secret.path.clone()).map(drop).map_err(with_hint)
     }
 
-    /// That the caller may have fewer versions kept in a whole mount of Vault, where `path` holds its settings. The next write of each secret
-    /// there drops them. `after` is `None` where the settings go.
+    /// Requires `destroy` on a whole Vault mount to lower its version limit, because each secret's next write would prune
+    /// versions. `path` holds the mount's settings, and `after` is `None` if they are being deleted.
     pub(super) fn permit_mount_retention(
         &self,
         environment: &EnvironmentName,
@@ -78,7 +79,7 @@ impl RequestContext<'_> {
         let settings = self.state.environment(environment)?.secrets.get(path).filter(|settings| settings.live().is_some());
         let (before, after) =
             (settings.map_or(0, |settings| settings.about.mount_versions()), after.map_or(0, SecretMetadata::mount_versions));
-        // Where the mount says nothing, a secret keeps the usual number, or fewer if it says so itself.
+        // Without a mount limit, a secret keeps the default number of versions, or fewer by its own setting.
         let needed = if before == 0 { limits::VERSIONS_DEFAULT } else { before };
         if after == before || after >= needed || !self.has_values(&mount_env, &folder) {
             return Ok(());
@@ -87,7 +88,7 @@ impl RequestContext<'_> {
         permit.map(drop).map_err(|rejection| rejection.with_detail(&format!("; keep at least {needed} versions")))
     }
 
-    /// Whether values stand in a folder, or were moved out of it and may come back.
+    /// Whether a folder contains values, or had secrets that were moved out and may be moved back.
     pub(super) fn has_values(&self, environment: &EnvironmentName, folder: &str) -> bool {
         let (Ok(env), Ok(folder)) = (self.state.environment(environment), Folder::parse(folder)) else { return false };
         let mut versions = env.under(&folder, "").flat_map(|secret| &secret.versions);
@@ -95,8 +96,8 @@ impl RequestContext<'_> {
             || env.vacated.keys().any(|path| path.as_str().starts_with(folder.as_str()))
     }
 
-    /// Refuses a move after which the caller could destroy a secret more easily than now. The tokens of his that made this one count, too: it
-    /// may have been made to have fewer rights.
+    /// Rejects a move that would make it easier for the caller to destroy the secret. Ancestor tokens of the same principal are
+    /// checked too, because this token may have been restricted on purpose.
     pub(super) fn check_move_protection(
         &self,
         environment: &EnvironmentName,
@@ -106,7 +107,8 @@ impl RequestContext<'_> {
         let parent = |token: &&Token| self.state.token_by_accessor(token.terms.parent.as_ref()?);
         let own = std::iter::successors(Some(&**self.token), parent).filter(|token| token.principal == self.token.principal);
         for token in own {
-            // Rules of Vault policies are not compared, so their holder must be allowed to destroy it where it is.
+            // The rules of Vault policies cannot be compared between paths. So if their holder could destroy the secret at `to`,
+            // they need `destroy` at `from` too.
             let access = AccessContext { token, ..self.access() };
             let by_acl = self.state.has_acl(token)
                 && self.state.evaluate(&access, Capability::Destroy, Some(environment), to.as_str()).is_allowed();
@@ -121,8 +123,8 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// The oldest version that stays when version `newest` comes at `now` and so many are kept. Whoever may not destroy pushes out none
-    /// that was in use lately, nor the last one of somebody else, however often he writes.
+    /// The oldest version to retain when version `newest` is written and `kept` versions are retained. However often they write,
+    /// a caller without `destroy` prunes neither a recently used version nor, while it is recent, the last one by another writer.
     pub(super) fn oldest_kept(
         &self,
         environment: &EnvironmentName,

@@ -1,7 +1,8 @@
-//! Answers a request whose id was seen before, and chooses which answers are final.
+//! Idempotent retries: replies to a request whose id was seen before.
 //!
-//! An applied change leaves a receipt under its request id. A change that is refused, or has nothing to do, leaves a final answer under its
-//! id, message and token together. So the id stays usable with a corrected message or after a new login.
+//! An applied change stores a *receipt*: its result, keyed by request id. A change that is rejected or has nothing to do stores a
+//! *final answer*, so that a retry cannot apply it later. That is keyed by request id, content and token together, so the id
+//! stays usable with corrected content or after a new login.
 
 use super::{CommandReply, Context, DecideResult, RequestContext, areas, decide_new, describe_briefly};
 use crate::batch::leaves_receipt;
@@ -17,7 +18,7 @@ use crate::state::{FinalAnswer, Receipt, State};
 /// From this feature level on, a receipt's fingerprint includes the token.
 const TOKEN_FINGERPRINT_LEVEL: u32 = 2;
 
-/// Whether a refusal ends its request. After the others, clients are told to send the same request again.
+/// Whether a rejection is final. After the others, clients may send the same request again.
 fn is_final(rejection: &Rejection) -> bool {
     match rejection {
         Rejection::Denied { .. }
@@ -90,7 +91,7 @@ impl Context {
 }
 
 impl RequestContext<'_> {
-    /// Refuses a repeated request if the caller may not see any more what it changed: the answer shows how that is now.
+    /// Rejects a retry if the caller may no longer see the changed object, because the reply shows its current state.
     fn check_still_visible(&self, command: &Command, operation: Operation, subject: &str) -> Result<(), Rejection> {
         if let Some(capability) = operation.capability().filter(|_| operation.returns_current_state()) {
             self.permit_system(capability, subject)?;
@@ -127,7 +128,8 @@ impl RequestContext<'_> {
         self.replay(receipt.index, &Vec::from(receipt.versions.clone()), command)
     }
 
-    /// Answers a request that changed nothing at first. A success is decided again, because its answer is not stored, but is never applied.
+    /// Replies to a retry of a request that changed nothing the first time. A rejection is repeated. A success is decided again,
+    /// because its reply is not stored, but any change that it would now make is discarded.
     pub(super) fn replay_final(&self, first: &FinalAnswer, command: Command) -> DecideResult {
         if let Some(refusal) = &first.refusal {
             return Err(refusal.clone());
@@ -136,7 +138,8 @@ impl RequestContext<'_> {
         if leaves_receipt(&events) { self.replay(first.index, &[], &command) } else { Ok((events, reply)) }
     }
 
-    /// A read has no fingerprint. It is decided again, even if it is part of a change.
+    /// The stored final answer to this request, if any. Reads have no fingerprint and are always decided again, even as part of a
+    /// change.
     pub(super) fn final_answer(&self) -> Option<&FinalAnswer> {
         let key = self.context.answer_key().filter(|_| self.context.fingerprint != 0)?;
         self.state.final_answers.find(key, self.context.stamp)

@@ -1,4 +1,4 @@
-//! Secrets: reading, writing, hiding, destroying.
+//! Decides commands on secrets: read, write, roll back, copy, move, delete and destroy.
 
 use super::areas::protection::ReadBudget;
 use super::guard::Incoming;
@@ -56,8 +56,8 @@ impl RequestContext<'_> {
         Ok((read.into_iter().chain(added).collect(), reply))
     }
 
-    /// Writing over a secret needs `update`; anything else needs `create`. Whoever may do neither is not told which it was: his
-    /// refusal is the same whether something stands there or not.
+    /// Requires `update` to overwrite a secret, and `create` otherwise. A caller with neither gets the same error whether or not
+    /// the secret exists.
     pub(super) fn permit_write(&self, environment: &EnvironmentName, path: SecretPath) -> Result<Permit<SecretPath>, Rejection> {
         let exists = self.state.environments.get(environment).is_some_and(|env| env.secrets.contains_key(&path));
         let permit = |capability| self.permit(capability, environment, path.clone());
@@ -75,7 +75,7 @@ impl RequestContext<'_> {
         }
     }
 
-    /// The event that adds the next version of a secret.
+    /// Validates a new version, and returns the event that adds it.
     pub(crate) fn add_version(&self, new: NewVersion<'_>) -> DecideResult {
         let NewVersion { environment, path, existing, mut sealed, metadata, cause, event_index } = new;
         let env = self.state.environment(&environment)?;
@@ -165,7 +165,7 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Readable(results)))
     }
 
-    /// Adds what goes along with reads that a schedule waits for.
+    /// Adds a `FirstRead` event for each read that a rotation schedule is waiting for.
     fn record_first_reads(&self, events: &mut Vec<Event>) {
         let first = |event: &Event| {
             let Event::SecretRead { environment, path, secret, version } = event else { return None };
@@ -189,7 +189,7 @@ impl RequestContext<'_> {
         let admitted = self.gate().admit(&environment, &path)?;
         let secret = admitted.secret;
         let version = secret.readable(version)?;
-        // A value whose successor is late goes on: that it is late is no fault of its readers.
+        // An expired value stays readable while its rotation is overdue, so that readers do not suffer for the delay.
         if let Err(expired) = check_not_expired(secret, version, self.context.stamp)
             && !self.state.awaits_successor(&environment, secret, version.number)
         {
@@ -279,7 +279,7 @@ impl RequestContext<'_> {
         let existing = env.secrets.get(&to);
         check_expectation(&to, existing, Some(expect.unwrap_or(Expectation::Absent)))?;
         let metadata = MetadataPatch::from_metadata(&source.about);
-        // A copy is a read of its source, and stands in the journal as one.
+        // A copy is recorded as a read of its source.
         let read = self.gate().admit(&environment, &from)?.record(newest.number);
         let cause = Cause::Copy { from, version: newest.number };
         let (mut events, reply) =
@@ -296,7 +296,7 @@ impl RequestContext<'_> {
         value_check: Option<&StoredValueCheck>,
     ) -> DecideResult {
         let from = self.permit(Capability::Delete, &environment, from)?.subject;
-        // Whoever could move without reading would read what he moves, where he may.
+        // Without `read`, a caller could move the secret to a path that they may read.
         let from = self.permit(Capability::Read, &environment, from)?.subject;
         let to = self.permit(Capability::Create, &environment, to)?.subject;
         [&from, &to].into_iter().try_for_each(|path| self.check_setting_transfer(&environment, path))?;
@@ -349,7 +349,8 @@ impl RequestContext<'_> {
     }
 }
 
-/// Numbers at a path never go back: who expects v3 there, or approved it, must not meet the v3 of another secret.
+/// Version numbers at a path never decrease, so that a conditional write or approval for v3 cannot match the v3 of another
+/// secret.
 fn check_move_target(env: &Environment, secret: &Secret, to: &SecretPath) -> Result<(), Rejection> {
     let before = env.tombstones_at(to).find(|former| former.secret != secret.id && former.newest >= secret.newest);
     if let Some(former) = before {
@@ -377,7 +378,7 @@ pub(crate) struct NewVersion<'a> {
     pub(crate) sealed: Sealed,
     pub(crate) metadata: MetadataPatch,
     pub(crate) cause: Cause,
-    /// Which event of the decision it will be.
+    /// The index of its event within the decision.
     pub(crate) event_index: usize,
 }
 
@@ -402,7 +403,8 @@ pub(super) fn check_expectation(
     if met { Ok(()) } else { Err(Rejection::conflict(path, newest, expected)) }
 }
 
-/// Any version of the key that the environment still has will do: the newest is drawn at one node and known at others later.
+/// Validates an encrypted value. Any key version that the environment still has is accepted, because nodes learn of a new one
+/// with a delay.
 pub(super) fn check_sealed(sealed: &Sealed, keys: &[(u32, bytes::Bytes)]) -> Result<(), Rejection> {
     if sealed.seal.size_bytes as usize > limits::VALUE_BYTES_MAX || sealed.payload_bytes() > limits::SEALED_BYTES_MAX {
         return Err(Rejection::Limit(format!("a value can be at most {} bytes", limits::VALUE_BYTES_MAX)));
@@ -416,8 +418,8 @@ pub(super) fn check_sealed(sealed: &Sealed, keys: &[(u32, bytes::Bytes)]) -> Res
     Ok(())
 }
 
-/// The door fetched sealed bytes from its own state: they must still be the version that is meant. The id tells: bytes sealed under one
-/// id open to one value, whichever version of the key wraps their data key by now.
+/// Checks that ciphertext which the API layer read from its local state is still the intended version. The value id identifies
+/// the plaintext, even after its data key was rewrapped.
 fn check_same_value(path: &SecretPath, version: &Version, sealed: &Sealed) -> Result<(), Rejection> {
     let (stored, given) = (&version.seal, &sealed.seal);
     if (stored.value_id, stored.size_bytes, stored.structured) == (given.value_id, given.size_bytes, given.structured) {

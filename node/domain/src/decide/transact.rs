@@ -93,7 +93,7 @@ impl RequestContext<'_> {
                 Ok((vec![event], CommandReply::Versions(versions)))
             }
             TransactChange::Check => {
-                // A check is a look, and a look is journalled.
+                // A check reads state, so it is recorded in the journal.
                 let versions = vec![existing.map_or(0, |secret| secret.newest)];
                 let (operation, subject) = (Operation::SecretTransact, path.to_string());
                 Ok((

@@ -12,7 +12,8 @@ use crate::rejection::Rejection;
 use crate::state::State;
 
 impl RequestContext<'_> {
-    /// Each is decided on the result of those before it, and has the records that it would have alone.
+    /// Decides a batch of moves and copies. Each command sees the result of the previous ones, and produces the same records as
+    /// it would alone.
     pub(super) fn transfer(&self, commands: Vec<Command>) -> DecideResult {
         self.state.check_feature(FOLDERS_LEVEL, "moving or copying a folder")?;
         if commands.is_empty() || commands.len() > limits::TRANSFER_BATCH_MAX {

@@ -1,7 +1,8 @@
-//! The rule of two people: who is behind a token, and who counts as another person.
+//! The two-person rule: who controls a token, and which principals are different people.
 //!
-//! A token is in the hands of everybody who led to it. Whoever made it can make another, and whoever made the user or machine that logged in
-//! for it can log in as that. Two people are two only if neither is behind the token of the other. Logins of one entity are one person.
+//! A token is controlled by everyone in its creator chain: its creator can create another, and the creator of its user or machine
+//! can log in as that. Two principals are two people only if neither controls the other's token. Logins of one entity are one
+//! person.
 
 mod person;
 mod provider;
@@ -21,14 +22,15 @@ use crate::token::{Login, Token};
 use std::collections::BTreeSet;
 
 impl RequestContext<'_> {
-    /// Everybody who led to the caller's token, without the caller.
+    /// The creator chain of the caller's token and the authors of provider changes behind it, excluding the caller.
     pub(crate) fn token_creators(&self) -> Vec<PrincipalName> {
         let mut creators = self.state.creator_chain(self.token);
         creators.extend(self.state.provider_authors(self.token).into_iter().cloned());
         creators.into_iter().filter(|creator| *creator != self.token.principal).collect()
     }
 
-    /// How to separate two users of whom one has invited or reset the other. Empty for other ties.
+    /// Returns advice on how to confirm that the caller and the requester are two people, if one invited the other or reset their
+    /// credentials. Empty if they are linked in another way.
     fn how_to_confirm(&self, requester: &PrincipalName, requested_at: Stamp) -> String {
         let (state, own) = (self.state, &self.token.principal);
         let depends = |(user, on): &(&PrincipalName, &PrincipalName)| {
@@ -46,7 +48,8 @@ impl RequestContext<'_> {
         })
     }
 
-    /// Why the caller cannot approve `what` as a further person. `makers` led to the token with which `asked_by` requested it at `asked`.
+    /// Why the caller is not an independent approver of `what`. `chain` has the creators of the token with which `requested_by`
+    /// requested it.
     pub(crate) fn why_not_independent(
         &self,
         what: &str,
@@ -89,7 +92,7 @@ impl RequestContext<'_> {
     /// Why the caller controls the token that requested `what`, or the requester controls the caller's.
     fn why_requester(&self, what: &str, requested_by: &PrincipalName, creators: &[PrincipalName]) -> Option<String> {
         let who = &self.token.principal;
-        // Whoever asked may have made the caller's token, in another name.
+        // The requester may have created the caller's token under another name.
         let is_requester = who == requested_by || self.state.areas.entities.all_logins_of(who).contains(requested_by);
         if !is_requester && self.state.controllers(self.token).contains(requested_by) {
             let (requested_by, who) = (self.state.label(requested_by), self.state.label(who));
@@ -116,7 +119,7 @@ impl RequestContext<'_> {
 }
 
 impl State {
-    /// Everybody who led to a token, under all names by which these people log in.
+    /// Everyone in a token's creator chain, under all their login names.
     pub(crate) fn controllers(&self, token: &Token) -> BTreeSet<PrincipalName> {
         self.with_all_logins(&self.creator_chain(token))
     }
@@ -134,17 +137,18 @@ impl State {
             && !(self.has_root(login) || self.is_unrestricted(login))
     }
 
-    /// As `hands`, of whoever will log in under this name.
+    /// Like `controllers`, for a future login of this principal.
     pub(crate) fn login_controllers(&self, principal: &PrincipalName) -> BTreeSet<PrincipalName> {
         self.with_all_logins(&self.with_creators(vec![principal]))
     }
 
-    /// Everybody who led to a token: all who are named on it and on the tokens before it, and who made the users and machines of these names.
+    /// The principals named on a token and its ancestors and, transitively, the creators of those users and machines.
     pub(crate) fn creator_chain(&self, token: &Token) -> BTreeSet<PrincipalName> {
         self.with_creators(self.lineage_principals(token))
     }
 
-    /// These people under all names by which they log in. Whoever made their other logins is left out: he did not lead to this token.
+    /// Expands principals to all logins of their entities. The creators of those other logins are not added: they do not control
+    /// this token.
     fn with_all_logins(&self, people: &BTreeSet<PrincipalName>) -> BTreeSet<PrincipalName> {
         people.iter().flat_map(|name| self.areas.entities.all_logins_of(name)).collect()
     }
@@ -159,34 +163,34 @@ impl State {
         found
     }
 
-    /// Whether the state does not tell which person logged in for a token. A certificate role or an issuer vouched for him, or he had a
-    /// secret id, which is forgotten once it ends. Then it may have been anybody who may say who logs in.
+    /// Whether the token derives from a certificate, issuer or machine login, so that the state cannot tell which person is
+    /// behind it (expired secret ids are forgotten). It may be anyone who manages logins.
     pub(crate) fn has_indirect_login(&self, token: &Token) -> bool {
         let by_login = |token: &Token| matches!(token.login, Login::Certificate | Login::Jwt | Login::Machine);
         self.lineage(token).any(by_login) || self.creator_chain(token).iter().any(is_indirect_principal)
     }
 
-    /// Whether the token names the policy root, or a role that gives it.
+    /// Whether the token has the root policy, directly or through a role.
     #[must_use]
     pub fn has_root(&self, token: &Token) -> bool {
-        // No entity gives it.
+        // Entities cannot have root.
         PolicyName::parse(ROOT).is_ok_and(|root| self.names_policy(token, &root))
     }
 
-    /// Whether the token names the policy, or a role that gives it, or its entity has it.
+    /// Whether the token has the policy directly, or through a role or its entity.
     pub(crate) fn has_policy(&self, token: &Token, name: &PolicyName) -> bool {
         self.names_policy(token, name) || self.policies_by_entity(token).contains(name)
     }
 
-    /// Whether the token names the policy, or a role that gives it.
+    /// Whether the token has the policy directly or through a role.
     pub(crate) fn names_policy(&self, token: &Token, name: &PolicyName) -> bool {
         token.policies.contains(name) || token.roles.iter().any(|role| self.role_has_policy(role, name))
     }
 
-    /// Whether the holder of a token may get this by his next login by a directory (LDAP).
+    /// Whether the next LDAP login of the token's holder may get grants that match `is_granted_by`.
     ///
-    /// Only the directory knows which groups he is in. While he is logged in by it, his token tells: it has the policies of all roles that were about
-    /// him then. So only roles count that were changed since. Without such a token, each role for a group may be about him.
+    /// Only the LDAP server knows their groups. A valid LDAP login token has the policies of all roles that matched then, so only
+    /// roles changed since are considered. Without such a token, any group role may match.
     pub(crate) fn may_gain_by_ldap(&self, token: &Token, now: Stamp, is_granted_by: impl Fn(&Grants) -> bool) -> bool {
         let own: BTreeSet<_> = [Some(&token.principal), self.holder_of(token)].into_iter().flatten().cloned().collect();
         self.with_all_logins(&own).iter().any(|who| {
@@ -207,7 +211,7 @@ impl State {
     }
 
     /// Whether a token's holder could have logged in under this name. For a person at an identity provider, only the author of an
-    /// unconfirmed change could. For a workload, anyone could who may say who logs in.
+    /// unconfirmed change could. For a workload, anyone who manages logins could.
     pub(crate) fn may_log_in_as(&self, token: &Token, name: &PrincipalName) -> bool {
         let is_author = |authors: &Vec<PrincipalName>| {
             self.lineage_principals(token).into_iter().any(|own| authors.iter().any(|author| self.is_same_person(own, author)))
@@ -222,7 +226,7 @@ impl State {
         self.unconfirmed_change(&Grantee::Issuer(role.name.clone())).is_some_and(|change| is_author(&change.authors))
     }
 
-    /// Whether a token may say who logs in, at some hour or from some place.
+    /// Whether any of a token's rules allows managing logins, ignoring conditions and deny rules.
     pub(crate) fn may_manage_logins(&self, token: &Token) -> bool {
         let grants = self.grants_of(token);
         let mut rules = grants.policies().flat_map(|policy| &policy.rules);
@@ -231,12 +235,12 @@ impl State {
     }
 }
 
-/// Whether the state does not tell which person logs in under this name.
+/// Whether this is a machine, certificate, JWT or pipeline principal, for which the state cannot tell which person logs in.
 pub(crate) fn is_indirect_principal(principal: &PrincipalName) -> bool {
     ["machine/", "cert/", "jwt/", PRINCIPAL_PREFIX].iter().any(|prefix| principal.as_str().starts_with(prefix))
 }
 
-/// Who created the user or machine of this name, or what it logs in with. A confirmed user is independent of their creator.
+/// The creators of this user or machine, and of the machine's secret ids. A confirmed user is independent of their creator.
 fn direct_creators<'a>(state: &'a State, principal: &PrincipalName) -> BTreeSet<&'a PrincipalName> {
     let identity = &state.identity;
     let created = match identity.login_source(principal) {
@@ -262,7 +266,7 @@ fn direct_creators<'a>(state: &'a State, principal: &PrincipalName) -> BTreeSet<
     creators
 }
 
-/// What the next login under this name would give, where one is possible as far as the state knows.
+/// The grants of this principal's next login; `None` if the state shows that it cannot log in.
 pub(crate) fn next_login<'a>(identity: &'a IdentityState, principal: &PrincipalName) -> Option<&'a Grants> {
     match identity.login_source(principal)? {
         LoginSource::User(user) => (!user.disabled).then_some(&user.grants),

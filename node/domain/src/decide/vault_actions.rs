@@ -1,7 +1,8 @@
-//! Records a change of a Vault API setting as what the user did: `mount.put team`, beside `secret.put vault:mounts/team`.
+//! Adds an audit record that names the user's action when a Vault API setting changes: `mount.put team`, in addition to the
+//! underlying `secret.put vault:mounts/team`.
 //!
-//! The record is derived from the write, in the same decision. So neither a crash nor a write through another API can leave it out.
-//! Policies, users and the roles of logins need none: each change of them has its native record.
+//! The record is derived from the write, in the same decision, so neither a crash nor a write through another API can omit it.
+//! Policies, users and login roles need no such record, because their changes already have native ones.
 
 use crate::event::Event;
 use crate::ids::SecretPath;

@@ -1,7 +1,7 @@
-//! Who may change the settings that only Vault has, of policies, roles and logins.
+//! Authorizes changes to the Vault-specific settings of policies, roles, logins and mounts.
 //!
-//! A setting takes effect later, in the name of an administrator who mounts something or changes another setting. He then gives rights that
-//! somebody else wrote down. So only a caller who could give these rights himself may write them.
+//! A setting takes effect later, on behalf of an administrator who mounts something or changes another setting, and who then
+//! grants permissions that another user wrote. So writing a setting requires being able to grant those permissions.
 
 use super::RequestContext;
 use crate::event::Cause;
@@ -22,7 +22,7 @@ use crate::state::{Environment, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Settings of a mount of certificates that say what its authority signs, each with the path of the authority at which it is changed.
+/// The PKI mount settings that affect what its CA signs, each with the CA path on which changing it needs `update`.
 const CA_SETTINGS: [(&str, &str); 6] = [
     ("cluster_aia_path", "config/cluster"),
     ("cluster_path", "config/cluster"),
@@ -33,7 +33,7 @@ const CA_SETTINGS: [(&str, &str); 6] = [
 ];
 
 impl RequestContext<'_> {
-    /// Refuses a change of a setting by which the caller would give rights that he could not give himself.
+    /// Rejects a change of a setting that would grant permissions which the caller could not grant directly.
     pub(super) fn check_vault_setting(
         &self,
         capability: Capability,
@@ -46,7 +46,7 @@ impl RequestContext<'_> {
         }
         let Some(kind) = grant_source(capability, environment, path).filter(|_| !self.holds_root()) else { return Ok(()) };
         match kind {
-            // Holdfast has no policies of such names, so it does not know who would hold this one.
+            // No native policy can have this name, so its holders are unknown.
             GrantSource::Policy(name) => match PolicyName::parse(name) {
                 Ok(name) => self.check_changeable(&name),
                 Err(_) => Err(self.write_denied(
@@ -70,25 +70,25 @@ impl RequestContext<'_> {
                 let folder = Folder::parse(&format!("{EXTERNAL_ROLES}{mount}"))?;
                 let stored = self.state.environment(environment)?.under(&folder, "").filter(|role| role.live().is_some());
                 let stored = stored.flat_map(|role| all_role_names(&role.path.as_str()[EXTERNAL_ROLES.len()..]));
-                // The roles of a directory count whether their entries are there or not.
+                // LDAP roles apply whether or not their settings entries exist.
                 let keys = IssuerKeys::for_ldap(mount);
                 let ldap_roles = self.state.identity.issuers().filter(|issuer| issuer.keys == keys).collect::<Vec<_>>();
                 if !matches!(capability, Capability::Delete | Capability::Destroy) {
-                    // The role of all its people says where their logins count. Those of groups and of one person do not.
+                    // Only the mount's base role restricts login networks; group and user roles do not.
                     let mut base_roles = ldap_roles.iter().filter(|issuer| issuer.bound_claims.is_empty());
                     base_roles.try_for_each(|issuer| self.check_networks_within(&issuer.grants))?;
                 }
                 self.check_could_grant_roles(capability, stored.chain(ldap_roles.iter().map(|issuer| issuer.name.to_string())))
             }
-            // It depends on the folder that the mount gets: `check_mount` looks at that.
+            // The result depends on the mount's folder, which `check_mount` validates.
             GrantSource::Mount => Ok(()),
         }
     }
 
-    /// Refuses to undelete a setting that gives rights, to move one, or to promote one to this path, unless the caller holds root.
+    /// Rejects undeleting, moving or promoting a setting that grants permissions, unless the caller holds root.
     ///
-    /// Its author stays the same, or becomes whoever applies the promotion. The setting would take effect as if he had just written it for this path.
-    /// And a path that a setting has left does not tell any more what was there.
+    /// The setting would take effect as if its author, or the caller who applies the promotion, had just written it for this
+    /// path. After a move, the old path also no longer shows what it held.
     pub(super) fn check_setting_transfer(&self, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
         if self.holds_root() || !is_checked_when_written(environment, path.as_str()) {
             return Ok(());
@@ -100,8 +100,8 @@ impl RequestContext<'_> {
         ))
     }
 
-    /// Refuses to change the metadata of a setting that [counts in the name](is_signed) of another author, unless the caller holds root. Metadata
-    /// can change what a text means: the namespace of a policy is kept there. Who else wrote the text stays noted in any case.
+    /// Rejects a metadata change of a setting that [applies on behalf of](is_author_bound) another author, unless the caller holds
+    /// root. Metadata can change a text's meaning: it stores a policy's namespace. The lists of writers are always preserved.
     pub(super) fn permit_setting_metadata(
         &self,
         environment: &EnvironmentName,
@@ -122,10 +122,10 @@ impl RequestContext<'_> {
         Ok(change)
     }
 
-    /// The metadata that a change gives to a setting, with a note of all who wrote any of its new text.
+    /// Adds to a setting's metadata change the list of all who contributed to its new text.
     ///
-    /// Invariant: a text that [counts in the name](is_signed) of its author counts in the names of all who wrote any of it, whatever the way. Whoever
-    /// sends a whole text has written all of it. Any other change keeps some of what others wrote, here or where it comes from.
+    /// Invariant: a text that [applies on behalf of](is_author_bound) its author applies on behalf of every contributor. A caller who
+    /// sends a whole text is its only writer. Any other change keeps some text by others, from this path or from its source.
     pub(super) fn with_writers(
         &self,
         (environment, path): (&EnvironmentName, &SecretPath),
@@ -150,12 +150,13 @@ impl RequestContext<'_> {
         change
     }
 
-    /// Refuses to give a mount the folder or the path of something else, unless the caller holds root. `after` is the metadata that its entry will
-    /// have. Invariants:
-    /// - A path that clients of Vault know means what it means to them. Otherwise this mount would take what others write there, such as passwords of
-    ///   administrators to `database/config/orders-db`.
-    /// - What a policy gives in a mount, it gives at the path that it names. Its rules name folders, so no folder goes to the mount of another path.
-    /// - What an authority signs is said by whoever may say it to the authority.
+    /// Rejects a mount that would take over a folder or path in use, unless the caller holds root. `after` is the new metadata of
+    /// its entry. Invariants:
+    /// - Well-known Vault paths keep their meaning. Otherwise the mount would capture what others write there, such as
+    ///   administrator passwords sent to `database/config/orders-db`.
+    /// - A policy grants access only at the mount path that it names. Its rules name folders, so a folder is never reassigned to
+    ///   another path.
+    /// - Settings that affect what a CA signs need permission on that CA.
     pub(super) fn check_mount(
         &self,
         environment: &EnvironmentName,
@@ -171,7 +172,7 @@ impl RequestContext<'_> {
         }
         let (mount, settings) = (&path.as_str()[MOUNTS.len()..], &after.custom);
         let location = MountLocation::from_settings(settings);
-        // What was said of another mount at this path is not said of this one.
+        // The settings of a previous, different mount at this path do not carry over.
         let before = before.filter(|before| is_mounted(before)).map(|before| &before.about.custom);
         let before = before.filter(|before| is_same_mount(before, settings));
         if let MountLocation::Folder(PKI, folder) = location {
@@ -200,8 +201,8 @@ impl RequestContext<'_> {
         self.write_denied("mount", mount, "only a holder of the policy root may give it a folder or path that is already in use")
     }
 
-    /// Refuses a mount at a path that clients of Vault know as something else. In place of secrets of an environment, whoever may read and write all
-    /// that can stand there may mount something: he learns and changes nothing by that.
+    /// Rejects a mount at a path that already has a meaning to Vault clients. A caller may shadow an environment's secrets only
+    /// with read and write access to all of them, since that gains them nothing.
     fn check_not_reserved(&self, mount: &str, location: &MountLocation<'_>) -> Result<(), Rejection> {
         let MountLocation::Folder(engine, _) = *location else { return Ok(()) };
         if is_reserved_mount(mount, engine) {
@@ -212,7 +213,7 @@ impl RequestContext<'_> {
             if is_reserved_folder(&folder) {
                 return Err(self.mount_needs_root(mount));
             }
-            // Clients see that environment by its mounts alone.
+            // Vault clients reach `VAULT_ENV` only through mounts, so there is nothing to shadow.
             if name != VAULT_ENV {
                 self.check_full_access(mount, name, &folder)?;
             }
@@ -220,8 +221,8 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// Refuses a caller who could not read and write all secrets that clients of Vault find in this folder of `name/`, by now or once there is
-    /// another environment.
+    /// Requires read and write access to all secrets that Vault clients find in this folder of `name/`, now or after another
+    /// environment is created.
     fn check_full_access(&self, mount: &str, name: &str, folder: &str) -> Result<(), Rejection> {
         let default = self.state.default_environment().map(|default| default.metadata.name.clone());
         let exposed: Vec<EnvironmentName> = match name {
@@ -250,30 +251,30 @@ impl RequestContext<'_> {
         let machine = IdentityName::parse(name).ok().and_then(|name| self.state.identity.machine(&name));
         let Some(machine) = machine else { return Ok(()) };
         self.check_could_grant_login(&machine_principal(&machine.name), &machine.grants)?;
-        // Its settings say from which networks it logs in.
+        // Its settings include its login networks.
         self.check_networks_within(&machine.grants)
     }
 
-    /// Refuses a caller whose token is bound to networks, where a login counts from others as it is now.
+    /// Rejects a network-bound caller if the login is currently allowed from other networks.
     fn check_networks_within(&self, grants: &Grants) -> Result<(), Rejection> {
         let why = "this login is allowed from networks outside those of the calling token: restrict it first";
         self.check_login_networks(&grants.networks).map_err(|_| Rejection::invalid(why))
     }
 
-    /// Refuses a caller who could not give the rights of this login: its own, and those of its entity.
+    /// Checks that the caller could grant this login's policies and roles, and those of its entity.
     fn check_could_grant_login(&self, who: &PrincipalName, grants: &Grants) -> Result<(), Rejection> {
         self.check_could_grant(self.state.areas.entities.login_policies(who), &[])?;
         self.check_could_grant_all(grants)
     }
 
-    /// Refuses a caller who could not give the policies of the issuers and certificate roles with these names. A caller who controls such a role
-    /// can log in as any of its people, so he must also keep the denials that their entities lack.
+    /// Checks that the caller could grant the policies of the named issuers and certificate roles. Controlling such a role allows
+    /// logging in as any of its users, so it must also keep those of the caller's deny rules that their entities lack.
     pub(super) fn check_could_grant_roles(
         &self,
         capability: Capability,
         names: impl IntoIterator<Item = String>,
     ) -> Result<(), Rejection> {
-        // A role that is deleted lets nobody in.
+        // A deleted role allows no logins.
         let is_deletion = matches!(capability, Capability::Delete | Capability::Destroy);
         let by_entities = if is_deletion { BTreeSet::new() } else { self.check_federated_policies(None)? };
         let identity = &self.state.identity;
@@ -299,7 +300,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// Everybody who is known to have written any text of a setting, at any time.
+/// All known writers of any version of a setting.
 fn writers_of(setting: Option<&Arc<Secret>>) -> Vec<&str> {
     let Some(setting) = setting else { return Vec::new() };
     let noted = [WRITERS, FORMER_WRITERS].into_iter().flat_map(|list| authors(&setting.about.custom, list));
@@ -307,8 +308,8 @@ fn writers_of(setting: Option<&Arc<Secret>>) -> Vec<&str> {
 }
 
 impl State {
-    /// The environment that `secret/` and `database/` lead to for clients of Vault that name none: the only one besides [`HOME`], or else
-    /// `production`. With several others, and none of that name, there is no such environment.
+    /// The environment that `secret/` and `database/` map to for Vault clients that name none: the only one besides [`VAULT_ENV`], or
+    /// else `production`. `None` if neither applies.
     #[must_use]
     pub fn default_environment(&self) -> Option<&Environment> {
         let name = self
@@ -329,7 +330,7 @@ impl State {
         }
     }
 
-    /// When paths of clients of Vault last came to lead elsewhere, by their first segment as mounts are kept.
+    /// When each top-level Vault path last changed its target, keyed by the first segment of the stored mount path.
     #[must_use]
     pub fn paths_changed(&self) -> BTreeMap<String, Stamp> {
         let mut changed = BTreeMap::new();
@@ -340,15 +341,15 @@ impl State {
         for mount in self.mounts() {
             record(path_of(mount).split('/').next().unwrap_or_default(), mount.updated);
         }
-        // These lead to another environment once that of production is made.
+        // Creating `production` can remap these paths.
         if let Some(default) = self.default_environment() {
             [SECRET_MOUNT, DATABASE].into_iter().for_each(|first| record(first, default.metadata.created));
         }
         changed
     }
 
-    /// The folder for a new mount with this path, by what else is said of it. A mount that comes back has its own again. `None` where the mount can
-    /// have no folder, because of other mounts or of policies.
+    /// Chooses the storage folder for a new mount with this path and these settings, preferring the one that it had before.
+    /// `None` if it needs none, or none is free.
     #[must_use]
     pub fn folder_for(&self, mount: &str, settings: &BTreeMap<String, String>) -> Option<String> {
         let path = SecretPath::parse(&format!("{MOUNTS}{mount}")).ok()?;
@@ -367,17 +368,17 @@ impl State {
         })
     }
 
-    /// A mount that would take what clients of Vault write to an environment of this name.
+    /// A mount that would capture the writes of Vault clients to an environment of this name.
     pub(super) fn shadowing_mount(&self, environment: &EnvironmentName) -> Option<&str> {
         let mut paths = self.mounts().into_iter().filter(|mount| is_mounted(mount)).map(path_of);
         paths.find(|path| folder_at(path, environment.as_str()).is_some())
     }
 
-    /// Whether a mount can have the folder that is said of it. No other mount has any of it, or a path above or below. All that policies give there
-    /// is about this path, and so is all that stands there.
+    /// Whether a mount can have the folder in its settings. No enabled mount may overlap its folder or path, and all data and
+    /// policy grants in the folder must belong to this path.
     ///
-    /// Whoever takes a mount away may not be allowed to change all policies about it, so rules can outlive it. They are about the same path when the
-    /// mount comes back, if no other was ever above, below or in that folder.
+    /// Rules can outlive a mount, because a caller who disables it may not be allowed to change them. They still refer to the
+    /// same path when it is re-enabled, provided that no other mount ever overlapped it.
     fn is_folder_free(&self, mount: &SecretPath, settings: &BTreeMap<String, String>) -> bool {
         let (MountLocation::Folder(engine, folder), Some(vault_env)) =
             (MountLocation::from_settings(settings), self.environments.get(VAULT_ENV))
@@ -397,10 +398,10 @@ impl State {
         // Names of databases have a dot where their mount has a slash.
         let separator = if engine == DATABASE { "." } else { "/" };
         let is_alone = !others.iter().any(|other| shares(other) || nests(other, separator));
-        // One that comes back with versions and had none is another: its paths are, too.
+        // An unversioned mount that returns as a versioned one is a different mount, with different paths.
         let is_as_before = |before: &BTreeMap<String, String>| is_same_mount(before, settings) && is_same_mount(settings, before);
         let is_reenabled = is_alone && vault_env.secrets.get(mount).is_some_and(|entry| is_as_before(&entry.about.custom));
-        // Whoever deletes the entry of a mount alone leaves them there.
+        // Deleting only a mount's entry leaves its secrets behind.
         let holds_secrets = Folder::parse(folder).is_ok_and(|folder| vault_env.under(&folder, "").any(has_value));
         let is_empty = !holds_secrets && !self.engine_has_data(&vault_env.metadata.name, engine, folder);
         is_reenabled
@@ -419,7 +420,7 @@ impl State {
                 ssh.roles(vault_env).any(|(role, _)| is_inside(role))
                     || ssh.authorities(vault_env).any(|(name, _)| is_inside(name))
             }
-            // The folder is that of one authority.
+            // The folder belongs to one CA.
             PKI => self.areas.pki.authorities(vault_env).any(|(name, _)| prefix.strip_suffix('/') == Some(name.as_str())),
             // Names of databases have a dot where their mount has a slash.
             DATABASE => {
@@ -432,8 +433,8 @@ impl State {
         }
     }
 
-    /// Where passwords stand that mounts of databases keep for names that begin so: those of administrators and of static roles. Deleted ones are
-    /// among them, because they can be brought back.
+    /// The paths of the administrator and static role passwords that database mounts store for names with this prefix. Includes
+    /// deleted ones, which can be undeleted.
     #[must_use]
     pub fn database_passwords(&self, prefix: &str) -> Vec<SecretPath> {
         let Some(vault_env) = self.environments.get(VAULT_ENV).filter(|_| !prefix.is_empty()) else { return Vec::new() };
@@ -443,7 +444,7 @@ impl State {
         stored.map(|secret| secret.path.clone()).collect()
     }
 
-    /// What is kept of mounts, also of those that are gone.
+    /// The entries of all mounts, including disabled and deleted ones.
     fn mounts(&self) -> Vec<&Arc<Secret>> {
         let (Some(vault_env), Ok(folder)) = (self.environments.get(VAULT_ENV), Folder::parse(MOUNTS)) else { return Vec::new() };
         vault_env.under(&folder, "").collect()
@@ -459,7 +460,7 @@ fn path_of(mount: &Arc<Secret>) -> &str {
     &mount.path.as_str()[MOUNTS.len()..]
 }
 
-/// The folder of a mount, also of one that is gone. An entry without one is no mount.
+/// The folder of a current or former mount. An entry without one is not a mount.
 fn folder_of(mount: &Secret) -> Option<&str> {
     mount.about.custom.get(FOLDER).map(String::as_str).filter(|folder| !folder.is_empty())
 }
@@ -468,7 +469,8 @@ fn is_mounted(mount: &Secret) -> bool {
     mount.live().is_some() && folder_of(mount).is_some() && !mount.about.custom.contains_key(UNMOUNTED)
 }
 
-/// Whether a policy that clients of Vault wrote gives something in a mount. Rules in words of Holdfast are about a folder, whatever is mounted there.
+/// Whether a policy translated from Vault's syntax grants anything in a mount. Native policies are ignored: they refer to a
+/// folder, whatever is mounted there.
 fn grants_in_mount(vault_env: &Environment, policy: &Policy, settings: &BTreeMap<String, String>) -> bool {
     let text = SecretPath::parse(&format!("{POLICY_TEXTS}{}", policy.name)).ok();
     let is_translated = text.is_none_or(|text| vault_env.secrets.contains_key(&text));

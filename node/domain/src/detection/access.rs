@@ -1,4 +1,4 @@
-//! What a journal record means to the detector.
+//! Classifies journal records for the detector.
 
 use super::counter::period;
 use super::table::key_of;
@@ -22,7 +22,7 @@ pub(super) struct Access<'a> {
     source: Source<'a>,
     pub(super) kind: AccessKind,
     pub(super) now: Stamp,
-    /// A grant has its own report, and is unusual by nature.
+    /// Break-glass access is excluded from baselines: it is unusual by nature, and has its own report.
     pub(super) is_break_glass: bool,
 }
 
@@ -84,12 +84,14 @@ impl<'a> Access<'a> {
         !self.is_break_glass && self.leaf.accessor != [0; 12]
     }
 
-    /// The same for all records of one request, whose stamps rise with their numbers. Its id alone is not enough, since clients choose it.
+    /// A key shared by all records of one request. The request id is not enough, since clients choose it. So the key includes the
+    /// stamp minus the record number, which is constant within a request.
     pub(super) fn request_key(&self) -> u64 {
         key_of((self.leaf.request, self.leaf.stamp_us.wrapping_sub(self.leaf.seq)))
     }
 
-    /// The same for denials that count as one: those of a request, or the writes of a minute, as in an import to the wrong place.
+    /// A key shared by denials that are counted once: those of one request, or all denied writes within a minute, as when an
+    /// import targets the wrong folder.
     pub(super) fn denial_key(&self) -> u64 {
         let is_write = self.leaf.operation == Operation::SecretPut as u16;
         if is_write { key_of(period(self.now, limits::BURST_WINDOW_MS)) } else { self.request_key() }
@@ -111,7 +113,7 @@ impl<'a> Access<'a> {
 
 fn classify_rejection(rejection: &Rejection, operation: Option<Operation>) -> AccessKind {
     match (Restriction::from_rejection(rejection), rejection) {
-        // A suspended service goes on trying. If that counted, its suspension would never end.
+        // A suspended service keeps retrying. Counting these denials would renew its suspension forever.
         (Some(Restriction::Suspended), _) => AccessKind::Other,
         (Some(Restriction::LimitReached), _) => AccessKind::LimitReached,
         (None, Rejection::Denied { .. }) => AccessKind::Denial,

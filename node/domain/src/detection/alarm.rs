@@ -14,7 +14,7 @@ const REPEAT_SECONDS: u32 = 24 * 60 * 60;
 pub(super) struct Alarm {
     reported: u32,
     matched: u32,
-    /// Tells whether the rule has been changed since.
+    /// The low bits of the rule's update time, to detect that it has changed since the last report.
     rule_version: u32,
 }
 
@@ -39,7 +39,8 @@ impl<'a> Evaluation<'a> {
         self.settings.is_silenced(kind, self.access.leaf.actor, self.access.target(), self.access.now)
     }
 
-    /// The rule matches at this record. Returns the finding about its principal, unless that is silenced or has been reported.
+    /// Records that a rule matches this record, and returns the new finding. `None` if the rule is disabled or silenced, or the
+    /// incident was already reported.
     pub(super) fn raise(
         &mut self,
         kind: RuleKind,

@@ -7,7 +7,8 @@ const SLOTS: usize = 6;
 /// A peak enters the baseline after one to two of these periods, so that a burst is not compared with itself.
 const SETTLING_MS_MIN: u64 = 30 * 60 * 1000;
 
-/// A count over the last five sixths to all of a window. It never includes anything older, so it errs towards silence.
+/// A sliding-window counter with six buckets, which covers between five sixths of the window and all of it. It may undercount,
+/// but never overcounts.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Counter {
     newest_slot: u32,
@@ -37,7 +38,8 @@ pub(super) struct Generations {
 }
 
 impl Generations {
-    /// Time in which a principal is idle ages nothing further: it would otherwise come back without any baseline.
+    /// Starts a new generation if the period has changed. Skipped periods are ignored, so that an idle principal does not lose
+    /// its baseline.
     pub(super) fn advance(&mut self, now: Stamp) {
         let period = period(now, BASELINE_MS);
         if period != self.period {

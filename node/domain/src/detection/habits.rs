@@ -4,9 +4,10 @@ use super::counter::{Generations, period};
 use crate::ids::Stamp;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
-/// Hours this near to a known one are usual too. A service that reads every six hours thus has no unusual hour.
+/// An hour within this distance of a usual hour is also usual, so a service that reads every six hours has no unusual hour.
 const MARGIN_HOURS: u32 = 3;
-/// The reads within this time are one occasion, so that the first read of a night does not excuse the others.
+/// Reads within this time are one occasion, and enter the baseline only afterwards. Otherwise the first reads of a night would
+/// make the later ones look usual.
 const SETTLING_MS: u64 = 2 * HOUR_MS;
 const NETWORKS_MAX: usize = 8;
 
@@ -14,7 +15,7 @@ const NETWORKS_MAX: usize = 8;
 #[derive(Clone, Copy, Default)]
 pub(super) struct Hours {
     seen: Generations,
-    /// Those seen on two occasions. One night on call does not make the night usual.
+    /// The hours seen on at least two occasions, so that one night on call does not make night hours usual.
     usual: Generations,
     unsettled: u32,
     unsettled_since: Stamp,
@@ -35,7 +36,7 @@ impl Hours {
         usual != 0 && (24 - MARGIN_HOURS..=24 + MARGIN_HOURS).all(|shift| usual & (1 << ((hour + shift) % 24)) == 0)
     }
 
-    /// The known hours as ranges: `08-12, 13-18`.
+    /// Formats the usual hours as ranges: `08-12, 13-18`.
     pub(super) fn describe(&self) -> String {
         let has = |hour: u32| hour < 24 && self.mask() & (1 << hour) != 0;
         let starts = (0..24).filter(|hour| has(*hour) && (*hour == 0 || !has(hour - 1)));
@@ -52,7 +53,7 @@ pub(super) fn hour_of(now: Stamp) -> u32 {
     period(now, HOUR_MS) % 24
 }
 
-/// Hashes of the networks that a principal has used, the most recent first. 0 is an empty place.
+/// Hashes of the networks that a principal has used, the most recent first. 0 marks an empty slot.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Networks([u32; NETWORKS_MAX]);
 

@@ -1,8 +1,8 @@
-//! The detector: evaluates the detection rules on journal records, in order.
+//! Anomaly detection: evaluates the detection rules on journal records, in order.
 //!
-//! The leader's task, a replay and the simulated month all use it. Its only inputs are the records and the settings, and its memory is
-//! bounded whatever they contain. Records without an authenticated principal are ignored, so an unauthenticated client can neither cause
-//! a measure nor push out a baseline.
+//! The leader's background task, replays of past records and simulations all use it. Its only inputs are the records and the
+//! settings, and its memory is bounded for any input. Records without an authenticated principal are ignored, so an
+//! unauthenticated client can neither trigger a protective measure nor evict a baseline.
 
 mod access;
 mod alarm;
@@ -25,10 +25,10 @@ use secret::SecretActivity;
 use seen::SeenFilter;
 use table::{Table, key_of};
 
-/// So many principals, secrets and networks are always remembered, and at most twice as many.
+/// At least this many principals, secrets and networks are remembered, and at most twice as many.
 pub const TRACKED_MIN: usize = table::GENERATION_MAX;
 
-/// The baselines and counts that the records so far amount to.
+/// Evaluates detection rules, using baselines and counts built from the records seen so far.
 pub struct Detector {
     settings: Protection,
     /// In the order of [`RuleKind::ALL`].
@@ -39,25 +39,26 @@ pub struct Detector {
     networks: Table<u32>,
     seen: SeenFilter,
     replicas: Replicas,
-    /// Only a replay has these. A running cluster keeps them in its state.
+    /// Counts of distinct secrets read. Used only in a replay: a running cluster keeps them in its replicated state.
     counts: ReadCounts,
 }
 
 impl Detector {
-    /// For a running cluster. It leaves out the rules that are decided with each read.
+    /// Creates a detector for a running cluster. It skips the rules that the leader enforces while deciding each read.
     #[must_use]
     pub fn live(settings: &Protection) -> Detector {
         Detector::with_rules(settings, live_rules(settings))
     }
 
-    /// For past records: evaluates every rule, with these settings in the place of the stored ones.
+    /// Creates a detector for past records. It evaluates all kinds of rules, and `overrides` replace the stored rules of the same
+    /// kind.
     #[must_use]
     pub fn for_replay(settings: &Protection, overrides: &[Rule]) -> Detector {
         let rule = |kind: &RuleKind| overrides.iter().find(|rule| rule.kind == *kind).unwrap_or(settings.rule(*kind)).clone();
         Detector::with_rules(settings, RuleKind::ALL.iter().map(rule).collect())
     }
 
-    /// Whether a running cluster has a rule on that needs a detector.
+    /// Whether any enabled rule needs a live detector.
     #[must_use]
     pub fn is_needed(settings: &Protection) -> bool {
         RuleKind::ALL.iter().any(|kind| !kind.is_decided_with_read() && settings.rule(*kind).enabled)
@@ -69,14 +70,14 @@ impl Detector {
         let rules = live_rules(settings);
         let is_compatible = rules.iter().zip(&self.rules).all(|(new, old)| !new.enabled || new.window_ms == old.window_ms);
         if is_compatible {
-            // A rule that is off goes on counting in the window that it had.
+            // A disabled rule keeps counting, with its previous window.
             let kept = rules.into_iter().zip(&self.rules).map(|(new, old)| Rule { window_ms: old.window_ms, ..new });
             (self.rules, self.settings) = (kept.collect(), settings.clone());
         }
         is_compatible
     }
 
-    /// Takes in the next record, and adds what it leads to, in the order of [`Finding::position`].
+    /// Evaluates the next record, and appends its findings in the order of [`Finding::position`].
     pub fn observe(&mut self, leaf: &Leaf<'_>, findings: &mut Vec<Finding>) {
         let Some(access) = Access::from_leaf(leaf) else { return };
         let mut evaluation = Evaluation { settings: &self.settings, rules: &self.rules, access: &access, findings };

@@ -1,4 +1,4 @@
-//! The rules about one principal.
+//! Detection rules that track the behaviour of one principal.
 
 use proto_time::duration::single_unit;
 
@@ -13,7 +13,7 @@ use crate::ids::Stamp;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// What is known of one principal.
+/// The counters and baselines of one principal.
 #[derive(Default)]
 pub(super) struct Profile {
     /// 0 until its first record.
@@ -65,7 +65,7 @@ impl Profile {
         }
     }
 
-    /// Starts the counts again after a measure was lifted. Otherwise the next request would bring it back.
+    /// Resets the counters after a protective measure was lifted. Otherwise the next request would trigger it again.
     pub(super) fn restart(&mut self) {
         for counter in [&mut self.denials, &mut self.violations, &mut self.unusual_reads] {
             *counter = Counter::default();
@@ -106,7 +106,8 @@ impl Profile {
             return;
         }
         let stable_ms = access.now.as_ms().saturating_sub(std::mem::replace(&mut self.last_moved, access.now).as_ms());
-        // The more networks a principal has used, the less another one means.
+        // A new network is less suspicious for a principal that has used many, so the required stable period grows with their
+        // number.
         if known > 0 && stable_ms >= rule.learning_ms.saturating_mul(known as u64) {
             evaluation.raise(rule.kind, self.alarm(rule.kind), |_| {
                 format!(
@@ -120,7 +121,8 @@ impl Profile {
         }
     }
 
-    /// While a principal is new, its peak says little, so the threshold is multiplied by the factor too.
+    /// Raises a finding if the count exceeds both the rule's threshold and the previous peak times the rule's factor. A new
+    /// principal's peak is unreliable, so its threshold is multiplied by the factor too.
     fn check_baseline(&mut self, evaluation: &mut Evaluation<'_>, kind: RuleKind) {
         let (access, rule) = (evaluation.access, evaluation.rule(kind));
         let (baseline, what) = match kind {

@@ -1,7 +1,7 @@
-//! Counts the replicas of a service as one client, so that a rollout or a larger fleet is no anomaly.
+//! Treats the replicas of a service as one client, so that a rollout or a larger fleet is not an anomaly.
 //!
-//! A client is a token at an address. Of the clients of one principal that read a secret, only the reads of the busiest count. A client in
-//! a loop therefore counts in full, and so does each distinct secret, however many tokens share the work.
+//! A client is a pair of token and address. If several clients of one principal read a secret, only the busiest client's reads
+//! are counted. So all reads of a looping client are counted, and so is each distinct secret, however many tokens share the work.
 
 use super::access::Access;
 use super::counter::period;

@@ -1,4 +1,4 @@
-//! The rules about one secret.
+//! Detection rules that track the accesses to one secret.
 
 use proto_time::duration::single_unit;
 
@@ -12,9 +12,9 @@ use crate::areas::protection::{Finding, RuleKind};
 #[derive(Default)]
 pub(super) struct SecretActivity {
     failures: Tally,
-    /// Replicas count as one.
+    /// Reads, excluding those that repeat another replica's.
     reads: Tally,
-    /// All reads, from the first one by a replica on.
+    /// All reads, including repeats by replicas. Allocated at the first such repeat.
     with_replicas: Option<Box<(Counter, Alarm)>>,
 }
 
@@ -43,7 +43,7 @@ impl SecretActivity {
         }
         let rule = evaluation.rule(kind);
         let count = counter.add(access.now, rule.window_ms);
-        // A record has one finding for each rule.
+        // A record can have at most one finding per rule.
         if count <= rule.threshold || evaluation.findings.len() > before {
             return;
         }

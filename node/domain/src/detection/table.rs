@@ -1,4 +1,4 @@
-//! A map of bounded size that forgets what has not been used for longest.
+//! A bounded map with approximate least-recently-used eviction.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -32,7 +32,7 @@ impl<V: Default> Table<V> {
     }
 }
 
-/// The key of a name. It is the same in every run, so that every node and every replay finds the same.
+/// Hashes a name into a table key. The hash is deterministic, so all nodes and replays produce the same findings.
 pub(super) fn key_of(name: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     name.hash(&mut hasher);

@@ -1,4 +1,4 @@
-//! Alerts: what somebody should look at, kept until it was delivered wherever it should go, and a while longer.
+//! Alerts, and the bounded outbox that stores them and tracks their delivery to sinks.
 
 use super::sink::{Sink, SinkKind};
 use crate::ids::{PrincipalName, SinkName, Stamp};
@@ -13,45 +13,45 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many alerts of one series keep their rank when room is needed.
+/// A series with more alerts than this is treated as a flood when one must be evicted.
 const SERIES_SHARE: usize = limits::ALERTS_MAX / 10;
 
 words! {
     /// What an alert is about. New kinds are added at the end.
     AlertKind, "the kind of an alert" {
-        /// Somebody asked for something of an environment that they have nothing to do with.
+        /// A caller tried to access an environment in which it has no permissions.
         Violation "violation",
         /// Many denials in a short time.
         Refusals "refusals",
         /// A login was locked after too many failures.
         Lockout "lockout",
-        /// What was wrapped for one holder was unwrapped a second time: somebody else had it.
+        /// An already unwrapped token was presented again, so it may have been intercepted.
         UnwrapTwice "unwrap-twice",
-        /// Values crossed from one environment to another, as was approved.
+        /// An approved promotion copied values to another environment.
         Promotion "promotion",
         /// An environment or a node was sealed or unsealed.
         Seal "seal",
         /// A key was rotated, or could not be.
         Key "key",
-        /// A value breaks a rule for values.
+        /// A value violates a value rule.
         Governance "governance",
-        /// Somebody asks too much.
+        /// A caller exceeded a rate limit.
         Throttled "throttled",
-        /// A principal came from an address that it never came from before.
+        /// A principal connected from a new address.
         NewAddress "new-address",
-        /// Somebody tries out whether alerts arrive.
+        /// A test of alert delivery.
         Test "test",
         /// Something is wrong with a node: its disk, its clock, its certificate.
         Node "node",
-        /// A snapshot that was due was not made, or a drill failed.
+        /// A scheduled snapshot or a restore drill failed.
         Snapshot "snapshot",
-        /// The cluster came back from a snapshot, or went on after a loss.
+        /// The cluster was restored from a snapshot, or recovered from quorum loss.
         Recovery "recovery",
         /// A node found damage on its disk, or could not repair it.
         Damage "damage",
-        /// A secret that changes by itself did not, or had to at once.
+        /// A rotation failed, or an emergency rotation was needed.
         Rotation "rotation",
-        /// The lease of a user of an outside system has ended, and the user is still there.
+        /// A lease is over, but its user still exists in the external system.
         Lease "lease",
         /// Emergency access was requested, approved, activated or ended, or a profile for it was changed.
         BreakGlass "break-glass",
@@ -69,13 +69,13 @@ words! {
         Anomaly "anomaly",
         /// A canary secret was read.
         Canary "canary",
-        /// Nobody has acknowledged the alert of a detection rule in time.
+        /// The alert of a detection rule was not acknowledged in time.
         Escalation "escalation",
         /// A protective measure has ended or was lifted.
         Protection "protection",
         /// An external store is down or back, or a secret in it has drifted or cannot be synced.
         Store "store",
-        /// A request waits for approval. Emergencies have kinds of their own, because they are urgent.
+        /// A request awaits approval. Emergency requests use other kinds, because they are urgent.
         Approval "approval",
         /// A request was approved, rejected or applied, or has expired.
         ApprovalOutcome "approval-outcome",
@@ -83,13 +83,13 @@ words! {
 }
 
 words! {
-    /// How much it matters.
+    /// The severity of an alert.
     Severity, "severity" {
-        /// Good to know.
+        /// Informational.
         Note "note",
-        /// Somebody should look today.
+        /// Needs attention today.
         Warning "warning",
-        /// Somebody should look now.
+        /// Needs attention immediately.
         Critical "critical",
     }
 }
@@ -101,23 +101,23 @@ pub struct Alert {
     pub id: u64,
     /// What it is about.
     pub kind: AlertKind,
-    /// How much it matters: the most that any of its repetitions did.
+    /// The highest severity among its occurrences.
     pub severity: Severity,
-    /// Whom or what it concerns; repetitions are told by kind and subject.
+    /// The affected principal or object. Alerts are deduplicated by kind and subject.
     pub subject: String,
-    /// What happened, the first time.
+    /// The message of the first occurrence.
     pub text: String,
     /// When it was raised.
     pub first: Stamp,
     /// When it was last raised again.
     pub last: Stamp,
-    /// How often, from 1.
+    /// The number of occurrences, at least 1.
     pub count: u64,
-    /// Where it still has to be delivered. Invariant: sorted, every one is a sink that exists.
+    /// The sinks to which delivery is pending. Invariant: sorted, and all of them exist.
     pub owed: Vec<SinkName>,
     /// Deliveries that failed.
     pub attempts: u32,
-    /// Who has taken note of it, and when.
+    /// Who acknowledged it, and when.
     pub acknowledged: Option<(PrincipalName, Stamp)>,
 }
 
@@ -128,7 +128,7 @@ impl Alert {
         self.severity >= Severity::Warning && self.kind != AlertKind::Test
     }
 
-    /// Whether it is delivered everywhere that it should go.
+    /// Whether no delivery is pending.
     #[must_use]
     pub fn is_delivered(&self) -> bool {
         self.owed.is_empty()
@@ -142,29 +142,30 @@ impl Alert {
     }
 }
 
-/// What is counted of alerts for ever.
+/// Cumulative counters of evicted alerts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertCounts {
-    /// Alerts that made room for newer ones.
+    /// Alerts that were evicted for newer ones.
     pub dropped: u64,
-    /// Those of them that had not been delivered.
+    /// Evicted alerts that were neither delivered nor acknowledged.
     pub lost: u64,
 }
 
-/// Alerts and where they go.
+/// The stored alerts, the sinks, and the routing between them.
 #[derive(Clone, Debug, Default)]
 pub struct Outbox {
     /// By id, so that the oldest comes first. Invariant: at most `limits::ALERTS_MAX`.
     alerts: OrdMap<u64, Arc<Alert>>,
-    /// The newest alert of each kind and subject; follows from `alerts`.
+    /// The newest alert of each kind and subject. Derived from `alerts`.
     newest: OrdMap<(AlertKind, String), u64>,
-    /// The series of each alert, by id; follows from `alerts`.
+    /// The series of each alert, by id. Derived from `alerts`.
     series: OrdMap<u64, (AlertKind, u64)>,
     sinks: OrdMap<SinkName, Arc<Sink>>,
     /// The kinds that a sink is limited to. A sink without an entry receives all kinds.
     routes: OrdMap<SinkName, Vec<AlertKind>>,
     counts: AlertCounts,
-    /// No dropped warning or critical alert was raised or repeated later. `None` until an alert is dropped at `EVIDENCE_LEVEL`.
+    /// The latest time at which an evicted warning or critical alert may have occurred. `None` until an alert is evicted at
+    /// `EVIDENCE_LEVEL` or above.
     pub(super) dropped_until: Option<Stamp>,
 }
 
@@ -212,10 +213,12 @@ impl Outbox {
         self.routes.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// The sinks that receive alerts of this kind and severity, by name. Test alerts ignore routing, so that every sink can be tested.
+    /// The sinks that receive alerts of this kind and severity, by name. Test alerts ignore routing, so that every sink can be
+    /// tested.
     ///
-    /// A request for approval is a note, because nothing is wrong, yet people must see it. It goes wherever warnings go, except to
-    /// pagers, and to every sink that names its kind. A sink that names violations gets their notes, unless it is for critical alerts.
+    /// An approval request has severity `Note`, but people must see it. So it goes to sinks that accept warnings, except
+    /// PagerDuty, and to every sink whose route lists its kind. A sink whose route lists violations gets them at any severity,
+    /// unless it accepts only critical alerts.
     pub fn sinks_for(&self, kind: AlertKind, severity: Severity) -> impl Iterator<Item = &Arc<Sink>> {
         let is_routed =
             move |sink: &Sink| kind == AlertKind::Test || self.routes.get(&sink.name).is_none_or(|kinds| kinds.contains(&kind));
@@ -235,25 +238,27 @@ impl Outbox {
     /// The last time at which a dropped warning or critical alert may have been raised or repeated.
     #[must_use]
     pub fn incomplete_until(&self) -> Option<Stamp> {
-        // Earlier releases only counted them. Each made room for a new alert, so it is older than the newest one.
+        // Earlier releases stored only the number of evicted alerts. Each was evicted for a new alert, so all are older than the
+        // newest alert.
         let legacy_bound = || self.alerts.values().next_back().map(|newest| newest.first).filter(|_| self.counts.dropped > 0);
         self.dropped_until.or_else(legacy_bound).filter(|until| *until > Stamp::default())
     }
 
-    /// What was counted.
+    /// The eviction counters.
     #[must_use]
     pub fn counts(&self) -> AlertCounts {
         self.counts
     }
 
-    /// The alert that another one of this kind and subject at `now` would count up, if there is one.
+    /// The newest alert of this kind and subject, if `now` is within its deduplication window.
     #[must_use]
     pub fn find_duplicate(&self, kind: AlertKind, subject: &str, now: Stamp) -> Option<&Arc<Alert>> {
         let alert = self.alerts.get(self.newest.get(&(kind, subject.to_owned()))?)?;
         (now < alert.first.plus_ms(limits::ALERT_REPEAT_MS)).then_some(alert)
     }
 
-    /// What each sink should be handed next at `now`: the alert that failed least often, of those the most severe, then the oldest.
+    /// The next alert for each sink that is not backing off at `now`: fewest failures first, then the most severe, then the
+    /// oldest.
     pub fn due(&self, now: Stamp) -> impl Iterator<Item = (&Arc<Sink>, &Arc<Alert>)> {
         let ready = self.sinks.values().filter(move |sink| sink.resumes <= now);
         ready.filter_map(|sink| {
@@ -277,7 +282,7 @@ impl Outbox {
         if self.alerts.len() >= limits::ALERTS_MAX {
             self.evict_one(ctx, digest);
         }
-        // Earlier releases route violations by severity alone, and every node must fold alike.
+        // Earlier releases route violations by severity alone, and all nodes must compute the same state.
         let is_recipient =
             |sink: &&Arc<Sink>| ctx.level >= APPROVALS_LEVEL || kind != AlertKind::Violation || sink.least <= severity;
         let owed: Vec<SinkName> = self.sinks_for(kind, severity).filter(is_recipient).map(|sink| sink.name.clone()).collect();
@@ -312,10 +317,11 @@ impl Outbox {
         self.alerts.insert(alert.id, Arc::new(alert));
     }
 
-    /// Makes room: what somebody has taken note of goes first, then what matters least, then what was delivered; of those the kind that
-    /// there is most of, so that many alerts of one kind never drive out the few of another, and of that the oldest.
+    /// Evicts one alert. It prefers acknowledged ones, then less severe ones, then delivered ones, then the most frequent kind
+    /// (so that one kind cannot displace all others), then the oldest.
     ///
-    /// A series with more than its share goes right after the notes, so that a request in a loop pushes out only its own alerts.
+    /// A series that exceeds `SERIES_SHARE` is evicted right after the notes, so that a request in a loop displaces only its own
+    /// alerts.
     fn evict_one(&mut self, ctx: &RecordContext<'_>, digest: &mut Digest) {
         let mut per_series: BTreeMap<_, usize> = BTreeMap::new();
         self.series.values().for_each(|series| *per_series.entry(*series).or_default() += 1);
@@ -342,19 +348,19 @@ impl Outbox {
         let key = (evicted.kind, evicted.subject.clone());
         if self.newest.get(&key) == Some(&evicted.id) {
             self.newest.remove(&key);
-            // A less severe one may still count up, as it does on a node that has loaded a snapshot.
+            // An earlier, less severe alert can still absorb duplicates, as it does on a node that has loaded a snapshot.
             if let Some(earlier) =
                 self.alerts.values().rfind(|alert| alert.kind == evicted.kind && alert.subject == evicted.subject)
             {
                 self.newest.insert(key, earlier.id);
             }
         }
-        // Counts of nothing are no row.
+        // All-zero counters have no row in the digest.
         if self.counts != AlertCounts::default() {
             digest.subtract(row::COUNTS, &self.counts);
         }
         self.counts.dropped += 1;
-        // Without a sink for its kind nothing was delivered to anybody.
+        // An alert without a sink for its kind was never sent.
         let was_sent = evicted.is_delivered() && self.has_sink_for(evicted.kind, Severity::Critical);
         self.counts.lost += u64::from(!was_sent && evicted.acknowledged.is_none());
         digest.add(row::COUNTS, &self.counts);
@@ -366,7 +372,7 @@ impl Outbox {
         self.sinks_for(kind, severity).next().is_some()
     }
 
-    /// Changes an alert; `false` where it is gone.
+    /// Updates an alert. Returns `false` if it does not exist.
     fn change(&mut self, id: u64, digest: &mut Digest, change: impl FnOnce(&mut Alert)) -> bool {
         let Some(slot) = self.alerts.get_mut(&id) else { return false };
         digest.subtract(row::ALERT, &**slot);
@@ -432,7 +438,7 @@ impl Outbox {
         if exists { Ok(()) } else { Err("its alert or its sink does not exist") }
     }
 
-    /// A sink is there from now on, or another one under its name. What was owed to the old one is owed to the new one.
+    /// Adds or replaces a sink. Pending deliveries carry over to the replacement.
     pub(super) fn put_sink(&mut self, sink: Sink, digest: &mut Digest) {
         self.remove_route(&sink.name, digest);
         digest.add(row::SINK, &sink);
@@ -475,7 +481,7 @@ impl Outbox {
     }
 
     pub(super) fn load_alert(&mut self, alert: Arc<Alert>) {
-        // Pieces come oldest first, so that the newest of a kind and subject comes last.
+        // Snapshot rows are loaded oldest first, so the newest alert of a kind and subject wins.
         self.newest.insert((alert.kind, alert.subject.clone()), alert.id);
         self.series.insert(alert.id, alert.series());
         self.alerts.insert(alert.id, alert);

@@ -1,4 +1,4 @@
-//! What can be asked about guard.
+//! Commands for alerts, sinks, environment settings, promotions and value rules.
 
 use super::{AlertKind, EnvironmentChange, PromotionItem, Severity, SinkSpec, ValueRule};
 use crate::ids::{EnvironmentName, RuleName, SinkName};
@@ -6,11 +6,11 @@ use crate::operation::Operation;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
-/// What a holder of a token asks.
+/// A command from an authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum GuardCommand {
-    /// The door lists from its view.
+    /// The receiving node builds the list from its own view of the state.
     ListAlerts,
     /// 0 acknowledges all.
     Acknowledge {
@@ -48,7 +48,7 @@ pub enum GuardCommand {
     CancelPromotion {
         id: u64,
     },
-    /// `sealed` are the values of the items that the plan writes, in their order, sealed for the environment they go to.
+    /// `sealed` has one value for each item that the plan writes, in order, encrypted for the target environment.
     ApplyPromotion {
         id: u64,
         sealed: Vec<Sealed>,
@@ -68,30 +68,30 @@ pub enum GuardCommand {
     },
 }
 
-/// What the cluster asks of itself: the leader's managers, without a token.
+/// A command that the cluster issues itself, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum GuardSystemCommand {
     /// An alert was delivered.
     Delivered { alert: u64, sink: SinkName },
-    /// It could not be.
+    /// A delivery attempt failed.
     Attempted { alert: u64, sink: SinkName, error: String },
-    /// A node found something that somebody should look at.
+    /// A node raises an alert.
     Raise { kind: AlertKind, severity: Severity, subject: String, text: String },
 }
 
-/// What the caller is told beyond that it is done.
+/// The data that a successful command returns.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GuardReply {}
 
 impl GuardCommand {
-    /// Whether its answer is numbers: the id of a plan, the versions that it wrote, the version of a rule.
+    /// Whether the reply is a list of numbers: a plan's id, the versions that it wrote, or a rule's version.
     pub(crate) fn returns_versions(&self) -> bool {
         use GuardCommand::{ApplyPromotion, PlanPromotion, PutRule};
         matches!(self, PlanPromotion { .. } | ApplyPromotion { .. } | PutRule(_))
     }
 
-    /// The promotion that it changes, where there is one already.
+    /// The id of the existing promotion that the command changes, if any.
     pub(crate) fn changed_promotion(&self) -> Option<u64> {
         use GuardCommand::{ApplyPromotion, ApprovePromotion, CancelPromotion, RejectPromotion};
         match self {
@@ -102,7 +102,7 @@ impl GuardCommand {
         }
     }
 
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let system = |operation, subject: String| (operation, String::new(), subject);
@@ -140,7 +140,7 @@ impl GuardCommand {
 }
 
 impl GuardSystemCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match self {

@@ -1,4 +1,4 @@
-//! What happened to guard.
+//! Events for alerts, sinks, known addresses, environment settings, promotions and value rules.
 
 use super::{AlertKind, EnvironmentChange, Promotion, Severity, Sink, ValueRule};
 use crate::ids::{EnvironmentName, PrincipalName, RuleName, SinkName};
@@ -8,11 +8,11 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// One thing that happened. New kinds are added at the end.
+/// An event in the replicated log. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum GuardEvent {
-    /// Its id is the number of its record, unless it counts up an older one.
+    /// The alert's id is the number of this record, unless it is merged into an earlier duplicate.
     AlertRaised {
         kind: AlertKind,
         severity: Severity,
@@ -31,7 +31,7 @@ pub enum GuardEvent {
         sink: SinkName,
         error: String,
     },
-    /// What is sealed in it is empty in a journal leaf.
+    /// The sink's encrypted configuration is omitted from the journal leaf.
     SinkPut {
         sink: Box<Sink>,
         digest: [u8; 32],
@@ -39,7 +39,7 @@ pub enum GuardEvent {
     SinkDeleted {
         name: SinkName,
     },
-    /// A principal came from somewhere for the first time.
+    /// A principal connected from a new address.
     AddressSeen {
         principal: PrincipalName,
         address: IpAddr,
@@ -64,7 +64,7 @@ pub enum GuardEvent {
         promotion: u64,
         to: EnvironmentName,
     },
-    /// The versions stand before it in the same decision.
+    /// Follows the events that add the versions, in the same decision.
     PromotionApplied {
         promotion: u64,
         to: EnvironmentName,
@@ -76,7 +76,7 @@ pub enum GuardEvent {
     RuleDeleted {
         name: RuleName,
     },
-    /// Goes along with a plan: who made the token that it was asked for with. None of them approves it.
+    /// Accompanies a plan. `makers` are the creators of the requester's token, who cannot approve it.
     PromotionMakersNoted {
         promotion: u64,
         to: EnvironmentName,
@@ -90,7 +90,7 @@ pub enum GuardEvent {
 }
 
 impl GuardEvent {
-    /// What was asked.
+    /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
@@ -112,13 +112,13 @@ impl GuardEvent {
         }
     }
 
-    /// Whether the state changes by it, beyond the count of records.
+    /// Whether the event changes the state, apart from advancing the revision.
     #[must_use]
     pub fn is_change(&self) -> bool {
         true
     }
 
-    /// Whether it goes along with a request rather than being asked for: it is nothing that a receipt answers with.
+    /// Whether the event is a side effect of a request, and so not part of the result that a receipt stores.
     #[must_use]
     pub fn is_side_effect(&self) -> bool {
         match self {
@@ -128,7 +128,7 @@ impl GuardEvent {
         }
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the size of its variable-length fields in the log, never far too low.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
@@ -147,7 +147,7 @@ impl GuardEvent {
         }
     }
 
-    /// The event as a journal leaf holds it, where that is not all of it.
+    /// The event without its encrypted payloads, for the journal leaf. `None` if it is recorded unchanged.
     #[must_use]
     pub fn without_payload(&self) -> Option<GuardEvent> {
         match self {
@@ -159,7 +159,7 @@ impl GuardEvent {
         }
     }
 
-    /// Environment, subject, secret and version as a record shows them.
+    /// The environment, subject, secret and version for the audit record.
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
@@ -186,7 +186,7 @@ impl GuardEvent {
     }
 }
 
-/// A promotion as a record shows it: where it goes, and its id where versions stand.
+/// The record fields for a promotion: its target environment, and its id in the version field.
 fn promotion_target(to: &EnvironmentName, id: u64) -> AuditTarget<'_> {
     AuditTarget { environment: to.as_str(), version: id, ..AuditTarget::system("promotion") }
 }

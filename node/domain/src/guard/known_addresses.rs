@@ -1,4 +1,4 @@
-//! The addresses that principals came from before, as far back as a bounded memory goes.
+//! A bounded history of the client addresses of each principal.
 
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
@@ -10,26 +10,26 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 const ROW: u8 = 67;
-/// Addresses count as one network if they share so many bits. Providers and clouds move clients within such a range.
+/// Addresses that share this many leading bits are treated as one network. Providers and clouds move clients within such a range.
 const IPV4_PREFIX: u8 = 16;
 const IPV6_PREFIX: u8 = 48;
 
-/// Where one principal came from.
+/// The addresses from which one principal has connected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownAddresses {
-    /// Who.
+    /// The principal.
     pub principal: PrincipalName,
-    /// Those remembered, the oldest first. Invariant: at most `limits::KNOWN_ADDRESSES_MAX`.
+    /// Oldest first. Invariant: at most `limits::KNOWN_ADDRESSES_MAX`.
     pub addresses: Vec<IpAddr>,
     /// When the newest was added.
     pub changed: Stamp,
 }
 
 impl KnownAddresses {
-    /// Whether a request from `address` is worth a record.
+    /// Whether `address` should be recorded as new.
     ///
-    /// A principal with a full list has replicas or changing addresses, which would push each other out. Only a new network is recorded
-    /// for it, and at most one for each alert.
+    /// A principal with a full list has replicas or changing addresses, which would evict each other. Only a new network is
+    /// recorded for it, at most once per `limits::ALERT_REPEAT_MS`.
     pub(crate) fn is_new(&self, address: IpAddr, now: Stamp) -> bool {
         if self.addresses.len() < limits::KNOWN_ADDRESSES_MAX {
             return !self.addresses.contains(&address);
@@ -44,12 +44,12 @@ pub(crate) fn network_of(address: IpAddr) -> IpNet {
     IpNet::new(address, if address.is_ipv4() { IPV4_PREFIX } else { IPV6_PREFIX }).expect("the prefix fits the address").trunc()
 }
 
-/// All that is remembered. Invariant: at most `limits::KNOWN_PRINCIPALS_MAX`.
+/// The known addresses, by principal. Invariant: at most `limits::KNOWN_PRINCIPALS_MAX` principals.
 #[derive(Clone, Debug, Default)]
 pub struct AddressHistory(OrdMap<PrincipalName, Arc<KnownAddresses>>);
 
 impl AddressHistory {
-    /// What is remembered of this principal.
+    /// The known addresses of this principal.
     #[must_use]
     pub fn get(&self, principal: &PrincipalName) -> Option<&KnownAddresses> {
         self.0.get(principal).map(|known| &**known)
@@ -57,7 +57,7 @@ impl AddressHistory {
 
     pub(super) fn add(&mut self, principal: &PrincipalName, address: IpAddr, now: Stamp, digest: &mut Digest) {
         if !self.0.contains_key(principal) && self.0.len() >= limits::KNOWN_PRINCIPALS_MAX {
-            // Whoever showed nothing new for longest is forgotten.
+            // Evict the least recently updated principal.
             let oldest = self.0.values().min_by_key(|known| known.changed).map(|known| known.principal.clone());
             if let Some(evicted) = oldest.and_then(|oldest| self.0.remove(&oldest)) {
                 digest.subtract(ROW, &*evicted);

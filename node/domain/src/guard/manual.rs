@@ -1,4 +1,5 @@
-//! The reference to the manual at the end of an alert's text. A stored alert cannot get a field for it.
+//! Appends a reference to the manual to an alert's text. It is not a separate field, because the encoding of stored alerts is
+//! fixed.
 
 const PREFIX: &str = " (manual: ";
 

@@ -1,4 +1,4 @@
-//! What watches over values and people: walls between environments, alerts, promotions, rules for values.
+//! Governance controls: environment isolation, alerts, promotions and value rules.
 
 mod alert;
 mod command;

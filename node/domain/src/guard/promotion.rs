@@ -1,4 +1,4 @@
-//! Promotions: which versions of one environment become versions of another, who asked for it, and who said yes.
+//! Promotions: plans to copy secret versions to another environment, with their requesters and approvals.
 
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
@@ -10,39 +10,39 @@ use std::sync::Arc;
 const ROW: u8 = 68;
 const CREATORS_ROW: u8 = 72;
 
-/// What a plan would do to one secret, without anything of its value.
+/// The planned change to one secret. It contains no value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PromotionItem {
-    /// Where the value stands.
+    /// The source path.
     pub from: SecretPath,
-    /// Which version of it.
+    /// The source version.
     pub from_version: u64,
-    /// Where it goes.
+    /// The target path.
     pub to: SecretPath,
-    /// The newest version there, 0 where nothing stands.
+    /// The target's newest version, or 0 if it does not exist.
     pub to_version: u64,
     /// What changes.
     pub difference: Difference,
 }
 
 impl PromotionItem {
-    /// Whether applying the plan adds a version there.
+    /// Whether applying the plan adds a version to the target.
     #[must_use]
     pub fn is_written(&self) -> bool {
         self.difference.kind != DifferenceKind::Same
     }
 }
 
-/// How two values differ, as far as may be told.
+/// A summary of how two values differ, without their contents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Difference {
-    /// Nothing stands there yet, the values differ, or they are the same.
+    /// Whether the target is new, changed or unchanged.
     pub kind: DifferenceKind,
-    /// Bytes of the value that comes.
+    /// The size of the source value.
     pub from_bytes: u32,
-    /// Bytes of the value that stands there.
+    /// The size of the target's current value.
     pub to_bytes: u32,
-    /// Names of fields that only the new value has, as many as are kept.
+    /// Names of fields that only the new value has. The list may be truncated.
     pub added: Vec<String>,
     /// Names of fields that only the old value has.
     pub removed: Vec<String>,
@@ -58,10 +58,10 @@ impl Difference {
     }
 }
 
-/// The coarsest way to say it.
+/// The result of comparing a source value with its target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DifferenceKind {
-    /// Nothing stands there yet.
+    /// The target does not exist yet.
     #[default]
     New,
     /// The values differ.
@@ -71,13 +71,13 @@ pub enum DifferenceKind {
 }
 
 impl DifferenceKind {
-    /// For a caller who may not read the current value. `Same` would confirm a guess of it.
+    /// Reports `Same` as `Changed`, for a caller who may not read the target's value. `Same` would confirm a guess of that value.
     #[must_use]
     pub fn masked(self) -> DifferenceKind {
         if self == DifferenceKind::Same { DifferenceKind::Changed } else { self }
     }
 
-    /// The word people read.
+    /// Its user-facing name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -88,7 +88,7 @@ impl DifferenceKind {
     }
 }
 
-/// Where a plan stands.
+/// The status of a promotion.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PromotionState {
@@ -105,41 +105,41 @@ pub enum PromotionState {
     Cancelled,
 }
 
-/// One plan.
+/// A promotion plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promotion {
-    /// Number of the record that made it.
+    /// The number of the record that created it.
     pub id: u64,
-    /// Where values come from.
+    /// The source environment.
     pub from: EnvironmentName,
-    /// Where they go.
+    /// The target environment.
     pub to: EnvironmentName,
     /// Invariant: 1 to `limits::LARGE_PROMOTION_ITEMS_MAX`, no target twice.
     pub items: Vec<PromotionItem>,
-    /// Who asked for it.
+    /// The requester.
     pub requested_by: PrincipalName,
-    /// When.
+    /// When it was requested.
     pub created: Stamp,
-    /// Who said yes. Invariant: nobody twice, never who asked.
+    /// The approvers. Invariant: no duplicates, and never the requester.
     pub approved_by: Vec<PrincipalName>,
-    /// Where it stands.
+    /// Its status.
     pub state: PromotionState,
 }
 
 impl Promotion {
-    /// From when on it counts no more.
+    /// When the plan expires.
     #[must_use]
     pub fn expires(&self) -> Stamp {
         self.created.plus_ms(limits::PROMOTION_AGE_MS_MAX)
     }
 
-    /// Whether something can still come of it.
+    /// Whether the plan is open and has not expired.
     #[must_use]
     pub fn is_open(&self, now: Stamp) -> bool {
         self.state == PromotionState::Open && now < self.expires()
     }
 
-    /// Where it stands, in a word.
+    /// The name of its status, given that it requires `needed` approvals.
     #[must_use]
     pub fn word(&self, needed: u32, now: Stamp) -> &'static str {
         match self.state {
@@ -157,7 +157,7 @@ impl Promotion {
         self.items.iter().filter(|item| item.is_written())
     }
 
-    /// About how many bytes it takes.
+    /// Its approximate size in bytes.
     #[must_use]
     pub fn size_hint(&self) -> usize {
         let names = |item: &PromotionItem| {
@@ -169,11 +169,11 @@ impl Promotion {
     }
 }
 
-/// All plans that are remembered, by id. Invariant: at most `limits::PROMOTIONS_MAX`.
+/// The stored promotions, by id. Invariant: at most `limits::PROMOTIONS_MAX`.
 #[derive(Clone, Debug, Default)]
 pub struct Promotions {
     plans: OrdMap<u64, Arc<Promotion>>,
-    /// Who made the tokens that plans were asked for with. Invariant: only of plans that are remembered.
+    /// The creators of each requester's token, by plan id. Invariant: every key is in `plans`.
     creators: OrdMap<u64, Arc<Vec<PrincipalName>>>,
 }
 
@@ -184,18 +184,18 @@ impl Promotions {
         self.plans.get(&id)
     }
 
-    /// All of them, oldest first.
+    /// All plans, oldest first.
     pub fn plans(&self) -> impl DoubleEndedIterator<Item = &Arc<Promotion>> {
         self.plans.values()
     }
 
-    /// Who made the token that this plan was asked for with, and the tokens before it; empty where its holder had logged in.
+    /// The creators of the requester's token and of its ancestors. Empty if the token came from a login.
     #[must_use]
     pub fn creators(&self, id: u64) -> &[PrincipalName] {
         self.creators.get(&id).map_or(&[], |creators| creators)
     }
 
-    /// As `makers`, of every plan that has some.
+    /// The token creators of every plan that has any.
     pub(super) fn all_creators(&self) -> impl Iterator<Item = (u64, &Arc<Vec<PrincipalName>>)> {
         self.creators.iter().map(|(id, creators)| (*id, creators))
     }

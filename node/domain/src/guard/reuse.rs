@@ -1,4 +1,4 @@
-//! Which values stand in several environments, by keyed fingerprints: nothing is learnt of a value but that it is the same.
+//! Detects values that are reused across environments. Keyed fingerprints reveal only whether two values are equal.
 
 use crate::compact_tree::{CompactTree, Keyed};
 use crate::ids::{EnvironmentName, SecretId};
@@ -8,20 +8,21 @@ use imbl::OrdMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The newest versions by the fingerprints of their values and credentials. It follows from the secrets: no row of the digest, no piece of a snapshot.
+/// The newest versions, by the fingerprints of their values and credentials. Derived from the secrets, so it is in neither the
+/// digest nor snapshots.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReuseIndex {
     entries: CompactTree<Entry, Entry>,
     names: Arc<Vec<EnvironmentName>>,
     positions: OrdMap<EnvironmentName, u32>,
-    /// How many secrets have a version that is not parsed yet.
+    /// The number of secrets with a version that has not been scanned for embedded credentials yet.
     pub(crate) unparsed: usize,
 }
 
-/// Every write copies two leaves of the index, so an entry holds no reference count.
+/// An index entry. It is `Copy`, without reference counts, because every write copies two leaves of the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
-    /// The start of the fingerprint. The secret has all of it.
+    /// The first 32 bits of the fingerprint. The full fingerprint is stored with the secret.
     prefix: u32,
     secret: SecretId,
     /// A position in `names`.
@@ -58,7 +59,7 @@ impl ReuseIndex {
         ReuseIndex { entries: entries.into(), ..index }
     }
 
-    /// The newest version of `secret` is this from now on.
+    /// Indexes the newest version of `secret`.
     pub(crate) fn add(&mut self, environment: &EnvironmentName, secret: &Secret) {
         self.unparsed += usize::from(secret.is_unparsed());
         for entry in Entry::for_secret(secret, self.position(environment)) {
@@ -66,7 +67,7 @@ impl ReuseIndex {
         }
     }
 
-    /// A secret has changed.
+    /// Updates the index after a secret has changed.
     pub(crate) fn replace(&mut self, environment: &EnvironmentName, old: &Secret, new: &Secret) {
         if old.indexed_fingerprints() != new.indexed_fingerprints() || old.is_unparsed() != new.is_unparsed() {
             self.remove(environment, old);
@@ -81,7 +82,8 @@ impl ReuseIndex {
         }
     }
 
-    /// All secrets that have this value, by id, and rarely one that has another: the caller compares the whole fingerprint.
+    /// The secrets whose fingerprint has the same prefix, by id. False positives are possible, so the caller must compare the
+    /// full fingerprint.
     pub(crate) fn candidates(&self, fingerprint: Fingerprint) -> impl Iterator<Item = (SecretId, &EnvironmentName)> {
         let first = Entry { prefix: prefix(fingerprint), secret: SecretId(0), environment: 0 };
         let entries = self.entries.values_from(&first).take_while(move |entry| entry.prefix == first.prefix);

@@ -1,5 +1,5 @@
-//! Rules for values: what a value must be like to come into an environment. The node that has the plaintext checks it; the leader
-//! decides whether it checked by the rules that are in force.
+//! Value rules: requirements for values written to an environment. The node that has the plaintext checks it, and the leader
+//! verifies that the check used the current rules.
 
 use crate::ids::{EnvironmentName, Revision, RuleName, SecretPath, Stamp};
 use crate::limits;
@@ -19,18 +19,18 @@ mod row {
 }
 
 words! {
-    /// What becomes of a value that another environment has too.
+    /// How to treat a value that is also used in another environment.
     Reuse, "reuse" {
-        /// Nothing.
+        /// It is accepted.
         Allow "allow",
-        /// It is written, and an alert says so.
+        /// It is accepted, and an alert is raised.
         Alert "alert",
         /// It is refused.
         Refuse "refuse",
     }
 }
 
-/// Which kinds of characters a text must hold.
+/// The character classes that a value must contain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct CharacterClasses {
@@ -41,10 +41,10 @@ pub struct CharacterClasses {
 }
 
 impl CharacterClasses {
-    /// The classes of these words.
+    /// Parses a list of class names.
     ///
     /// # Errors
-    /// When a word is unknown; the error lists them.
+    /// If a name is unknown. The error lists the valid ones.
     pub fn parse<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<CharacterClasses, Rejection> {
         let mut classes = CharacterClasses::default();
         for word in words {
@@ -60,46 +60,46 @@ impl CharacterClasses {
         Ok(classes)
     }
 
-    /// The words of the classes.
+    /// The names of the required classes.
     pub fn words(self) -> impl Iterator<Item = &'static str> {
         let all = [(self.lower, "lower"), (self.upper, "upper"), (self.digit, "digit"), (self.symbol, "symbol")];
         all.into_iter().filter(|(set, _)| *set).map(|(_, word)| word)
     }
 }
 
-/// One rule.
+/// Requirements for the values of matching secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ValueRule {
     /// Its name.
     pub name: RuleName,
-    /// Secrets of which type; `None`: any.
+    /// The secret type that it applies to; `None` for all.
     pub kind: Option<SecretType>,
-    /// In which environment; `None`: any.
+    /// The environment that it applies to; `None` for all.
     pub environment: Option<EnvironmentName>,
-    /// At which paths; `None`: all.
+    /// The paths that it applies to; `None` for all.
     pub path: Option<PathPattern>,
-    /// Fewest characters.
+    /// Minimum length in characters.
     pub length_min: u32,
-    /// Most characters; 0: any.
+    /// Maximum length in characters; 0 for no limit.
     pub length_max: u32,
-    /// Kinds of characters that must be there.
+    /// The required character classes.
     pub classes: CharacterClasses,
-    /// The whole text matches it.
+    /// A regular expression that the whole text must match.
     pub regex: Option<String>,
-    /// A structured value fits this JSON schema.
+    /// A JSON schema that a structured value must satisfy.
     pub json_schema: Option<String>,
-    /// What becomes of a value that another environment has too.
+    /// How to treat a value that is also used in another environment.
     pub reuse: Reuse,
-    /// Longest validity of a version in milliseconds.
+    /// Maximum TTL of a version, in milliseconds.
     pub ttl_ms_max: Option<u64>,
-    /// Counts changes, from 1.
+    /// Starts at 1, and increases with each change.
     pub version: u64,
     /// When it last changed.
     pub updated: Stamp,
 }
 
 impl ValueRule {
-    /// Whether it is about what stands, or would stand, there.
+    /// Whether the rule applies to a secret with this environment, path and type.
     #[must_use]
     pub fn applies_to(&self, environment: &EnvironmentName, path: &SecretPath, kind: SecretType) -> bool {
         self.kind.is_none_or(|own| own == kind)
@@ -107,7 +107,7 @@ impl ValueRule {
             && self.path.as_ref().is_none_or(|own| own.matches(path.as_str()))
     }
 
-    /// Whether it is about what is in a value, not only about how long it is valid or where else it is.
+    /// Whether the rule constrains a value's content, rather than only its TTL or reuse.
     #[must_use]
     pub fn checks_content(&self) -> bool {
         let checks_text = self.length_min > 0 || self.length_max > 0 || self.classes != CharacterClasses::default();
@@ -148,7 +148,7 @@ impl ValueRule {
 #[derive(Clone, Debug, Default)]
 pub struct ValueRules {
     rules: OrdMap<RuleName, Arc<ValueRule>>,
-    /// The record that changed a rule last: what a value was checked by is told by it.
+    /// The revision of the last rule change. It identifies the rules that a value was checked against.
     changed: Revision,
 }
 
@@ -164,25 +164,25 @@ impl ValueRules {
         self.rules.get(name)
     }
 
-    /// Whether there is none.
+    /// Whether there are no rules.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
-    /// How many there are.
+    /// The number of rules.
     #[must_use]
     pub fn count(&self) -> usize {
         self.rules.len()
     }
 
-    /// The record that changed a rule last.
+    /// The revision of the last rule change.
     #[must_use]
     pub fn changed(&self) -> Revision {
         self.changed
     }
 
-    /// Rules about what stands, or would stand, there.
+    /// The rules that apply to a secret with this environment, path and type.
     pub fn rules_for<'a>(
         &'a self,
         environment: &'a EnvironmentName,

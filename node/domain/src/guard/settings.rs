@@ -1,4 +1,4 @@
-//! Settings of environments that watch over what comes into them.
+//! Per-environment settings for incoming promotions.
 
 use crate::ids::EnvironmentName;
 use crate::limits;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 const ROW: u8 = 69;
 
-/// What is set of one environment.
+/// The settings of one environment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnvironmentSettings {
     /// Approvals that a promotion into it needs.
@@ -22,7 +22,7 @@ impl Default for EnvironmentSettings {
     }
 }
 
-/// A change of settings: what is `None` stays.
+/// A partial update of the settings. `None` leaves a field unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnvironmentChange {
     /// Approvals that a promotion into it needs.
@@ -46,7 +46,7 @@ impl EnvironmentChange {
 pub struct Settings(OrdMap<EnvironmentName, EnvironmentSettings>);
 
 impl Settings {
-    /// What is set of this environment.
+    /// The settings of this environment, or the defaults.
     #[must_use]
     pub fn get(&self, environment: &EnvironmentName) -> EnvironmentSettings {
         self.0.get(environment).copied().unwrap_or_default()
@@ -65,7 +65,7 @@ impl Settings {
         self.0.insert(environment.clone(), new);
     }
 
-    /// Promotions into this environment need so many approvals from now on.
+    /// Sets the number of approvals that promotions into this environment require.
     pub(crate) fn set_approvals(&mut self, environment: &EnvironmentName, approvals: u32, digest: &mut Digest) {
         self.change(environment, &EnvironmentChange { approvals: Some(approvals) }, digest);
     }

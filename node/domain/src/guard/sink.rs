@@ -1,4 +1,4 @@
-//! Where alerts go. How to reach a sink is sealed: the address of a webhook is often a secret by itself.
+//! Sinks: destinations for alerts. Their connection details are encrypted, because a webhook URL is often itself a secret.
 
 use super::alert::Severity;
 use crate::ids::{SinkName, Stamp};
@@ -10,13 +10,13 @@ use proto_time::Backoff;
 use serde::{Deserialize, Serialize};
 
 words! {
-    /// How a sink is reached.
+    /// The delivery method of a sink.
     SinkKind, "the kind of a sink" {
         /// A signed POST.
         Webhook "webhook",
-        /// A mail.
+        /// An email.
         Smtp "smtp",
-        /// A line in the log of the node that leads.
+        /// A line in the leader's log.
         Log "log",
         /// A message to a Slack incoming webhook.
         Slack "slack",
@@ -27,41 +27,41 @@ words! {
     }
 }
 
-/// One place where alerts go.
+/// A destination for alerts, with its delivery status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sink {
     /// Its name.
     pub name: SinkName,
-    /// How it is reached.
+    /// The delivery method.
     pub kind: SinkKind,
-    /// Where, as far as everybody with a view of alerts may know: `https://hooks.example.com`.
+    /// The non-secret part of the address, for display: `https://hooks.example.com`.
     pub place: String,
-    /// Address and credentials, sealed; opened only by the node that delivers.
+    /// The encrypted address and credentials. Only the delivering node decrypts them.
     pub sealed: Bytes,
-    /// Alerts that matter less are not sent there.
+    /// The minimum severity. See `Outbox::sinks_for` for the exceptions.
     pub least: Severity,
-    /// Deliveries.
+    /// The number of successful deliveries.
     pub delivered: u64,
     /// Failures since the last delivery.
     pub failures: u32,
-    /// No delivery is tried before.
+    /// The end of the backoff. No delivery is attempted earlier.
     pub resumes: Stamp,
-    /// What went wrong the last time, since the last delivery.
+    /// The latest delivery error. A successful delivery clears it.
     pub last_error: String,
 }
 
-/// A sink that somebody asks for.
+/// The parameters of a sink to create or replace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SinkSpec {
     /// Its name.
     pub name: SinkName,
-    /// How it is reached.
+    /// The delivery method.
     pub kind: SinkKind,
-    /// Where, without anything secret.
+    /// The non-secret part of the address, for display.
     pub place: String,
-    /// Address and credentials, sealed.
+    /// The encrypted address and credentials.
     pub sealed: Bytes,
-    /// Alerts that matter less are not sent there.
+    /// The minimum severity of alerts to deliver.
     pub least: Severity,
 }
 
@@ -83,7 +83,7 @@ impl Sink {
         Sink { name, kind, place, sealed, least, delivered: 0, failures: 0, resumes: Stamp(0), last_error: String::new() }
     }
 
-    /// How long a sink that failed is left alone: it doubles from a second to ten minutes.
+    /// The delay before the next attempt. It doubles with each failure, from one second to ten minutes.
     pub(super) fn backoff_ms(&self) -> u64 {
         Backoff::from_millis(limits::SINK_WAIT_MS_MIN, limits::SINK_WAIT_MS_MAX).delay_ms(self.failures.saturating_sub(1))
     }

@@ -1,4 +1,4 @@
-//! What all records so far amount to, as far as guard goes.
+//! The replicated state of alerts, known addresses, environment settings, promotions and value rules.
 
 use super::{
     AddressHistory, Alert, AlertCounts, AlertKind, EnvironmentSettings, GuardEvent, KnownAddresses, Outbox, Promotion,
@@ -9,22 +9,22 @@ use crate::record::{Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The part of the state that is about guard. A persistent structure: a clone costs nothing.
+/// This module's part of the state. It uses persistent collections, so cloning is cheap.
 #[derive(Clone, Debug, Default)]
 pub struct GuardState {
-    /// Alerts and where they go.
+    /// Alerts and sinks.
     pub outbox: Outbox,
-    /// Where principals came from before.
+    /// The addresses from which principals have connected.
     pub addresses: AddressHistory,
     /// Settings of environments.
     pub settings: Settings,
-    /// Plans to carry values from one environment to another.
+    /// Plans to copy values to another environment.
     pub promotions: Promotions,
-    /// Rules for values.
+    /// Value rules.
     pub rules: ValueRules,
 }
 
-/// One piece of it in a snapshot.
+/// One row of this state in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum GuardRow {
@@ -36,9 +36,9 @@ pub enum GuardRow {
     Settings(EnvironmentName, EnvironmentSettings),
     Promotion(Arc<Promotion>),
     Rule(Arc<ValueRule>),
-    /// The record that changed a rule last.
+    /// The revision of the last rule change.
     RulesChanged(Revision),
-    /// Who made the token that a plan was asked for with.
+    /// A plan's id, and the creators of its requester's token.
     PromotionMakers(u64, Arc<Vec<PrincipalName>>),
     /// The only kinds of alerts that a sink receives.
     SinkRoute(SinkName, Vec<AlertKind>),
@@ -47,7 +47,7 @@ pub enum GuardRow {
 }
 
 impl GuardState {
-    /// Folds an event.
+    /// Applies an event to the state.
     pub(crate) fn fold(&mut self, event: &GuardEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             GuardEvent::AlertRaised { kind, severity, subject, text } => {
@@ -112,7 +112,7 @@ impl GuardState {
         }
     }
 
-    /// All pieces, lazily.
+    /// Iterates over all snapshot rows.
     pub(crate) fn rows(&self) -> impl Iterator<Item = GuardRow> + '_ {
         let counts = self.outbox.counts();
         let counts = (counts != AlertCounts::default()).then_some(GuardRow::Counts(counts));
@@ -130,7 +130,7 @@ impl GuardState {
             .chain(self.outbox.dropped_until.map(GuardRow::AlertsDroppedUntil))
     }
 
-    /// Takes in one piece of a snapshot.
+    /// Loads one snapshot row.
     pub(crate) fn load_row(&mut self, row: GuardRow) {
         match row {
             GuardRow::Sink(sink) => self.outbox.load_sink(sink),
@@ -147,7 +147,7 @@ impl GuardState {
         }
     }
 
-    /// Adds all rows to a digest that is computed anew.
+    /// Adds all rows to a digest that is being recomputed.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
         self.outbox.add_rows(digest);
         self.addresses.add_rows(digest);

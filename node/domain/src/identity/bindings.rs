@@ -1,17 +1,17 @@
-//! Whom an issuer or a certificate role lets in beside those that were meant: what is known of issuers that sign for everybody.
+//! Kinds of issuers, and warnings about bound claims or certificate names that admit more callers than intended.
 
 use super::claim_patterns::is_open_ended;
 use super::{CertRole, Issuer, IssuerKeys};
 use std::collections::BTreeMap;
 
-/// An issuer that signs a token for everybody who has an account there, for any audience that he asks for.
+/// An issuer that signs a token for any account holder, with any requested audience.
 struct PublicIssuer {
     url: &'static str,
     name: &'static str,
-    /// What to bind.
+    /// The claims that the warning recommends binding.
     advice: &'static str,
-    /// Claims that say whose a token is. Others are the same in a stranger's token: a branch, a name of an environment, who set off a
-    /// workflow, or whose public workflow it calls.
+    /// Claims that identify a token's owner. An attacker's token can match the others: the branch, the environment name, who
+    /// triggered a workflow, or which public workflow it calls.
     owner_claims: &'static [&'static str],
 }
 
@@ -57,23 +57,23 @@ const PUBLIC_ISSUERS: [PublicIssuer; 3] = [
     },
 ];
 
-/// Claims that are alike in all tokens for one audience, whoever issues them.
+/// Claims that do not distinguish between callers, at any issuer.
 const GENERIC_CLAIMS: [&str; 8] = ["iss", "aud", "exp", "iat", "nbf", "typ", "ver", "email_verified"];
 
-/// Whether this claim has the same value in all tokens for one audience.
+/// Whether this claim does not distinguish between callers.
 pub(crate) fn is_generic_claim(claim: &str) -> bool {
     GENERIC_CLAIMS.contains(&claim)
 }
 
-/// Whether none of these bound claims says whose a token is.
+/// Whether none of these bound claims identifies the caller.
 #[must_use]
 pub fn has_no_identity_claim(claims: &BTreeMap<String, String>) -> bool {
     claims.iter().all(|(claim, wanted)| is_generic_claim(claim) || is_open_ended(wanted))
 }
 
-/// Where Kubernetes puts what it says of a service account.
+/// The prefix of Kubernetes service account claims.
 const KUBERNETES: &str = "/kubernetes.io/";
-/// The claims of Kubernetes that name one thing in the whole cluster; other names are unique in their namespace only.
+/// Kubernetes claims that are unique in the whole cluster. Other names are unique only within their namespace.
 const KUBERNETES_UNIQUE_CLAIMS: [&str; 4] =
     ["/kubernetes.io/namespace", "/kubernetes.io/serviceaccount/uid", "/kubernetes.io/pod/uid", "sub"];
 
@@ -81,28 +81,28 @@ const KUBERNETES_UNIQUE_CLAIMS: [&str; 4] =
 pub const ANY_ISSUER: &str = "*";
 /// The `audience` of an issuer whose tokens must have no `aud`.
 pub const NO_AUDIENCE: &str = "-";
-/// The address of the keys of an issuer that is this very cluster, which signs identity tokens for other services. Nodes have these keys.
+/// The placeholder key URL that selects this cluster's own identity token keys, which the nodes already have.
 pub const OWN_KEYS: &str = "own:identity/oidc";
-/// The address of the keys of an issuer that has none, because it is a role of an `aws` mount. Its `url` is the endpoint of STS, and its
-/// `audience` the server id that callers sign.
+/// The placeholder key URL of an issuer that is a role of an `aws` mount. Its `url` is the STS endpoint, and its `audience` the
+/// server id that callers sign.
 pub const AWS_IAM_KEYS: &str = "sts:GetCallerIdentity";
 
-/// The claim by which a signed token belongs to one login in a browser (OpenID Connect).
+/// The claim that ties an ID token to one OIDC browser login.
 pub const NONCE: &str = "nonce";
-/// What this claim has to be where people log in in a browser alone. The node that lets somebody in has compared his token with the login that has
-/// begun, and no token that is shown by itself counts.
+/// The bound `nonce` that marks an issuer as OIDC-only. The node checks the ID token against the pending browser login, and
+/// rejects a JWT that is presented directly.
 pub const OIDC_ONLY: &str = "of a login that began here, in a browser";
 
-/// How the address of the keys of an issuer begins that has none: it is a directory (LDAP). The path of the mount of Vault follows where its people
-/// log in. Every role of that mount is such an issuer.
+/// The prefix of the placeholder key URL of an LDAP issuer, followed by the path of its Vault auth mount. Every role of that
+/// mount is such an issuer.
 const LDAP_PREFIX: &str = "ldap:";
-/// The claim of a role that is about a group of a directory.
+/// The claim that binds a role to an LDAP group.
 pub const GROUPS: &str = "groups";
-/// The claim of a role that is about one person of a directory.
+/// The claim that binds a role to one LDAP user.
 pub const PERSON: &str = "sub";
 
 impl IssuerKeys {
-    /// Those of a directory whose people log in at this mount of Vault.
+    /// The placeholder keys for the LDAP auth mount at this path.
     #[must_use]
     pub fn for_ldap(mount: &str) -> IssuerKeys {
         IssuerKeys::Url(format!("{LDAP_PREFIX}{mount}"))
@@ -110,7 +110,7 @@ impl IssuerKeys {
 }
 
 impl Issuer {
-    /// Whether it is a directory, which signs no tokens: nodes ask it whether a password is somebody's.
+    /// Whether it is an LDAP directory, which verifies passwords instead of signing tokens.
     #[must_use]
     pub fn is_ldap(&self) -> bool {
         matches!(&self.keys, IssuerKeys::Url(url) if url.starts_with(LDAP_PREFIX))
@@ -122,25 +122,25 @@ impl Issuer {
         matches!(&self.keys, IssuerKeys::Url(url) if url == AWS_IAM_KEYS)
     }
 
-    /// Whether its people log in in a browser alone.
+    /// Whether it accepts only OIDC browser logins.
     #[must_use]
     pub fn is_oidc_only(&self) -> bool {
         self.bound_claims.get(NONCE).is_some_and(|wanted| wanted == OIDC_ONLY)
     }
 
-    /// Whether only people log in by it: in a browser, or with a directory's password.
+    /// Whether it accepts only interactive logins: OIDC or LDAP.
     #[must_use]
     pub fn is_interactive(&self) -> bool {
         self.is_oidc_only() || self.is_ldap()
     }
 
-    /// Whether the `iss` of its tokens has to be its `url`. Only an issuer whose keys are kept here can do without that.
+    /// Whether the `iss` claim must match its `url`. Only an issuer with inline keys can skip that check.
     #[must_use]
     pub fn requires_iss(&self) -> bool {
         self.url != ANY_ISSUER || !self.has_inline_keys()
     }
 
-    /// Whether the `aud` of its tokens has to hold its audience. Otherwise they must have no `aud`.
+    /// Whether the `aud` claim must contain its audience. Otherwise tokens must have no `aud`.
     #[must_use]
     pub fn has_audience(&self) -> bool {
         self.audience != NO_AUDIENCE || !self.has_inline_keys()
@@ -150,16 +150,16 @@ impl Issuer {
         matches!(self.keys, IssuerKeys::Inline(_))
     }
 
-    /// Whether no claim that it binds says who: everybody for whom it signs a token for its audience may log in.
+    /// Whether no bound claim identifies the caller, so that anyone with a token for its audience can log in.
     #[must_use]
     pub fn admits_anyone(&self) -> bool {
         has_no_identity_claim(&self.bound_claims)
     }
 
-    /// Whom it lets in that was perhaps not meant to log in, in words.
+    /// Warnings about bound claims that may admit unintended callers.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        // Everybody whom it knows is meant, and no token is needed.
+        // LDAP uses no tokens, and is meant to admit every user of the directory.
         if self.is_ldap() {
             return Vec::new();
         }
@@ -191,7 +191,7 @@ impl Issuer {
 }
 
 impl CertRole {
-    /// Whom it lets in that was perhaps not meant to log in, in words.
+    /// Warnings about name patterns that may admit unintended certificates.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let wide = self.names().filter(|glob| !glob.is_specific());

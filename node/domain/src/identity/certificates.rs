@@ -1,4 +1,4 @@
-//! TLS client certificates: which of them log in, by the names that they show.
+//! TLS client certificate login: matches a certificate's names against certificate roles.
 
 use super::CertRole;
 use crate::glob;
@@ -7,25 +7,25 @@ use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// `ci.example.org`, or `*.example.org`: `*` stands for one label or part of it, once or more, never for a dot. One with a colon is for
-/// URIs, one with an `@` for mail addresses, any other for DNS names: none fits a name of another kind. Case counts in the path of a URI
-/// only.
+/// A pattern for certificate names, such as `ci.example.org` or `*.example.org`. Each `*` matches a label or part of one, never a
+/// dot. A pattern with a colon matches only URIs, one with an `@` only email addresses, and any other only DNS names. Only the
+/// path of a URI is case-sensitive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameGlob(String);
 
-/// Stands behind the names of a role whose URIs are compared with the case of their paths, and before the same names in lower case, for
-/// nodes that know nothing of it. A role without it is older: its names were kept in lower case, and fit in any case. No certificate shows
-/// this name.
+/// A marker in a role's name list that makes URI paths case-sensitive. It follows the real patterns and precedes their lowercase
+/// copies, which are for older nodes. Older roles lack it: their names were stored in lowercase and match case-insensitively. No
+/// certificate has this name.
 const CASE_MARKER: &str = "with-case:";
 
-/// Beginning of a name that all certificates of one authority have. The SHA-256 of the authority's own certificate follows.
+/// The prefix of a pseudo-name shared by all certificates of one CA. The SHA-256 of the CA certificate follows.
 pub const SIGNED_BY: &str = "signed-by:";
 
 impl NameGlob {
     /// Parses a glob.
     ///
     /// # Errors
-    /// When it is empty, too long, has signs that no name has, or fits every name.
+    /// If it is empty or too long, has invalid characters, or consists only of `*` and dots.
     pub fn parse(text: &str) -> Result<NameGlob, Rejection> {
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@:/*".contains(&byte);
         let is_valid = (1..=limits::CERTIFICATE_NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(legal);
@@ -37,10 +37,10 @@ impl NameGlob {
         Ok(NameGlob(normalize_case(text)))
     }
 
-    /// Parses the names of one role.
+    /// Parses the name patterns of one role.
     ///
     /// # Errors
-    /// As for one.
+    /// If any pattern is invalid.
     pub fn parse_all(texts: &[impl AsRef<str>]) -> Result<Vec<NameGlob>, Rejection> {
         let mut names = texts.iter().map(|text| NameGlob::parse(text.as_ref())).collect::<Result<Vec<_>, _>>()?;
         if names.iter().any(|name| kind(&name.0) == Kind::Uri) {
@@ -52,13 +52,13 @@ impl NameGlob {
         Ok(names)
     }
 
-    /// Whether `name` fits.
+    /// Whether `name` matches the pattern.
     #[must_use]
     pub fn matches(&self, name: &str) -> bool {
         self.matches_normalized(&normalize_case(name))
     }
 
-    /// Whether there is more in it than what every name of its kind has.
+    /// Whether the pattern has a literal letter or digit, apart from a URI scheme.
     pub(super) fn is_specific(&self) -> bool {
         let rest = self.0.split_once(':').map_or(self.0.as_str(), |(_, rest)| rest);
         rest.contains(|letter: char| letter.is_ascii_alphanumeric())
@@ -79,7 +79,7 @@ impl NameGlob {
     }
 }
 
-/// Kinds of names that a certificate shows, told by the sign that only they have.
+/// The kind of a certificate name, inferred from a `:` or `@` in it.
 #[derive(PartialEq, Eq)]
 enum Kind {
     Dns,
@@ -95,7 +95,8 @@ fn kind(name: &str) -> Kind {
     }
 }
 
-/// A name in lower case, but for what follows the host of a URI, or its scheme where it has no host: there case counts (RFC 3986).
+/// Lowercases a name, except for the case-sensitive part of a URI (RFC 3986): what follows the host, or the scheme if there is no
+/// host.
 pub(crate) fn normalize_case(name: &str) -> String {
     let path = match (name.find("://").map(|at| at + 3), name.find(':')) {
         (Some(host), _) => name[host..].find(['/', '?', '#']).map_or(name.len(), |path| host + path),
@@ -105,7 +106,7 @@ pub(crate) fn normalize_case(name: &str) -> String {
     name[..path].to_ascii_lowercase() + &name[path..]
 }
 
-/// Whether one label fits. An empty one, as in `.example.org`, fits no star.
+/// Whether one label matches. `*` does not match an empty label, as in `.example.org`.
 fn label_matches(pattern: &str, label: &str) -> bool {
     pattern == label || (!label.is_empty() && glob::is_match(pattern, label))
 }
@@ -116,32 +117,32 @@ impl std::fmt::Display for NameGlob {
     }
 }
 
-/// What the door read from a certificate that TLS has verified.
+/// A login with a client certificate that the TLS handshake has verified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateLogin {
-    /// The role asked for; where none is, the first by name that fits.
+    /// The requested role. `None` selects the first matching role in name order.
     pub role: Option<IdentityName>,
     /// Its subject alternative names.
     pub names: Vec<String>,
     /// Its common name, or empty.
     pub common_name: String,
-    /// SHA-256 of it.
+    /// The certificate's SHA-256 hash.
     pub fingerprint: [u8; 32],
-    /// When it ends.
+    /// When the certificate expires.
     pub not_after: ClockTime,
-    /// Keyed hash of the token's text that the door drew.
+    /// Keyed hash of the new token, which the receiving node generated.
     pub token: TokenHash,
 }
 
 impl CertificateLogin {
-    /// What it is called in the journal.
+    /// The name recorded in the journal: the common name, or else the first alternative name.
     #[must_use]
     pub fn display_name(&self) -> &str {
         if self.common_name.is_empty() { self.names.first().map_or("", String::as_str) } else { &self.common_name }
     }
 
-    /// The name by which it fits a role. If that is only the name of its authority, which others have too, it is the name that the certificate
-    /// shows.
+    /// Returns the name that matches the role. If that is the CA's pseudo-name, which other certificates share, returns the
+    /// display name instead.
     pub(crate) fn matching_name(&self, role: &CertRole) -> Option<&str> {
         let case_sensitive = role.names().count() < role.names.len();
         let normalize = |name: &str| if case_sensitive { normalize_case(name) } else { name.to_ascii_lowercase() };
@@ -158,7 +159,7 @@ impl CertificateLogin {
 }
 
 impl CertRole {
-    /// The names that it matches, as they were asked for.
+    /// The configured name patterns, without the case marker and the lowercase copies.
     pub fn names(&self) -> impl Iterator<Item = &NameGlob> {
         self.names.iter().take_while(|name| name.0 != CASE_MARKER)
     }

@@ -2,13 +2,14 @@
 //!
 //! The value is `glob:` and a JSON list of patterns. Earlier releases compare that text literally, so they refuse every token.
 
-/// What a bound claim starts with if it is a list of patterns.
+/// The prefix that marks a bound claim's value as a list of glob patterns.
 pub const GLOB_PREFIX: &str = "glob:[";
 
 /// How `sub` begins at GitHub and GitLab, before the owner of the repository.
 const SUBJECT_KINDS: [&str; 2] = ["repo:", "project_path:"];
 
-/// Whether a bound value has a pattern that does not say whose a token is: its first `*` stands for an owner's name, or for everything.
+/// Whether a bound value has a pattern that does not identify the token's owner: its first `*` covers the owner's name, or
+/// everything.
 pub(super) fn is_open_ended(wanted: &str) -> bool {
     let is_open =
         |start: &str| start.is_empty() || (SUBJECT_KINDS.iter().any(|kind| start.starts_with(kind)) && !start.contains('/'));

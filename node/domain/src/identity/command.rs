@@ -1,4 +1,4 @@
-//! What can be asked about identities.
+//! Commands for tokens, users, machines, certificate roles, issuers, response wrapping and cubbyholes.
 
 use super::{Grants, Invite, Invitee, Issuer, NameGlob, PasswordHash, SecretIdOptions, VaultTokenSpec, Wrapped};
 use crate::ids::{Accessor, EnvironmentName, IdentityName, SecretId, SecretPath, TokenHash};
@@ -6,11 +6,12 @@ use crate::operation::Operation;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// What a holder of a token asks.
+/// A command from an authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum IdentityCommand {
-    /// From now on, for as long as is asked or one renewal lasts; the caller's own token where none is named.
+    /// Renews a token from now, by the requested increment or its default period. Without an accessor, it renews the caller's
+    /// token.
     RenewToken {
         accessor: Option<Accessor>,
         increment_ms: u64,
@@ -37,7 +38,7 @@ pub enum IdentityCommand {
     },
     SetPassword(PasswordChange),
     EnrolTotp(TotpSpec),
-    /// `steps` are those that the code fits, by the door's reckoning, for the secret with this digest.
+    /// `steps` are the time steps at which the receiving node found the code valid for the TOTP secret with this digest.
     ConfirmTotp {
         name: IdentityName,
         digest: [u8; 32],
@@ -57,7 +58,7 @@ pub enum IdentityCommand {
     DeleteMachine {
         name: IdentityName,
     },
-    /// The door drew the text; 0 for how the machine says.
+    /// The receiving node generated the secret id. A `ttl_ms` or `uses` of 0 selects the machine's default.
     IssueSecretId {
         machine: IdentityName,
         hash: TokenHash,
@@ -71,7 +72,7 @@ pub enum IdentityCommand {
         machine: IdentityName,
         accessor: Accessor,
     },
-    /// The door drew the text and sealed the contents.
+    /// Wraps a response. The receiving node generated the wrapping token and encrypted the payload.
     Wrap(WrapSpec),
     PutCertRole {
         name: IdentityName,
@@ -88,25 +89,26 @@ pub enum IdentityCommand {
     DeleteIssuer {
         name: IdentityName,
     },
-    /// Other grants for a user; its tokens end.
+    /// Replaces a user's grants, and revokes the user's tokens.
     SetUserGrants {
         name: IdentityName,
         grants: Grants,
     },
-    /// Other grants for a machine; its tokens end, its secret ids count on.
+    /// Replaces a machine's grants, and revokes its tokens. Its secret ids stay valid.
     SetMachineGrants {
         name: IdentityName,
         grants: Grants,
     },
-    /// As [`Wrap`](IdentityCommand::Wrap), for what the caller brings: not the second half of an answer, but a use of its own.
+    /// Like [`Wrap`](IdentityCommand::Wrap), for caller-supplied data. It is a separate request, and so a separate use of the
+    /// token.
     WrapGiven(WrapSpec),
-    /// As [`IssueSecretId`](IdentityCommand::IssueSecretId), with terms of its own.
+    /// Like [`IssueSecretId`](IdentityCommand::IssueSecretId), with networks and metadata.
     IssueSecretIdWith(Box<SecretIdSpec>),
-    /// About the cubbyhole of the token that is shown.
+    /// An operation on the calling token's cubbyhole.
     Cubbyhole(CubbyholeCommand),
-    /// Makes a token with a note on it.
+    /// Creates a token with Vault-specific attributes.
     CreateToken(Box<VaultTokenSpec>),
-    /// Ends a token, but not the tokens that it made.
+    /// Revokes a token, but not its child tokens.
     RevokeAlone {
         accessor: Accessor,
     },
@@ -177,24 +179,24 @@ impl RoleUpdate {
     }
 }
 
-/// A secret id that somebody asks for.
+/// The parameters of a new secret id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretIdSpec {
-    /// Whose.
+    /// The machine that it belongs to.
     pub machine: IdentityName,
-    /// How long it counts; 0 for how the machine says.
+    /// Its lifetime; 0 for the machine's default.
     pub ttl_ms: u64,
-    /// How many logins it is good for; 0 for how the machine says.
+    /// The number of logins that it allows; 0 for the machine's default.
     pub uses: u32,
-    /// What it says beyond that.
+    /// Its hash, networks and metadata.
     pub terms: SecretIdOptions,
 }
 
-/// What the holder of a token asks of its cubbyhole.
+/// An operation on the calling token's cubbyhole.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum CubbyholeCommand {
-    /// The door sealed the value.
+    /// The receiving node has encrypted `payload`.
     Write {
         path: SecretPath,
         payload: Bytes,
@@ -210,14 +212,14 @@ pub enum CubbyholeCommand {
     },
 }
 
-/// A user that somebody asks for.
+/// The parameters of a new user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserSpec {
     /// The name.
     pub name: IdentityName,
-    /// The password, hashed at the door.
+    /// The password, hashed by the receiving node.
     pub password: PasswordHash,
-    /// What a login gives.
+    /// The policies and limits of its login tokens.
     pub grants: Grants,
     /// Whether a login without a second factor is refused.
     pub requires_totp: bool,
@@ -226,53 +228,53 @@ pub struct UserSpec {
 /// A new password.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordChange {
-    /// Whose.
+    /// The user.
     pub name: IdentityName,
-    /// The new one, hashed at the door.
+    /// The new password, hashed by the receiving node.
     pub password: PasswordHash,
-    /// The version of the user's credential at which the door found the old password right; `None` where it was not shown or wrong.
+    /// The credential version against which the old password was verified; `None` if it was missing or wrong.
     pub proven: Option<u64>,
 }
 
-/// A second factor that somebody asks for.
+/// The parameters of a TOTP enrolment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TotpSpec {
-    /// Whose.
+    /// The user.
     pub name: IdentityName,
-    /// The secret that the door drew, sealed.
+    /// The TOTP secret, generated and encrypted by the receiving node.
     pub sealed: Bytes,
     /// Keyed hashes of the recovery codes.
     pub recovery: Vec<[u8; 32]>,
 }
 
-/// Something to be wrapped.
+/// The parameters of a new wrapping token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WrapSpec {
     /// Keyed hash of the wrapping token's text.
     pub hash: TokenHash,
-    /// The contents, sealed.
+    /// The encrypted contents.
     pub payload: Bytes,
-    /// What is in it.
+    /// A description of the contents.
     pub about: String,
-    /// How long it waits.
+    /// The lifetime of the wrapping token.
     pub ttl_ms: u64,
-    /// Environment, secret and version, where it is the value of a secret.
+    /// The environment, secret and version that the contents come from, if any.
     pub of: Option<(EnvironmentName, SecretId, u64)>,
 }
 
-/// What the cluster asks of itself: the leader's managers, without a token.
+/// A command that the cluster issues itself, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IdentitySystemCommand {}
 
-/// What the caller is told beyond that it is done.
+/// The data that a successful command returns.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IdentityReply {
-    /// What was wrapped, still sealed: the node that took the request opens it.
+    /// The wrapped payload, still encrypted. The receiving node decrypts it.
     Unwrapped(Box<Wrapped>),
 }
 
 impl IdentityCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         use IdentityCommand as C;
@@ -328,7 +330,7 @@ impl IdentityCommand {
 }
 
 impl IdentitySystemCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match *self {}

@@ -1,4 +1,4 @@
-//! Cubbyholes: what the holder of a token keeps under it. Nobody else reads it, and it goes with the token.
+//! Cubbyholes: private storage for each token, deleted together with the token.
 
 use super::table::{Table, row};
 use crate::ids::{Accessor, SecretPath, Stamp};
@@ -10,13 +10,13 @@ use std::sync::Arc;
 /// One value in the cubbyhole of a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CubbyholeEntry {
-    /// Whose.
+    /// The token that owns it.
     pub token: Accessor,
-    /// Under which path.
+    /// Its path in the cubbyhole.
     pub path: SecretPath,
-    /// The value, sealed; empty in a journal leaf.
+    /// The encrypted value; empty in a journal leaf.
     pub payload: Bytes,
-    /// BLAKE3 of the sealed value.
+    /// BLAKE3 of the encrypted value.
     pub digest: [u8; 32],
     /// When it was written.
     pub written: Stamp,
@@ -26,7 +26,7 @@ pub struct CubbyholeEntry {
 #[derive(Clone, Debug)]
 pub(super) struct Cubbyholes {
     entries: Table<(Accessor, String), CubbyholeEntry>,
-    /// Invariant: the sum of all payloads in `kept`.
+    /// Invariant: the total size of the payloads in `entries`.
     bytes: usize,
 }
 
@@ -45,13 +45,13 @@ impl Cubbyholes {
         self.entries.values()
     }
 
-    /// What the holder of this token keeps, by path.
+    /// The entries of this token, ordered by path.
     pub(super) fn list(&self, token: Accessor) -> impl Iterator<Item = &CubbyholeEntry> {
         let entries = self.entries.values_from(&(token, String::new())).map(|entry| &**entry);
         entries.take_while(move |entry| entry.token == token)
     }
 
-    /// Values, and their bytes.
+    /// The number of entries, and their total size in bytes.
     pub(super) fn counts(&self) -> (usize, usize) {
         (self.entries.len(), self.bytes)
     }
@@ -69,7 +69,7 @@ impl Cubbyholes {
         Ok(())
     }
 
-    /// Takes away all that the holder of this token keeps.
+    /// Deletes all entries of this token.
     pub(super) fn clear(&mut self, token: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
         if self.entries.len() == 0 {
             return Ok(());
@@ -78,7 +78,7 @@ impl Cubbyholes {
         paths.iter().try_for_each(|path| self.delete(token, path, digest))
     }
 
-    /// Takes in a row that the digest knows already.
+    /// Loads a snapshot row without updating the digest.
     pub(super) fn load_row(&mut self, entry: Arc<CubbyholeEntry>) {
         self.bytes += entry.payload.len();
         self.entries.load_row(key(entry.token, &entry.path), entry);

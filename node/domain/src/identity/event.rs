@@ -1,4 +1,4 @@
-//! What happened to identities.
+//! Events for tokens, logins, auth methods, response wrapping and cubbyholes.
 
 use super::rows::{certificate_principals, jwt_principals};
 use super::{
@@ -13,7 +13,7 @@ use crate::token::{Login, Token};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened. New kinds are added at the end.
+/// An event in the replicated log. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum IdentityEvent {
@@ -22,7 +22,7 @@ pub enum IdentityEvent {
         principal: PrincipalName,
         expires: Stamp,
     },
-    /// One of the uses of a token that has a number of them; at none left it ends.
+    /// A limited-use token was used once. It expires when `left` reaches 0.
     TokenUsed {
         accessor: Accessor,
         principal: PrincipalName,
@@ -31,25 +31,25 @@ pub enum IdentityEvent {
     UserCreated {
         user: Box<User>,
     },
-    /// Its tokens end.
+    /// Revokes the user's tokens.
     UserDisabled {
         name: IdentityName,
     },
     UserEnabled {
         name: IdentityName,
     },
-    /// Its tokens end.
+    /// Revokes the user's tokens.
     UserDeleted {
         name: IdentityName,
     },
-    /// Its tokens end.
+    /// Revokes the user's tokens.
     UserPasswordSet {
         name: IdentityName,
         /// `None` in a journal leaf.
         password: Option<PasswordHash>,
         digest: [u8; 32],
     },
-    /// It counts from its first code on.
+    /// The second factor stays pending until its first code is confirmed.
     TotpEnrolled {
         name: IdentityName,
         /// Empty in a journal leaf.
@@ -67,7 +67,7 @@ pub enum IdentityEvent {
     UserUnlocked {
         name: IdentityName,
     },
-    /// Comes with the refusal of a login, and says what the refusal does not.
+    /// Accompanies a refused login, and records the cause that the response hides.
     LoginFailed {
         login: Login,
         user: Option<IdentityName>,
@@ -75,7 +75,7 @@ pub enum IdentityEvent {
     },
     UserLoggedIn {
         name: IdentityName,
-        /// The step of the code.
+        /// The time step of the TOTP code.
         step: Option<u64>,
         /// The recovery code that is used up.
         recovery: Option<[u8; 32]>,
@@ -83,7 +83,7 @@ pub enum IdentityEvent {
     MachineCreated {
         machine: Box<Machine>,
     },
-    /// Its secret ids and tokens end.
+    /// Revokes the machine's secret ids and tokens.
     MachineDeleted {
         name: IdentityName,
     },
@@ -94,13 +94,13 @@ pub enum IdentityEvent {
         machine: IdentityName,
         accessor: Accessor,
     },
-    /// At none left it ends.
+    /// The secret id is removed when `left` reaches 0.
     SecretIdUsed {
         machine: IdentityName,
         accessor: Accessor,
         left: Option<u32>,
     },
-    /// What is no value of a secret.
+    /// Data other than a secret's value was wrapped.
     Wrapped {
         wrapped: Box<Wrapped>,
     },
@@ -108,7 +108,7 @@ pub enum IdentityEvent {
         accessor: Accessor,
         about: String,
     },
-    /// Its time was up; what nobody has unwrapped is gone.
+    /// A wrapping token was removed, together with any payload that was not unwrapped. `about` describes the contents.
     WrappedEnded {
         accessor: Accessor,
         about: String,
@@ -138,24 +138,24 @@ pub enum IdentityEvent {
         /// Its `jti`, where it has one.
         id: String,
     },
-    /// Its tokens end.
+    /// Revokes the user's tokens.
     UserGrantsSet {
         name: IdentityName,
         before: Box<Grants>,
         after: Box<Grants>,
     },
-    /// Its tokens end; its secret ids count on.
+    /// Revokes the machine's tokens. Its secret ids stay valid.
     MachineGrantsSet {
         name: IdentityName,
         before: Box<Grants>,
         after: Box<Grants>,
     },
-    /// The value of a secret.
+    /// A secret's value, or other data from an environment, was wrapped. `of` is its source.
     SecretWrapped {
         wrapped: Box<Wrapped>,
         of: WrapSource,
     },
-    /// As `SecretIdIssued`, with terms of its own.
+    /// Like `SecretIdIssued`, with networks and metadata in `terms`.
     SecretIdIssuedWith {
         secret: Box<SecretId>,
         terms: SecretIdOptions,
@@ -167,12 +167,12 @@ pub enum IdentityEvent {
         token: Accessor,
         path: SecretPath,
     },
-    /// As `TokenCreated`, with a note.
+    /// Like `TokenCreated`, with Vault-specific attributes in `note`.
     TokenCreatedWith {
         token: Box<Token>,
         note: Box<TokenAttributes>,
     },
-    /// A token was ended, but not the tokens that it made.
+    /// A token was revoked, but not its child tokens.
     TokenRevokedAlone {
         accessor: Accessor,
         principal: PrincipalName,
@@ -201,48 +201,49 @@ pub enum IdentityEvent {
     GroupsClaimSet {
         claim: super::GroupsClaim,
     },
-    /// It applies from the next login on. No token is revoked, so that the user can still enrol.
+    /// Sets whether a user needs a second factor, from their next login on. No token is revoked, so that the user can still
+    /// enrol.
     TotpRequirementSet {
         name: IdentityName,
         required: bool,
     },
 }
 
-/// What was wrong with a login.
+/// Why a login failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LoginFailure {
-    /// Nobody has this name, role id or certificate.
+    /// The name, role id or certificate is unknown.
     Unknown,
     /// The user is locked after too many failures.
     Locked,
     /// The user is disabled.
     Disabled,
-    /// The password or the secret id is wrong, or has ended.
+    /// The password or secret id is wrong or no longer valid.
     Secret,
     /// The code is wrong, too early, too late, or was used before.
     Code,
-    /// A second factor is required, and the user has none or showed none.
+    /// A second factor is required, but none is enrolled or none was presented.
     NoCode,
-    /// It came from where it does not count.
+    /// The client address is not allowed.
     Address,
-    /// What was shown is not signed by a key of its issuer, or not in a way that counts.
+    /// The credential has no acceptable signature by a key of its issuer.
     Signature,
-    /// Issuer, audience, subject or a bound claim is not what it must be.
+    /// The issuer, audience, subject or a bound claim does not match.
     Claims,
-    /// Its time is up, or has not come.
+    /// The credential has expired or is not yet valid.
     Time,
-    /// The issuer's keys cannot be had, or are not there.
+    /// The issuer's keys are missing or cannot be fetched.
     Keys,
 }
 
 impl LoginFailure {
-    /// Whether it is one of the failures after which a user is locked.
+    /// Whether this failure counts towards a user lockout.
     #[must_use]
     pub fn affects_lockout(self) -> bool {
         matches!(self, LoginFailure::Secret | LoginFailure::Code)
     }
 
-    /// The word for the journal.
+    /// The name recorded in the journal.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -262,7 +263,7 @@ impl LoginFailure {
 }
 
 impl IdentityEvent {
-    /// What was asked.
+    /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         use IdentityEvent as E;
@@ -304,7 +305,7 @@ impl IdentityEvent {
         }
     }
 
-    /// Whether the state changes by it, beyond the count of records.
+    /// Whether the event changes the state, apart from advancing the revision.
     #[must_use]
     pub fn is_change(&self) -> bool {
         match self {
@@ -314,7 +315,8 @@ impl IdentityEvent {
         }
     }
 
-    /// Whose tokens, made by logging in, end with it; a name that ends in `/` stands for all below it.
+    /// The principal that loses its login tokens through this event. A name that ends in `/` covers all principals with that
+    /// prefix.
     #[must_use]
     pub fn revoked_principal(&self) -> Option<PrincipalName> {
         match self {
@@ -331,7 +333,7 @@ impl IdentityEvent {
         }
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the size of its variable-length fields in the log, never far too low.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
@@ -367,7 +369,7 @@ impl IdentityEvent {
         }
     }
 
-    /// The event as a journal leaf holds it: what proves somebody, and what is sealed, is there by its digest only.
+    /// The event without its password hashes and encrypted payloads, for the journal leaf. `None` if there is nothing to remove.
     #[must_use]
     pub fn without_payload(&self) -> Option<IdentityEvent> {
         match self {
@@ -402,7 +404,7 @@ impl IdentityEvent {
         }
     }
 
-    /// Environment, subject, secret and version as a record shows them.
+    /// The environment, subject, secret and version for the audit record.
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         use IdentityEvent as E;

@@ -1,24 +1,24 @@
-//! What a login gives: policies, roles, and for how long, from where.
+//! What a login grants: policies, roles, token lifetime and restrictions.
 
 use crate::ids::{EnvironmentName, PolicyName, RoleName};
 use crate::limits;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-/// What the token of a login may, and how long it lasts.
+/// The permissions and limits of the tokens that a login creates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grants {
-    /// What it may.
+    /// The token's policies.
     pub policies: Vec<PolicyName>,
-    /// What it may besides.
+    /// The token's roles, which add further policies.
     pub roles: Vec<RoleName>,
-    /// How long it counts, and how long each renewal lasts.
+    /// The token's initial lifetime, and the length of each renewal.
     pub ttl_ms: u64,
-    /// How long it lasts however often it is renewed; at most `ttl_ms` and it cannot be.
+    /// The maximum lifetime, including renewals. Unless it exceeds `ttl_ms`, the token is not renewable.
     pub ttl_ms_max: u64,
-    /// Networks from where one may log in, and from where the token counts; empty: any.
+    /// The networks from which login and token use are allowed; empty for any.
     pub networks: Vec<IpNet>,
-    /// Environments in which it counts; empty: as its policies say.
+    /// The environments that the token is restricted to. If empty, only its policies restrict it.
     pub environments: Vec<EnvironmentName>,
 }
 
@@ -29,7 +29,7 @@ impl Grants {
         add_missing(&mut self.roles, &more.roles);
     }
 
-    /// About how many bytes it takes in the log.
+    /// Its approximate size in the log, in bytes.
     pub(super) fn size_hint(&self) -> usize {
         let names = self.policies.len() + self.roles.len() + self.environments.len();
         names * (limits::NAME_BYTES_MAX + 2) + self.networks.len() * 20

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// The salt of a placeholder password, whose `hash` is the hash of the invitation's token. Real salts are random.
 pub const INVITATION_SALT: [u8; 16] = *b"invitation-token";
-/// Followed by the user's name, it describes the wrapping token.
+/// The start of the wrapping token's description, followed by the user's name.
 pub(crate) const INVITATION_PREFIX: &str = "invitation of ";
 
 /// A request for an invitation.
@@ -18,7 +18,8 @@ pub(crate) const INVITATION_PREFIX: &str = "invitation of ";
 pub struct Invite {
     /// The user.
     pub name: IdentityName,
-    /// See [`INVITATION_SALT`]. It has the usual costs, so that a login attempt takes the usual time.
+    /// The placeholder password: see [`INVITATION_SALT`]. It has the normal Argon2id cost parameters, so that a login attempt
+    /// takes the normal time.
     pub placeholder: PasswordHash,
     /// How long the link is valid.
     pub ttl_ms: u64,

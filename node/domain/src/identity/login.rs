@@ -1,4 +1,4 @@
-//! What can be asked without a token, and what a node has verified of it.
+//! Unauthenticated commands, with the results of the receiving node's credential checks.
 
 use super::{Acceptance, BeginRun, CertificateLogin, LoginFailure, ProviderLogin, pipeline_path};
 use crate::ids::{ClockTime, EnvironmentName, IdentityName, TokenHash};
@@ -7,7 +7,7 @@ use crate::rejection::Rejection;
 use crate::token::Login;
 use serde::{Deserialize, Serialize};
 
-/// What is asked without a token: to log in, to unwrap.
+/// A command that needs no token, such as a login or an unwrap.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum LoginCommand {
@@ -15,33 +15,33 @@ pub enum LoginCommand {
     Machine(MachineLogin),
     Certificate(CertificateLogin),
     Jwt(JwtLogin),
-    /// Hands over what the wrapping token with this hash wraps, once.
+    /// Returns the payload of the wrapping token with this hash. It works only once.
     Unwrap {
         hash: TokenHash,
     },
-    /// What is wrapped, without handing it over.
+    /// Looks up a wrapping token without unwrapping it.
     LookupWrapped {
         hash: TokenHash,
     },
-    /// What a door could not make sense of.
+    /// A malformed request, which the receiving node has rejected.
     Flawed {
         operation: Operation,
         subject: String,
         rejection: Rejection,
     },
-    /// A signed token that the door found wrong, against this version of the issuer: who shows it is not told why.
+    /// A JWT that failed verification against this version of the issuer. The caller does not learn the cause.
     JwtRefused {
         issuer: IdentityName,
         version: u64,
         cause: LoginFailure,
     },
-    /// A host asks for whom a password counts that somebody has typed there. Its role stands in this folder, which is empty or ends in `/`.
+    /// A host verifies a one-time SSH password. The password's role is in `folder`, which is empty or ends in `/`.
     SshPassword {
         environment: EnvironmentName,
         folder: String,
         hash: TokenHash,
     },
-    /// Somebody whose password a directory (LDAP) has taken.
+    /// An LDAP login with a password that the directory has accepted.
     Directory(Box<LdapLogin>),
     /// A CI job asks for a run of a pipeline.
     Pipeline(Box<BeginRun>),
@@ -61,47 +61,48 @@ pub enum LoginCommand {
     Provider(Box<ProviderLogin>),
 }
 
-/// What the door verified. It holds no password and no code.
+/// The result of the receiving node's password check. It contains no password or code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordLogin {
-    /// Who says to log in.
+    /// The claimed user name.
     pub user: IdentityName,
-    /// The version of the user's credential that the door verified against; 0 where it knows no such user.
+    /// The credential version that the node verified against; 0 if it knows no such user.
     pub credential: u64,
-    /// Whether the password is right.
+    /// Whether the password is correct.
     pub password_fits: bool,
-    /// What was shown besides.
+    /// The presented second factor.
     pub factor: SecondFactor,
-    /// Keyed hash of the token's text that the door drew.
+    /// Keyed hash of the new token, which the receiving node generated.
     pub token: TokenHash,
 }
 
-/// What was shown besides a password.
+/// The second factor presented with a password.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SecondFactor {
-    /// Nothing.
+    /// No second factor.
     None,
-    /// A code, and the steps around now that it fits: none for a wrong one. Which of them counts the leader says.
+    /// The nearby time steps that a TOTP code matches; empty for a wrong code. The leader decides which is valid.
     Code(Vec<u64>),
     /// The keyed hash of what may be a recovery code.
     Recovery([u8; 32]),
 }
 
-/// What a machine shows.
+/// The credentials of a machine (AppRole) login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MachineLogin {
-    /// Who it says it is.
+    /// Identifies the machine.
     pub role_id: [u8; 16],
     /// Keyed hash of the secret id's text.
     pub secret: TokenHash,
-    /// Keyed hash of the token's text that the door drew.
+    /// Keyed hash of the new token, which the receiving node generated.
     pub token: TokenHash,
 }
 
-/// What the door verified: signature, times, issuer, audience and bound claims, all against one version of the issuer.
+/// A JWT login. The receiving node has verified signature, times, issuer, audience and bound claims against one version of the
+/// issuer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JwtLogin {
-    /// Whose token.
+    /// The name of the JWT's issuer.
     pub issuer: IdentityName,
     /// The version of the issuer that it was verified against.
     pub version: u64,
@@ -111,27 +112,27 @@ pub struct JwtLogin {
     pub id: String,
     /// Its `exp`.
     pub expires: ClockTime,
-    /// Keyed hash of the token's text that the door drew.
+    /// Keyed hash of the new token, which the receiving node generated.
     pub token: TokenHash,
 }
 
-/// What a directory (LDAP) has said of somebody whose password it took.
+/// An LDAP login with a password that the directory has accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LdapLogin {
-    /// The login by the role that all people of the directory have.
+    /// The login through the base role, which all users of the directory have.
     pub person: JwtLogin,
-    /// Groups that he is in.
+    /// The user's groups.
     pub groups: Vec<String>,
-    /// Roles that may be about him or about his groups. Those that are not, or do not exist, give nothing.
+    /// Candidate roles for the user and their groups. Those that do not match or do not exist grant nothing.
     pub roles: Vec<IdentityName>,
-    /// How many requests the token is good for; 0 for any number.
+    /// The token's use limit; 0 for unlimited.
     pub uses: u32,
-    /// Whether the token is made without Vault's policy `default`.
+    /// Whether the token is created without Vault's `default` policy.
     pub is_bare: bool,
 }
 
 impl LoginCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let (operation, subject) = match self {
@@ -158,7 +159,7 @@ impl LoginCommand {
         (operation, String::new(), subject)
     }
 
-    /// Hash of the token that the door drew for a login.
+    /// The hash of the token that the receiving node generated for this login.
     pub(crate) fn token(&self) -> Option<&TokenHash> {
         match self {
             LoginCommand::Password(login) => Some(&login.token),

@@ -1,9 +1,9 @@
-//! From a principal back to the user, machine, certificate role or issuer that lets it log in.
+//! Resolves a principal to the user, machine, certificate role or issuer through which it logs in.
 
 use super::{CertRole, IdentityState, Issuer, Machine, User};
 use crate::ids::{IdentityName, PrincipalName};
 
-/// What a principal logs in by.
+/// The user, machine or role through which a principal logs in.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub enum LoginSource<'a> {
@@ -14,11 +14,11 @@ pub enum LoginSource<'a> {
 }
 
 impl IdentityState {
-    /// What this principal logs in by, where that still exists.
+    /// The login source of this principal, if it still exists.
     #[must_use]
     pub fn login_source(&self, principal: &PrincipalName) -> Option<LoginSource<'_>> {
         let name = |text: &str| IdentityName::parse(text).ok();
-        // Names of identities have no slash: the first one ends the kind, the second what logs in.
+        // Identity names contain no slash, so the first segment is the kind and the second is the name.
         let mut parts = principal.as_str().split('/');
         match (parts.next()?, parts.next()) {
             (user, None) => self.user(&name(user)?).map(LoginSource::User),

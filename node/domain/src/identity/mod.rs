@@ -1,4 +1,4 @@
-//! Who may log in and how: users, machine roles, certificates, token issuers; and what is wrapped for hand-over.
+//! Authentication: users, machines (AppRoles), certificate roles and issuers. Also response wrapping and cubbyholes.
 
 mod bindings;
 mod certificates;

@@ -1,9 +1,9 @@
-//! What a node has verified of a CI job that asks for a run of a pipeline.
+//! Pipeline logins: a CI job's request for a run, as verified by the receiving node.
 
 use crate::ids::{ClockTime, IdentityName, TokenHash};
 use serde::{Deserialize, Serialize};
 
-/// The system path of a pipeline is this and its name.
+/// The prefix of a pipeline's system path.
 pub const PIPELINES_FOLDER: &str = "pipelines/";
 
 /// The path by which policies and audit records refer to a pipeline.
@@ -12,31 +12,32 @@ pub fn pipeline_path(name: &str) -> String {
     format!("{PIPELINES_FOLDER}{name}")
 }
 
-/// Tells one identity token from all others.
+/// Uniquely identifies a CI job's identity token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdentityToken {
     /// A hash of its signed part.
     pub digest: [u8; 16],
-    /// From then on it is refused anyway.
+    /// When it expires.
     pub expires: ClockTime,
 }
 
-/// A job asks for a run. It has no token: the node that received the request has checked its identity token.
+/// A CI job's request to start a pipeline run. It needs no Holdfast token: the receiving node has verified the job's identity
+/// token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BeginRun {
     /// The pipeline.
     pub pipeline: IdentityName,
-    /// The version that the node checked against; 0 if it knows no such pipeline.
+    /// The pipeline version that the node verified against; 0 if it found no such pipeline.
     pub version: u64,
-    /// What the node found, or why it refuses the identity token.
+    /// The verified identity token and the job that it describes, or the reason why verification failed.
     pub verdict: Result<(IdentityToken, Job), String>,
-    /// The run ends unless its token is renewed within this time; 0 if the job does not renew it.
+    /// The run expires unless its token is renewed within this time; 0 if the job does not renew it.
     pub heartbeat_ms: u64,
     /// Keyed hash of the run's token.
     pub token: TokenHash,
 }
 
-/// What the signed claims say about a job. What its CI system does not say is empty.
+/// A CI job, as its signed claims describe it. Fields that the CI system omits are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct Job {

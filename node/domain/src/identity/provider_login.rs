@@ -1,4 +1,5 @@
-//! What an identity provider stated at a login. It travels with the login, so that one decision admits the user and ties them to their entity.
+//! The user data that an identity provider asserted at a login. It is part of the login command, so that one decision both
+//! authenticates the user and links them to their entity.
 
 use super::LoginCommand;
 use serde::{Deserialize, Serialize};
@@ -8,11 +9,11 @@ use serde::{Deserialize, Serialize};
 pub struct ProviderLogin {
     /// The login itself.
     pub login: LoginCommand,
-    /// What goes with it.
+    /// The provider's assertion, or the reason for refusal.
     pub report: ProviderReport,
 }
 
-/// New kinds are added at the end.
+/// The outcome of a login at an identity provider. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProviderReport {
     /// The provider has authenticated the user.
@@ -24,22 +25,22 @@ pub enum ProviderReport {
 /// What the provider stated about a user whom it has authenticated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderAssertion {
-    /// Who they are.
+    /// The user's profile.
     pub attributes: Attributes,
-    /// Their name at the auth mount: the user claim, or the name in the directory.
+    /// The user's entity alias at the auth mount: the value of the user claim, or the LDAP name.
     pub alias_name: Option<String>,
-    /// Whether an alias that differs from that name only in case is theirs.
+    /// Whether `alias_name` matches existing aliases case-insensitively.
     pub ignores_case: bool,
-    /// Groups that an LDAP mount lists for them, besides those of the directory.
+    /// Groups that the LDAP auth mount assigns to the user, in addition to those in the directory.
     pub local_groups: Vec<String>,
     /// Random ids for a new entity and its alias.
     pub ids: [[u8; 16]; 2],
 }
 
-/// A user as their provider describes them. Texts that it did not state are empty.
+/// A user's profile from their identity provider. Fields that it omitted are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attributes {
-    /// What an LDAP directory identifies the entry by, whatever it is named: its `entryUUID` or `objectGUID`.
+    /// The stable id of an LDAP entry, which survives renames: its `entryUUID` or `objectGUID`.
     pub entry_id: String,
     /// The full name.
     pub name: String,
@@ -49,7 +50,7 @@ pub struct Attributes {
     pub email: String,
     /// Whether the provider has verified that address; `None` if it does not say.
     pub email_verified: Option<bool>,
-    /// `None` if they are unknown.
+    /// The user's groups; `None` if unknown.
     pub groups: Option<Vec<String>>,
     /// The authentication methods (`amr`).
     pub factors: Vec<String>,

@@ -1,4 +1,4 @@
-//! What the state knows of identities, row by row.
+//! The stored rows for users, machines, wrapping tokens, certificate roles and issuers, and their principal names.
 
 use super::{Grants, NameGlob};
 use crate::ids::{Accessor, BadName, ClockTime, EnvironmentName, IdentityName, PrincipalName, Stamp, TokenHash};
@@ -13,11 +13,12 @@ use std::collections::BTreeMap;
 pub struct User {
     /// The name, which is also the principal of its tokens.
     pub name: IdentityName,
-    /// How the password is checked; `None` in a journal leaf.
+    /// The password hash; `None` in a journal leaf.
     pub password: Option<PasswordHash>,
-    /// Changes with what proves the user, and never comes back, not for another of the name: what a door verified counts only while this stands still.
+    /// The credential version. It changes with the password or second factor, and is never reused, even for a new user of the
+    /// same name. A node's verification is valid only for the version that it saw.
     pub credential: u64,
-    /// What a login gives.
+    /// The policies and limits of its login tokens.
     pub grants: Grants,
     /// The second factor in use.
     pub totp: Option<Totp>,
@@ -29,18 +30,18 @@ pub struct User {
     pub disabled: bool,
     /// Wrong passwords and codes.
     pub failures: Failures,
-    /// When it was made.
+    /// When it was created.
     pub created: Stamp,
-    /// Who made it.
+    /// Who created it.
     pub created_by: PrincipalName,
 }
 
-/// A password as the state keeps it: Argon2id, computed at the door.
+/// An Argon2id password hash, computed by the receiving node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordHash {
     /// Random, one for each password.
     pub salt: [u8; 16],
-    /// What the password gives.
+    /// The Argon2id output.
     pub hash: [u8; 32],
     /// Cost: memory, in KiB.
     pub memory_kib: u32,
@@ -51,7 +52,7 @@ pub struct PasswordHash {
 }
 
 impl PasswordHash {
-    /// What the journal keeps of it.
+    /// The digest that the journal records instead of the hash.
     #[must_use]
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
@@ -61,20 +62,21 @@ impl PasswordHash {
     }
 }
 
-/// A second factor: a TOTP secret (RFC 6238, SHA-1, six digits, 30 seconds) and codes for the day it is lost.
+/// A second factor: a TOTP secret (RFC 6238, SHA-1, six digits, 30 seconds) and its recovery codes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totp {
-    /// The secret, sealed; empty in a journal leaf.
+    /// The encrypted secret; empty in a journal leaf.
     pub sealed: Bytes,
-    /// BLAKE3 of the sealed secret: which one a door checked a code against.
+    /// BLAKE3 of the encrypted secret. It identifies the secret that a node checked a code against.
     pub digest: [u8; 32],
-    /// The last step whose code was accepted, 0 before the first: no code is accepted twice, nor any before it.
+    /// The time step of the last accepted code, or 0. Codes up to this step are rejected, to prevent replay.
     pub last_step: u64,
     /// Keyed hashes of the recovery codes that are left.
     pub recovery: Vec<[u8; 32]>,
 }
 
-/// Five minutes. After a smaller correction of the clocks, a user waits for a later code.
+/// A last accepted step that is further ahead of the clock than this (five minutes) is ignored. If the clocks were set back by
+/// less, the user must wait for a later code.
 const TOTP_STEPS_AHEAD_MAX: u64 = 10;
 
 impl Totp {
@@ -85,7 +87,8 @@ impl Totp {
         Totp { sealed, digest, last_step: 0, recovery }
     }
 
-    /// The one of the steps that a code fits which counts at `now`: in the window, and later than every step before it.
+    /// Returns the first of a code's matching `steps` that is valid at `now`: within the window, and after the last accepted
+    /// step.
     #[must_use]
     pub fn valid_step(&self, steps: &[u64], now: ClockTime) -> Option<u64> {
         let current = now.0 / limits::TOTP_STEP_US;
@@ -99,9 +102,9 @@ impl Totp {
 /// Wrong passwords and codes of one user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failures {
-    /// When. Invariant: fewer than lock the user, ascending.
+    /// The times of recent failures. Invariant: ascending, and fewer than the lockout threshold.
     pub recent: Vec<Stamp>,
-    /// No login before this.
+    /// The end of the lockout.
     pub locked_until: Option<Stamp>,
 }
 
@@ -112,7 +115,7 @@ impl Failures {
         self.locked_until.is_some_and(|until| now < until)
     }
 
-    /// One more at `now`; the one that is too many locks, and the count starts anew.
+    /// Records a failure at `now`. Reaching the threshold locks the user out and resets the count.
     pub(crate) fn add(&mut self, now: Stamp, lockout_ms: u64) {
         self.recent.retain(|then| now.0 - then.0 <= limits::LOGIN_FAILURES_WINDOW_US);
         self.recent.push(now);
@@ -127,92 +130,92 @@ impl Failures {
 pub struct Machine {
     /// The name; `machine/<name>` is the principal of its tokens.
     pub name: IdentityName,
-    /// What it says who it is with; no secret.
+    /// Identifies the machine at login.
     pub role_id: [u8; 16],
-    /// What a login gives.
+    /// The policies and limits of its login tokens.
     pub grants: Grants,
-    /// How long a new secret id counts; 0 for ever.
+    /// The default lifetime of a secret id; 0 for unlimited.
     pub secret_ttl_ms: u64,
-    /// How many logins a new secret id is good for; 0 for any number.
+    /// The default number of logins per secret id; 0 for unlimited.
     pub secret_uses: u32,
-    /// When it was made.
+    /// When it was created.
     pub created: Stamp,
-    /// Who made it.
+    /// Who created it.
     pub created_by: PrincipalName,
 }
 
-/// What a machine proves itself with. Only a keyed hash of the text is kept.
+/// A machine's login credential. Only its keyed hash is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretId {
-    /// Whose.
+    /// The machine that it belongs to.
     pub machine: IdentityName,
     /// Keyed hash of the text.
     pub hash: TokenHash,
     /// Public id.
     pub accessor: Accessor,
-    /// When it ends.
+    /// When it expires.
     pub expires: Option<Stamp>,
-    /// Logins left, where they are counted.
+    /// The remaining logins; `None` for unlimited.
     pub uses_left: Option<u32>,
-    /// When it was made.
+    /// When it was created.
     pub created: Stamp,
-    /// Who made it.
+    /// Who created it.
     pub created_by: PrincipalName,
 }
 
-/// What a secret id says beyond its end and its uses.
+/// The optional networks and metadata of a secret id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretIdOptions {
     /// Keyed hash of its text.
     pub hash: TokenHash,
-    /// Networks from where it logs in, and from where the tokens count that come of it. Empty: as the machine says.
+    /// The networks from which it can log in and its tokens can be used. If empty, the machine's networks apply.
     pub networks: Vec<IpNet>,
-    /// Free texts, for whoever issued it. Nothing secret.
+    /// Free-form, non-secret metadata from its creator.
     pub metadata: BTreeMap<String, String>,
 }
 
 impl SecretIdOptions {
-    /// Whether there is nothing in it.
+    /// Whether it has neither networks nor metadata.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.networks.is_empty() && self.metadata.is_empty()
     }
 }
 
-/// Something wrapped for hand-over: whoever has the wrapping token opens it, once.
+/// A wrapped payload, which the holder of the wrapping token can unwrap once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wrapped {
     /// Keyed hash of the wrapping token's text.
     pub hash: TokenHash,
     /// Public id.
     pub accessor: Accessor,
-    /// The contents, sealed; empty in a journal leaf, and once they were handed over.
+    /// The encrypted contents; empty in a journal leaf, and after unwrapping.
     pub payload: Bytes,
-    /// BLAKE3 of the sealed contents.
+    /// BLAKE3 of the encrypted contents.
     pub digest: [u8; 32],
-    /// What is in it: `token of ana`, `secret id of machine ci`. Whoever unwraps compares it with what he expects.
+    /// A description of the contents for the recipient to check: `token of ana`, `secret id of machine ci`.
     pub about: String,
-    /// When it was handed over.
+    /// When it was unwrapped.
     pub unwrapped: Option<Stamp>,
-    /// When it ends.
+    /// When it expires.
     pub expires: Stamp,
-    /// When it was made.
+    /// When it was created.
     pub created: Stamp,
-    /// Who made it.
+    /// Who created it.
     pub created_by: PrincipalName,
 }
 
-/// Which version of which secret a wrapping holds: it opens only while that can be read. Where it is [`NO_SECRET`](WrappedOf::NO_SECRET),
-/// something else of the environment is in it, and it opens unless that is sealed.
+/// The secret version in a wrapped payload, which can be unwrapped only while that version is readable. With
+/// [`NO_SECRET`](Self::NO_SECRET), the payload is other data from the environment, and can be unwrapped unless that is sealed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WrapSource {
     /// Keyed hash of the wrapping token's text.
     pub hash: TokenHash,
-    /// Where the secret stands.
+    /// The secret's environment.
     pub environment: EnvironmentName,
-    /// Which secret, wherever it was moved to since.
+    /// The secret's id, which is stable across moves.
     pub secret: crate::ids::SecretId,
-    /// Which version of it.
+    /// The wrapped version.
     pub version: u64,
 }
 
@@ -221,37 +224,37 @@ impl WrapSource {
     pub const NO_SECRET: crate::ids::SecretId = crate::ids::SecretId(0);
 }
 
-/// Which client certificates log in, and what that gives.
+/// A certificate role: which client certificates can log in, and with which grants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertRole {
     /// The name; `cert/<name>/…` are the principals of its tokens.
     pub name: IdentityName,
-    /// A certificate fits when one of its subject alternative names fits one of these.
+    /// Patterns for subject alternative names. One match is enough.
     pub names: Vec<NameGlob>,
-    /// A certificate fits when its common name is one of these.
+    /// Common names that also match, compared exactly.
     pub common_names: Vec<String>,
-    /// What a login gives.
+    /// The policies and limits of its login tokens.
     pub grants: Grants,
     /// When it last changed.
     pub updated: Stamp,
 }
 
-/// Whose signed tokens (JWT) log in, and what that gives.
+/// An identity provider: which of its JWTs can log in, and with which grants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issuer {
     /// The name; `jwt/<name>/…` are the principals of its tokens.
     pub name: IdentityName,
-    /// What `iss` must be, unless the issuer [is not named](Issuer::is_named).
+    /// The expected `iss` claim, [if that is checked](Issuer::requires_iss).
     pub url: String,
-    /// What `aud` must hold, unless the issuer [has no audience](Issuer::has_audience).
+    /// The value that `aud` must contain, unless the issuer [has no audience](Issuer::has_audience).
     pub audience: String,
-    /// Where the keys are.
+    /// The keys that verify its signatures.
     pub keys: IssuerKeys,
     /// Claims that must have exactly these values.
     pub bound_claims: BTreeMap<String, String>,
-    /// What a login gives.
+    /// The policies and limits of its login tokens.
     pub grants: Grants,
-    /// The record that changed it last: what a door verified counts only while this stands still.
+    /// The number of the record that last changed it. A node's verification is valid only for the version that it saw.
     pub version: u64,
     /// When it last changed.
     pub updated: Stamp,
@@ -266,19 +269,19 @@ pub struct GroupsClaim {
     pub claim: String,
 }
 
-/// Where the keys of an issuer are.
+/// The source of an issuer's verification keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IssuerKeys {
     /// A JSON Web Key Set.
     Inline(String),
-    /// An address of one, which each node fetches for itself.
+    /// A JWKS URL, which each node fetches for itself.
     Url(String),
 }
 
 /// The principal of a user's tokens.
 ///
 /// # Panics
-/// Never: every name of an identity is one of a principal.
+/// Never: every identity name is a valid principal name.
 #[must_use]
 pub fn user_principal(name: &IdentityName) -> PrincipalName {
     PrincipalName::parse(name.as_str()).expect("names of identities are shorter and of fewer characters than principals")
@@ -287,52 +290,53 @@ pub fn user_principal(name: &IdentityName) -> PrincipalName {
 /// The principal of a machine's tokens.
 ///
 /// # Panics
-/// Never: names of identities are short enough for what stands before them.
+/// Never: identity names are short enough for the prefix.
 #[must_use]
 pub fn machine_principal(name: &IdentityName) -> PrincipalName {
     PrincipalName::parse(&format!("machine/{name}")).expect("names of identities leave room for what stands before them")
 }
 
-/// The principal of who logs in by a certificate that shows `shown`.
+/// The principal of a certificate login with this role and certificate name.
 ///
 /// # Errors
-/// Never in practice: whatever is shown is cut and spelt so that it fits.
+/// Never in practice: the name is sanitized and truncated.
 pub fn certificate_principal(role: &IdentityName, name: &str) -> Result<PrincipalName, BadName> {
     PrincipalName::parse(&encode_principal(&format!("cert/{role}/"), name))
 }
 
-/// The principal of who logs in by a token of `issuer` for `subject`.
+/// The principal of a JWT login with this issuer and subject.
 ///
 /// # Errors
-/// Never in practice: whatever is shown is cut and spelt so that it fits.
+/// Never in practice: the subject is sanitized and truncated.
 pub fn jwt_principal(issuer: &IdentityName, subject: &str) -> Result<PrincipalName, BadName> {
     PrincipalName::parse(&encode_principal(&format!("jwt/{issuer}/"), subject))
 }
 
-/// The principal of an alias at Vault's mount for tokens. A token that is made for the alias belongs to its entity. Nobody logs in as this
-/// principal.
+/// The principal of an entity alias on Vault's token mount. A token created for the alias belongs to its entity. No login uses
+/// this principal.
 ///
 /// # Errors
-/// Never in practice: whatever is named is cut and spelt so that it fits.
+/// Never in practice: the alias is sanitized and truncated.
 pub fn token_principal(alias: &str) -> Result<PrincipalName, BadName> {
     PrincipalName::parse(&encode_principal("token/", alias))
 }
 
-/// All who log in by a certificate role.
+/// The prefix of all principals of a certificate role.
 pub(crate) fn certificate_principals(role: &IdentityName) -> Option<PrincipalName> {
     PrincipalName::parse(&format!("cert/{role}/")).ok()
 }
 
-/// All who log in by tokens of an issuer.
+/// The prefix of all principals of an issuer.
 pub(crate) fn jwt_principals(issuer: &IdentityName) -> Option<PrincipalName> {
     PrincipalName::parse(&format!("jwt/{issuer}/")).ok()
 }
 
-/// `name` behind `prefix`, as a principal may be spelt. Where that loses anything, a hash of the whole name keeps two from becoming one; so it
-/// does where a name ends as if it had one already, or somebody would choose the name that another's is cut to, and belong to his entity.
+/// Joins `prefix` and `name` into a valid principal name. If the name must be sanitized or truncated, a hash of the original is
+/// appended to avoid collisions. A name that already looks hashed also gets one. Otherwise an attacker could choose another
+/// user's truncated name and join their entity.
 ///
-/// The hash has 48 bits, and names of the first release are spelt so: the journal is asked by them, and who made or approved what is held
-/// against them. What that allows somebody who chooses his name stands in `ops/docs/audit/threat-model.md`.
+/// The hash has 48 bits, as in the first release: journal queries and checks of creators and approvers rely on these names.
+/// `ops/docs/audit/threat-model.md` describes the risk from attacker-chosen names.
 fn encode_principal(prefix: &str, name: &str) -> String {
     let legal = |letter: char| letter.is_ascii_alphanumeric() || "-_.@:/".contains(letter);
     let bytes_max = limits::NAME_BYTES_MAX - prefix.len();
@@ -344,14 +348,15 @@ fn encode_principal(prefix: &str, name: &str) -> String {
         name.chars().map(|letter| if legal(letter) { letter } else { '-' }).take(bytes_max.saturating_sub(13)).collect();
     let hashed = format!("{sanitized}-{}", &hash[..12]);
     match sanitized.rsplit_once('-') {
-        // With the hash behind it the name would look like a UUID. Such names are not cut, so somebody else could have just this one.
+        // With the hash appended, the name would look like a UUID. Those are kept unchanged, so another user could have exactly
+        // this name.
         Some((start, end)) if !has_hash_suffix(&hashed) => format!("{prefix}{start}.{end}-{}", &hash[..12]),
         _ => prefix.to_owned() + &hashed,
     }
 }
 
-/// Whether a name looks like one that was cut, so that somebody could choose it to be taken for another. A UUID ends in the same way, but is
-/// accepted as it is.
+/// Whether a name ends like a hashed one, and so could be chosen to impersonate another user. UUIDs end the same way, but are
+/// exempt.
 fn has_hash_suffix(name: &str) -> bool {
     let is_hex = |text: &str, digits| text.len() == digits && text.bytes().all(|byte| b"0123456789abcdef".contains(&byte));
     let mut parts = name.rsplit('-');

@@ -1,4 +1,4 @@
-//! Rows under their keys, each change of which is a change of the digest.
+//! An ordered table that updates the state digest with each change.
 
 use crate::record::Digest;
 use imbl::OrdMap;
@@ -7,7 +7,7 @@ use std::borrow::Borrow;
 use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
-/// Kinds of rows in the digest: 32 to 63 are of identities.
+/// Row kinds in the digest. Identities use 32 to 63.
 pub(super) mod row {
     pub(in crate::identity) const USER: u8 = 32;
     pub(in crate::identity) const MACHINE: u8 = 33;
@@ -22,7 +22,7 @@ pub(super) mod row {
     pub(in crate::identity) const GROUPS_CLAIM: u8 = 45;
 }
 
-/// One kind of rows. A persistent structure: a clone costs nothing.
+/// The rows of one kind. It is a persistent map, so cloning is cheap.
 #[derive(Clone, Debug)]
 pub(super) struct Table<K: Ord, V> {
     kind: u8,
@@ -51,7 +51,7 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
         self.rows.range(key.clone()..).map(|(_, row)| row)
     }
 
-    /// The rows whose key does not sort before this text.
+    /// The rows with a key of at least `text`.
     pub(super) fn starting_at<'a>(&'a self, text: &'a str) -> impl Iterator<Item = &'a Arc<V>>
     where
         K: Borrow<str>,
@@ -59,12 +59,12 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
         self.rows.range::<_, str>((Included(text), Unbounded)).map(|(_, row)| row)
     }
 
-    /// Takes in a row that the digest knows already.
+    /// Loads a snapshot row without updating the digest.
     pub(super) fn load_row(&mut self, key: K, value: Arc<V>) {
         self.rows.insert(key, value);
     }
 
-    /// A row that must not be there yet.
+    /// Inserts a row. Fails if the key exists.
     pub(super) fn add(&mut self, key: K, value: V, digest: &mut Digest) -> Result<(), &'static str> {
         if self.rows.contains_key(&key) {
             return Err("its row is there already");
@@ -73,7 +73,7 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
         Ok(())
     }
 
-    /// A row, instead of the one there is.
+    /// Inserts or replaces a row.
     pub(super) fn put(&mut self, key: K, value: V, digest: &mut Digest) {
         digest.add(self.kind, &value);
         if let Some(old) = self.rows.insert(key, Arc::new(value)) {
@@ -96,7 +96,6 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
         Ok(old)
     }
 
-    /// Takes a row away, where there is one.
     pub(super) fn remove_if_present(&mut self, key: &K, digest: &mut Digest) {
         if let Some(old) = self.rows.get(key).cloned() {
             self.rows.remove(key);

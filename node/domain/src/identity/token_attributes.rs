@@ -1,4 +1,4 @@
-//! Notes on tokens: what only clients of Vault say of a token that they make. Most tokens have no note.
+//! Extra token attributes for the Vault API. Most tokens have none.
 
 use crate::ids::{Accessor, PrincipalName};
 use crate::limits;
@@ -6,38 +6,39 @@ use crate::token::TokenSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A note on a token. It ends with the token.
+/// The extra attributes of a token. They are deleted with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenAttributes {
-    /// Which token.
+    /// The token's accessor.
     pub token: Accessor,
-    /// The name by which the token belongs to an entity, if it does: see [`token_principal`](super::token_principal).
+    /// The principal that links the token to an entity, if any: see [`token_principal`](super::token_principal).
     pub holder: Option<PrincipalName>,
-    /// Whether it was made without Vault's policy `default`. Then it may not look at itself or renew itself, and has no cubbyhole. It ends itself
-    /// only by the right to end tokens of its name.
+    /// Whether it was created without Vault's `default` policy. It then cannot look itself up or renew itself, and has no
+    /// cubbyhole. To revoke itself, it needs the permission to revoke its principal's tokens.
     pub is_bare: bool,
-    /// Whether it is a batch token of Vault: it makes no tokens, and has no cubbyhole.
+    /// Whether it is a Vault batch token, which cannot create tokens and has no cubbyhole.
     pub is_batch: bool,
-    /// Texts for the people who made the token. Nothing secret.
+    /// Free-form, non-secret metadata from the token's creator.
     pub metadata: BTreeMap<String, String>,
-    /// Everybody who led to the token, if it has no parent that tells. Whatever a caller sends here is ignored.
+    /// The direct and indirect creators of an orphan token. A caller-supplied value is ignored.
     pub makers: Vec<PrincipalName>,
 }
 
-/// A token with a note that somebody asks for.
+/// The parameters of a new token with extra attributes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VaultTokenSpec {
-    /// The token.
+    /// The basic parameters.
     pub spec: TokenSpec,
-    /// What is said of it.
+    /// The extra attributes.
     pub note: TokenAttributes,
 }
 
 impl TokenAttributes {
-    /// A reserved name in `metadata`, which clients do not see: `true` or `false`. The stored terms of a token cannot tell a period from a TTL.
+    /// A reserved key in `metadata`, hidden from clients: `true` or `false`. A token's stored limits do not distinguish a period
+    /// from a TTL.
     pub const PERIODIC: &str = "holdfast:periodic";
 
-    /// A note that says nothing yet.
+    /// Creates empty attributes for a token.
     #[must_use]
     pub fn new(token: Accessor) -> TokenAttributes {
         let (metadata, creators) = (BTreeMap::new(), Vec::new());

@@ -20,7 +20,7 @@ impl Stamp {
         self.0 / 1000
     }
 
-    /// The same number as a date. For stored fields that contain an external date, such as the expiry of a certificate.
+    /// Reinterprets the value as clock time. For stored fields that contain an external date, such as a certificate's expiry.
     #[must_use]
     pub fn as_clock_time(self) -> ClockTime {
         ClockTime(self.0)
@@ -52,7 +52,7 @@ impl ClockTime {
     }
 }
 
-/// One moment, as a decision needs it.
+/// The current time on each of the three clocks that a decision uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Times {
     /// Log time.
@@ -70,8 +70,8 @@ impl Times {
         Times { log, clock: log.as_clock_time(), retention: log.as_clock_time() }
     }
 
-    /// The log time that is as far away as `date` is on the clock. While log time is ahead it runs at three quarters of normal speed, so
-    /// it reaches the result when the clock reaches `date`. A past date gives the current log time.
+    /// Converts a clock date to the log time at which it will be reached. While log time is ahead of the clock, it runs at three
+    /// quarters of normal speed. A past date gives the current log time.
     #[must_use]
     pub fn log_time_at(self, date: ClockTime) -> Stamp {
         let left_us = date.0.saturating_sub(self.clock.0);

@@ -1,4 +1,4 @@
-//! What can be asked about keys.
+//! Commands for encryption keys, seals and the deletion of environments.
 
 use super::event::Rewrap;
 use super::state::SealMetadata;
@@ -7,17 +7,17 @@ use crate::operation::Operation;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// What a holder of a token asks.
+/// A command from an authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum KeysCommand {
-    /// The door drew the key and wrapped it; `version` is the one after the newest.
+    /// The receiving node generated and wrapped the key. `version` is the newest version plus one.
     RotateEnvironment {
         environment: EnvironmentName,
         version: u32,
         wrapped_key: Bytes,
     },
-    /// As for an environment, for what the system itself keeps sealed.
+    /// Like `RotateEnvironment`, for the system key, which encrypts the cluster's own secrets.
     RotateSystem {
         version: u32,
         wrapped_key: Bytes,
@@ -28,16 +28,17 @@ pub enum KeysCommand {
     UnsealEnvironment {
         environment: EnvironmentName,
     },
-    /// The node is about to forget its keys: this is the last it says.
+    /// Recorded just before a node drops its keys from memory.
     SealNode {
         node: u64,
     },
-    /// Looking at keys, or beginning what nodes then do among themselves: a new root key, a new seal.
+    /// Authorizes and records a key status query, or an operation that the nodes then coordinate, such as a root key rotation or
+    /// a rekey.
     Ask {
         operation: Operation,
         subject: String,
     },
-    /// As `Ask`, where doing it leads to every right there is: for holders of the policy root alone.
+    /// Like `Ask`, for operations that lead to full access. Requires the root policy.
     AskAsRoot {
         operation: Operation,
         subject: String,
@@ -55,16 +56,16 @@ pub enum KeysCommand {
     },
 }
 
-/// What the cluster asks of itself: the leader's managers, without a token.
+/// A command that the cluster issues itself, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum KeysSystemCommand {
-    /// Every member holds this version of the root key, and all that the state has wrapped is wrapped by it here.
+    /// Switches to a root key version that every member has. `wrapped` contains all stored keys, rewrapped with it.
     RotateRoot {
         version: u32,
         wrapped: WrappedKeys,
     },
-    /// The same values under the newest key of their environment.
+    /// Stores values that were rewrapped with their environment's newest key.
     Rewrap {
         environment: EnvironmentName,
         items: Vec<Rewrap>,
@@ -74,25 +75,25 @@ pub enum KeysSystemCommand {
         version: u32,
     },
     SealChanged(SealMetadata),
-    /// A node says that it was unsealed, as soon as it can.
+    /// A node reports that it was unsealed, as soon as it can.
     NodeUnsealed {
         node: u64,
         kind: String,
     },
-    /// A node says that it was sealed while nobody could record it.
+    /// A node reports that it was sealed while there was no quorum to record it.
     NodeSealedAlone {
         node: u64,
         accessor: Accessor,
         at_ms: u64,
     },
-    /// Somebody showed a node what opens the seal, and gets a token that may everything, for so long; 0: until it is revoked.
+    /// Creates a root token for a caller who presented the unseal keys. With a `ttl_ms` of 0, it is valid until revoked.
     MintRoot {
         token: TokenHash,
         ttl_ms: u64,
     },
 }
 
-/// Everything that the root key wraps, in the order of the state.
+/// All keys that the root key wraps, in the order in which the state stores them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WrappedKeys {
     /// Each environment with all versions of its key.
@@ -110,24 +111,24 @@ impl WrappedKeys {
     }
 }
 
-/// What a cluster is founded with besides environments and a token.
+/// The system key and seal metadata for bootstrapping a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootstrapKeys {
-    /// The first key for what the system itself keeps sealed, wrapped by the root key.
+    /// The first system key, wrapped by the root key.
     pub system_key: Bytes,
-    /// What holds the root key.
+    /// Describes the seal that protects the root key.
     pub seal: SealMetadata,
 }
 
-/// What the caller is told beyond that it is done.
+/// The data that a successful command returns.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KeysReply {
-    /// The version of a key that counts from now on.
+    /// The key version that is now active.
     Version(u32),
 }
 
 impl KeysCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let fields = |operation, environment: &EnvironmentName| (operation, environment.to_string(), String::new());
@@ -147,7 +148,7 @@ impl KeysCommand {
 }
 
 impl KeysSystemCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let fields =

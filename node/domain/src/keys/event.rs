@@ -1,4 +1,4 @@
-//! What happened to keys.
+//! Events for encryption keys, seals and the deletion of environments.
 
 use super::command::WrappedKeys;
 use super::state::SealMetadata;
@@ -9,8 +9,7 @@ use crate::sealed::Sealed;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened. New kinds are added at the end. Wrapped keys and payloads are empty in a journal leaf, which holds their
-/// digests.
+/// A key or seal event. New variants are added at the end. A journal leaf has digests in place of wrapped keys and payloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum KeysEvent {
@@ -20,12 +19,12 @@ pub enum KeysEvent {
         wrapped_key: Bytes,
         key_digest: [u8; 32],
     },
-    /// Versions of secrets whose data keys are wrapped by a newer key of their environment. Nothing else of them changed.
+    /// The data keys of these secret versions were rewrapped with a newer environment key. Nothing else changed.
     Rewrapped {
         environment: EnvironmentName,
         items: Vec<Rewrap>,
     },
-    /// Nothing is sealed by it any more, and it is gone.
+    /// A key version that no longer encrypts anything was removed.
     EnvironmentKeyRetired {
         environment: EnvironmentName,
         version: u32,
@@ -57,40 +56,40 @@ pub enum KeysEvent {
     NodeSealed {
         subject: String,
     },
-    /// What the cluster was founded under.
+    /// The seal with which the cluster was initialized.
     SealInitialized {
         seal: SealMetadata,
     },
-    /// It happened before, by this token and at this time of the node's own clock, when no quorum could record it.
+    /// A node was sealed earlier by this token, while no quorum could record it. `at_ms` is from the node's own clock.
     NodeSealedAlone {
         subject: String,
         accessor: Accessor,
         at_ms: u64,
     },
-    /// Its token follows.
+    /// A root token was generated. The event that creates it follows.
     RootMinted {
         subject: String,
     },
-    /// Its keys, its settings and the metadata of its destroyed secrets are removed with it.
+    /// Also removes the environment's keys, its settings and the metadata of its destroyed secrets.
     EnvironmentDeleted {
         environment: EnvironmentName,
     },
 }
 
-/// One version of a secret under another key of its environment.
+/// A secret version, rewrapped with another version of its environment's key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rewrap {
-    /// Where the secret stands.
+    /// The secret's path.
     pub path: SecretPath,
-    /// Which one it is.
+    /// The secret's id.
     pub secret: SecretId,
-    /// Which of its versions.
+    /// The version of the secret.
     pub version: u64,
-    /// The same value: the same ciphertext under the same id, its data key wrapped anew.
+    /// The unchanged ciphertext and id, with the rewrapped data key.
     pub sealed: Sealed,
 }
 
-/// Stands for wrapped keys in the journal.
+/// The digest that the journal records instead of the wrapped keys.
 #[must_use]
 pub fn wrapped_keys_digest(wrapped: &WrappedKeys) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new_derive_key("holdfast/v1/wrapped-roots");
@@ -109,7 +108,7 @@ impl KeysEvent {
         KeysEvent::SystemKeyAdded { version, wrapped_key, key_digest }
     }
 
-    /// What was asked.
+    /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
@@ -129,7 +128,7 @@ impl KeysEvent {
         }
     }
 
-    /// Whether the state changes by it, beyond the count of records.
+    /// Whether the event changes the state, apart from advancing the revision.
     #[must_use]
     pub fn is_change(&self) -> bool {
         !matches!(
@@ -141,7 +140,7 @@ impl KeysEvent {
         )
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the size of its variable-length fields in the log, never far too low.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
@@ -154,7 +153,7 @@ impl KeysEvent {
         }
     }
 
-    /// The event as a journal leaf holds it, where that is not all of it.
+    /// The event without its encrypted payloads, for the journal leaf. `None` if it is recorded unchanged.
     #[must_use]
     pub fn without_payload(&self) -> Option<KeysEvent> {
         match self {
@@ -177,7 +176,7 @@ impl KeysEvent {
         }
     }
 
-    /// Environment, subject, secret and version as a record shows them. The version of a key stands where that of a secret does.
+    /// The target fields of the audit record. The version field holds the key version or seal generation.
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
@@ -209,7 +208,7 @@ impl KeysEvent {
 }
 
 impl Rewrap {
-    /// Bytes of it in the log.
+    /// Its approximate size in the log.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.sealed.payload_bytes() + self.path.as_str().len() + 160

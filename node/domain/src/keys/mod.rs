@@ -1,5 +1,5 @@
-//! Keys as the cluster knows them: versions of environments' keys, of the system's key and of the root key, all wrapped; which
-//! environments are sealed; and what the seal of the cluster is. No key is ever here in the clear, and no root key in any form.
+//! Replicated key state: the wrapped environment and system keys, the root key's version, the sealed environments and the seal's
+//! metadata. It never contains a plaintext key, or the root key in any form.
 
 mod command;
 mod event;

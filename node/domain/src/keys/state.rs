@@ -1,4 +1,4 @@
-//! What all records so far amount to, as far as keys go.
+//! The replicated state of encryption keys and seals.
 
 use super::uses::KeyUses;
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
@@ -18,15 +18,15 @@ pub(crate) mod row {
     pub(crate) const DELETED: u8 = 21;
 }
 
-/// The version of the root key that a cluster is founded with.
+/// The root key version of a new cluster.
 pub(crate) const FIRST_ROOT: u32 = 1;
 
-/// The part of the state that is about keys. A persistent structure: a clone costs nothing.
+/// Key versions and seal status. It uses persistent collections, so cloning is cheap.
 #[derive(Clone, Debug)]
 pub struct KeysState {
     /// The version of the root key that everything is wrapped by.
     pub(crate) root: u32,
-    /// Wrapped by the root key.
+    /// The versions of the system key, wrapped by the root key.
     pub(crate) system: OrdMap<u32, Bytes>,
     pub(crate) sealed: OrdMap<EnvironmentName, EnvironmentSeal>,
     pub(crate) seal: Option<SealMetadata>,
@@ -34,35 +34,35 @@ pub struct KeysState {
     pub(crate) added: OrdMap<(EnvironmentName, u32), Stamp>,
     /// The newest key version of each deleted environment, and when it was deleted.
     pub(crate) deleted: OrdMap<EnvironmentName, (u32, Stamp)>,
-    /// Invariant: follows from the secrets.
+    /// Derived from the secrets.
     pub(crate) uses: KeyUses,
 }
 
-/// That an environment is sealed.
+/// Records that an environment is sealed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnvironmentSeal {
-    /// Since when.
+    /// When it was sealed.
     pub since: Stamp,
-    /// By whom.
+    /// Who sealed it.
     pub by: PrincipalName,
 }
 
-/// What holds the root key: no part of the seal itself.
+/// Describes the seal that protects the root key. It contains no key material.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealMetadata {
     /// `key-file`, `passphrase`, `shamir` …
     pub kind: String,
     /// How many shares there are; 0 where there are none.
     pub shares: u32,
-    /// How many of them unseal.
+    /// The number of shares required to unseal.
     pub threshold: u32,
-    /// Which set of shares, in hexadecimal digits.
+    /// The id of the share set, in hexadecimal.
     pub set: String,
-    /// Counts changes of the seal file.
+    /// Incremented with each change of the seal file.
     pub generation: u64,
 }
 
-/// One piece of it in a snapshot.
+/// One row of this state in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum KeysRow {
@@ -100,13 +100,13 @@ impl KeysState {
         self.system.iter().map(|(version, wrapped)| (*version, wrapped))
     }
 
-    /// That and since when an environment is sealed.
+    /// When and by whom an environment was sealed; `None` if it is not sealed.
     #[must_use]
     pub fn sealed(&self, environment: &EnvironmentName) -> Option<&EnvironmentSeal> {
         self.sealed.get(environment)
     }
 
-    /// What holds the root key, as the journal last had it.
+    /// The most recently recorded seal metadata.
     #[must_use]
     pub fn seal(&self) -> Option<&SealMetadata> {
         self.seal.as_ref()
@@ -130,10 +130,10 @@ impl KeysState {
         self.deleted.contains_key(environment)
     }
 
-    /// Refuses what cannot be done while the environment is sealed.
+    /// Checks that the environment is not sealed.
     ///
     /// # Errors
-    /// When it is; the refusal says what to do.
+    /// If it is sealed. The error says how to unseal it.
     pub fn check_unsealed(&self, environment: &EnvironmentName) -> Result<(), Rejection> {
         if self.sealed.is_empty() || !self.sealed.contains_key(environment) {
             return Ok(());
@@ -142,7 +142,7 @@ impl KeysState {
         Err(Rejection::Sealed { what: format!("environment {environment}"), hint })
     }
 
-    /// All pieces, lazily.
+    /// Iterates over all snapshot rows.
     pub(crate) fn rows(&self) -> impl Iterator<Item = KeysRow> + '_ {
         let root = (self.root != FIRST_ROOT).then_some(KeysRow::Root(self.root));
         let system = self.system.iter().map(|(version, wrapped)| KeysRow::System(*version, wrapped.clone()));
@@ -152,7 +152,7 @@ impl KeysState {
         root.into_iter().chain(system).chain(sealed).chain(self.seal.clone().map(KeysRow::Seal)).chain(added).chain(deleted)
     }
 
-    /// Takes in one piece of a snapshot.
+    /// Loads one snapshot row.
     pub(crate) fn load_row(&mut self, row: KeysRow) {
         match row {
             KeysRow::Root(version) => self.root = version,
@@ -164,7 +164,7 @@ impl KeysState {
         }
     }
 
-    /// Adds all rows to a digest that is computed anew.
+    /// Adds all rows to a digest that is being recomputed.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
         for row in self.rows() {
             let kind = match &row {

@@ -1,19 +1,19 @@
-//! How many values each version of an environment's key wraps: when a version wraps none, it can go.
+//! Reference counts for environment key versions. A version that wraps no value can be retired.
 
 use crate::ids::EnvironmentName;
 use crate::secret::{Secret, VersionState};
 use imbl::OrdMap;
 
-/// Values by environment and version of its key. It follows from the secrets, so it stands in no digest and no snapshot.
+/// The number of values per environment and key version. Derived from the secrets, so it is in neither the digest nor snapshots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KeyUses {
     counts: OrdMap<(EnvironmentName, u32), u64>,
 }
 
-/// Values of one secret by version of the key. Nearly always one.
+/// The number of one secret's values per key version. It nearly always has one entry.
 pub(crate) type Tally = Vec<(u32, u64)>;
 
-/// What one secret uses: destroyed versions have no value any more.
+/// Counts a secret's values by key version. Destroyed versions have no value.
 pub(crate) fn tally(secret: &Secret) -> Tally {
     let mut tally = Tally::with_capacity(1);
     for version in secret.versions.iter().filter(|version| version.state != VersionState::Destroyed) {
@@ -31,7 +31,7 @@ impl KeyUses {
         self.counts.get(&(environment.clone(), version)).copied().unwrap_or(0)
     }
 
-    /// A secret used `before`, and uses `after`.
+    /// Updates the counts after a secret's tally changed from `before` to `after`.
     pub(crate) fn update(&mut self, environment: &EnvironmentName, before: &Tally, after: &Tally) {
         if before == after {
             return;

@@ -8,5 +8,5 @@ pub const ACL_PATTERN_BYTES_MAX: usize = 1024;
 pub const ACL_BYTES_MAX: usize = 128 << 20;
 /// Combinations of policies that the upgrade check compares.
 pub const UPGRADE_SETS_MAX: usize = 1000;
-/// Differences that it lists.
+/// Most differences that the upgrade check lists.
 pub const UPGRADE_DIFFERENCES_MAX: usize = 10_000;

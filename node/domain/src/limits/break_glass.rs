@@ -37,9 +37,9 @@ pub const BREAK_GLASS_OVERDUE_REMINDER_MS: u64 = 24 * HOUR_MS;
 pub const BREAK_GLASS_INCIDENTS_MAX: usize = 500;
 /// Most requests that one person makes with one profile within an hour without activating them.
 pub const BREAK_GLASS_UNUSED_REQUESTS_MAX: usize = 30;
-/// Entries of a report from which on its grant is refused, so that nothing is done that the report does not show.
+/// Once a report has this many entries, requests under its grant are refused, so that none goes unreported.
 pub const BREAK_GLASS_ENTRIES_MAX: usize = 4096;
-/// Entries of a report from which on new refusals are only counted, so that they cannot fill it.
+/// Once a report has this many entries, new refusals are only counted, so that they cannot fill it.
 pub const BREAK_GLASS_ENTRIES_FOR_REFUSALS_MAX: usize = 1024;
 /// Most exposures that one step of the clean-up handles.
 pub const BREAK_GLASS_CLEANUP_BATCH_MAX: usize = 256;

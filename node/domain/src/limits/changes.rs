@@ -4,7 +4,7 @@
 pub const CHANGE_RULES_MAX: usize = 1024;
 /// Most exceptions of one rule, apart from the schedules and routes that exist.
 pub const CHANGE_EXCEPTIONS_MAX: usize = 64;
-/// Most stored change requests. The oldest closed one makes room for a new one.
+/// Most stored change requests. The oldest closed one is evicted for a new one.
 pub const CHANGE_REQUESTS_MAX: usize = 256;
 /// Most open change requests of one person.
 pub const OWN_CHANGE_REQUESTS_MAX: usize = 16;
@@ -18,7 +18,7 @@ pub const APPROVER_TRIALS_MAX: usize = 8;
 pub const CHANGE_DESCRIPTION_BYTES_MAX: usize = 256 << 10;
 /// With this many bytes of pending values, which every node keeps in memory, no more are accepted.
 pub const PENDING_VALUES_BYTES_MAX: usize = 64 << 20;
-/// The same for one person.
+/// The limit on bytes of pending values for one person.
 pub const OWN_PENDING_VALUES_BYTES_MAX: usize = 8 << 20;
 /// Most viewers of one request, multiplied by its items. Applying it writes a record for each pair.
 pub const CHANGE_VIEWS_MAX: usize = 512;

@@ -1,26 +1,27 @@
-//! Bounds of credentials for a while, and of their leases.
+//! Limits of dynamic credentials and their leases.
 
 use super::{DECISION_BYTES_MAX, NAME_BYTES_MAX};
 
-/// Most roles for credentials.
+/// Most roles for dynamic credentials.
 pub const CREDS_ROLES_MAX: usize = 10_000;
 /// Most leases.
 pub const LEASES_MAX: usize = 100_000;
 /// Most leases of one principal.
 pub const OWN_LEASES_MAX: usize = 1_000;
-/// Leases that one record ends.
+/// Most leases that one record revokes.
 pub const LEASES_REVOKED_MAX: usize = 10_000;
 /// Shortest lease, in milliseconds.
 pub const LEASE_MS_MIN: u64 = 1_000;
 /// Longest lease, renewals included, in milliseconds: 32 days.
 pub const LEASE_MS_MAX: u64 = 32 * 24 * 60 * 60 * 1000;
-/// How long the node that took a request has to make the user outside, in milliseconds. What it sent has arrived by then, or never will.
+/// How long the receiving node has to create the database user, in milliseconds. Its statements have arrived by then, or never
+/// will.
 pub const LEASE_CREATION_MS: u64 = 30 * 1000;
-/// How long the end of a lease waits after it failed once, in milliseconds. It doubles with each failure …
+/// First retry delay after a failed revocation, in milliseconds. It doubles with each failure.
 pub const LEASE_WAIT_MS_MIN: u64 = 5 * 1000;
-/// … up to this: one hour.
+/// Longest retry delay after a failed revocation, in milliseconds: one hour.
 pub const LEASE_WAIT_MS_MAX: u64 = 60 * 60 * 1000;
-/// After so many failures people have to look.
+/// After this many failed revocations, a lease is irrevocable and needs an operator.
 pub const LEASE_TRIES_MAX: u32 = 8;
 
 const _: () = {

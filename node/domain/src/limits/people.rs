@@ -4,7 +4,7 @@
 pub const PROFILES_MAX: usize = 100_000;
 /// Longest name, username or email address in a profile, in bytes.
 pub const PROFILE_TEXT_BYTES_MAX: usize = 256;
-/// Most bytes of group names in a profile. With more, it has none, and the groups count as unknown.
+/// Most bytes of group names in a profile. Above this limit no groups are stored, and they are treated as unknown.
 pub const PROFILE_GROUPS_BYTES_MAX: usize = 32 << 10;
 /// Most former names in a profile. Beyond it, the oldest and the newest stay.
 pub const PROFILE_FORMER_NAMES_MAX: usize = 8;

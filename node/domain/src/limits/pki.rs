@@ -2,13 +2,13 @@
 
 use super::{DECISION_BYTES_MAX, PATH_BYTES_MAX, TRANSIT_VERSION_BYTES_MAX};
 
-/// Most authorities of one environment.
+/// Most CAs in one environment.
 pub const PKI_AUTHORITIES_MAX: usize = 1_000;
-/// Most keys, and most certificates of its own, that one authority has.
+/// Most keys, and most issuer certificates, of one CA.
 pub const PKI_ISSUERS_MAX: usize = 100;
-/// Most roles of one authority.
+/// Most roles of one CA.
 pub const PKI_ROLES_MAX: usize = 1_000;
-/// Most certificates that are kept of one environment: 200 MB of state, at 2 KB each. Those that have ended make room by themselves.
+/// Most stored certificates in one environment: 200 MB of state, at 2 KB each. Expired ones are removed automatically.
 pub const PKI_CERTIFICATES_MAX: usize = 100_000;
 /// Largest certificate, in bytes.
 pub const CERTIFICATE_BYTES_MAX: usize = 16 << 10;
@@ -16,21 +16,21 @@ pub const CERTIFICATE_BYTES_MAX: usize = 16 << 10;
 pub const PKI_NAMES_MAX: usize = 256;
 /// Longest of them, and longest part of a subject, in bytes.
 pub const PKI_TEXT_BYTES_MAX: usize = 255;
-/// Longest name of an authority, a role or a key, in bytes.
+/// Longest name of a CA, role or key, in bytes.
 pub const PKI_NAME_BYTES_MAX: usize = 128;
 /// Longest serial number with its colons, in bytes: RFC 5280 allows 20 bytes, and some authorities add one.
 pub const SERIAL_BYTES_MAX: usize = 21 * 3 - 1;
 /// Longest time that a certificate is valid, in milliseconds: 50 years.
 pub const CERTIFICATE_MS_MAX: u64 = 50 * 365 * 24 * 60 * 60 * 1000;
-/// How long it may take from the moment by which a certificate begins to its record, in milliseconds.
+/// Longest time between a certificate's issue time and the leader's decision to record it, in milliseconds.
 pub const PKI_ISSUE_MS_MAX: u64 = 60 * 1000;
-/// Shortest and longest time that a list of revoked certificates is good, in milliseconds: a minute and a year.
+/// Shortest validity of a CRL, in milliseconds: one minute.
 pub const CRL_MS_MIN: u64 = 60 * 1000;
-/// See [`CRL_MS_MIN`].
+/// Longest validity of a CRL, in milliseconds: one year.
 pub const CRL_MS_MAX: u64 = 365 * 24 * 60 * 60 * 1000;
-/// How long certificates are kept after their end, in milliseconds: a week.
+/// How long expired certificates are kept, in milliseconds: one week.
 pub const PKI_RETENTION_MS: u64 = 7 * 24 * 60 * 60 * 1000;
-/// Most certificates that one record takes away.
+/// Most certificates that one tidy record removes.
 pub const PKI_TIDIED_MAX: usize = 10_000;
 
 const _: () = {

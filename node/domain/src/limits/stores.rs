@@ -4,7 +4,8 @@
 pub const STORES_MAX: usize = 64;
 /// Routes in one environment.
 pub const ROUTES_MAX: usize = 256;
-/// Secrets, besides canaries, that one change records one by one as forwarded. The last record counts the others.
+/// Most secrets, apart from canaries, that get an individual `secret.forward` record in one change. The last record has the
+/// number of omitted secrets.
 pub const FORWARDED_RECORDS_MAX: usize = 2_000;
 /// All options of one store together. A bundle of CA certificates is the largest.
 pub const STORE_OPTIONS_BYTES_MAX: usize = 32 << 10;
@@ -18,11 +19,11 @@ pub const PUSH_SCAN_MS_DEFAULT: u64 = 5 * 60 * 1000;
 pub const PULL_SCAN_MS_DEFAULT: u64 = 60 * 1000;
 /// A pulled value is reported as stale after two missed scans and this much time for the scan itself.
 pub const STALE_SLACK_MS: u64 = 30_000;
-/// Copies that one request of the leader updates.
+/// Most copies (secrets as held in an external store) that one leader command updates.
 pub const COPY_UPDATES_MAX: usize = 128;
 /// Digests of earlier values that a copy remembers.
 pub const COPY_DIGESTS_MAX: usize = 8;
-/// Displaced foreign versions that a copy remembers.
+/// Most overwritten external versions that are recorded per copy.
 pub const COPY_DISPLACED_MAX: usize = 8;
 /// Drifted or failed secrets of an environment that get an alert each. Further ones share one alert per route.
 pub const COPY_ALERTS_MAX: usize = 20;

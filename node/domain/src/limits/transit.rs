@@ -1,4 +1,4 @@
-//! Bounds of keys that encrypt and sign for others.
+//! Limits of transit keys (encryption as a service).
 
 use super::{DECISION_BYTES_MAX, PATH_BYTES_MAX};
 
@@ -6,17 +6,17 @@ use super::{DECISION_BYTES_MAX, PATH_BYTES_MAX};
 pub const TRANSIT_KEYS_MAX: usize = 10_000;
 /// Most versions of one key.
 pub const TRANSIT_VERSIONS_MAX: usize = 1_000;
-/// Highest version that a key comes back with: it can go on from there.
+/// Highest version number of a restored key, so that it can still be rotated.
 pub const TRANSIT_VERSION_MAX: u32 = 1 << 30;
-/// Most texts that one request has encrypted, decrypted or signed.
+/// Most inputs that one request encrypts, decrypts or signs.
 pub const TRANSIT_BATCH_MAX: usize = 10_000;
-/// Largest version of a key, sealed, in bytes: one of RSA with 4096 bits takes 3300.
+/// Largest encrypted key version, in bytes. An RSA-4096 key takes 3300.
 pub const TRANSIT_VERSION_BYTES_MAX: usize = 4 << 10;
-/// Longest name of a key, in bytes: what is done with it stands beside it in a path.
+/// Longest key name, in bytes. It must fit in a path together with the operation.
 pub const TRANSIT_NAME_BYTES_MAX: usize = 400;
-/// Shortest time after which a key gets a new version by itself, in milliseconds: one hour.
+/// Shortest auto-rotation period, in milliseconds: one hour.
 pub const TRANSIT_PERIOD_MS_MIN: u64 = 60 * 60 * 1000;
-/// Versions that are kept of a key that signs who somebody is; as many again before the cluster removes the older ones.
+/// Versions kept of a key that signs identity tokens. The cluster trims older ones once there are twice as many.
 pub const SIGNING_VERSIONS_KEPT: usize = 50;
 /// Shortest and longest key for HMACs, in bytes.
 pub const HMAC_KEY_BYTES_MIN: u32 = 32;

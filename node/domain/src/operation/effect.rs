@@ -1,10 +1,10 @@
-//! What the operation table states about each operation. Features ask here instead of keeping lists of operations.
+//! Classifies operations. Other modules query these classes instead of keeping their own lists of operations.
 //!
-//! `State::apply` must never read these classes: a release may correct one, and nodes of two releases would then diverge.
+//! `State::apply` must never read them: a release may correct a class, and nodes of two releases would then diverge.
 
 use super::Operation;
 
-/// What a successful record of an operation stands for. A request can write records of several operations.
+/// The effect of a successful operation. One request can write records of several operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Shows names, settings or records. It reveals no value and changes nothing.
@@ -32,32 +32,33 @@ pub enum Effect {
 /// What the profile of a break-glass grant must allow for an operation. The grant's policies apply as well.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GrantClass {
-    /// Nothing: queries, work on secrets, revocations, and what expires with the grant.
+    /// Needs no allowance in the profile: queries, operations on secrets, revocations, and anything that expires with the grant.
     Allowed,
     /// Changes of permissions and settings. Also the class of operations that no token requests.
     Admin,
     /// Credentials that outlive the grant.
     Lasting,
-    /// Both. It creates a login, a key that signs logins, or a place where values stay readable.
+    /// Needs both `Admin` and `Lasting`. The operation creates a login, a key that signs logins, or a destination where values
+    /// stay readable.
     AdminLasting,
     /// No profile allows it. A grant never replaces a second approver, changes break-glass itself, or does what its report cannot show.
     Never,
 }
 
-/// The optional words at the end of a row.
+/// The optional flags at the end of a row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Flag {
     /// Its subject is a prefix, and a permission for anything below it is enough.
     Below,
-    /// Its answer shows the current state of the system object that it changed.
+    /// Its response shows the current state of the system object that it changed.
     Shown,
     /// It generates a key that exists nowhere else.
     CreatesKey,
-    /// A held pipeline run may do it, although it is not a query.
+    /// Allowed for a failed pipeline run that is on hold, although it is not a query.
     OnHold,
     /// `audit access` needs its records, although it is neither an `AccessChange` nor a `Destination`.
     Replayed,
-    /// It is one of those two, but `audit access` does not depend on its records.
+    /// `audit access` does not need its records, although it is an `AccessChange` or a `Destination`.
     NotReplayed,
     /// It is requested with the shared command for the journal.
     OfJournal,
@@ -70,19 +71,21 @@ pub(super) enum Flag {
 }
 
 impl Operation {
-    /// Whether a request for it can be a change, so that its refusal must hold for all its attempts.
+    /// Whether a request for this operation can change the state. If so, a refusal must also apply to all its retries.
     #[must_use]
     pub fn may_change_state(self) -> bool {
         self.effect() != Effect::Query && !matches!(self, Operation::SecretRead | Operation::CubbyholeRead)
     }
 
-    /// Whether it generates a key that exists nowhere else. It is then answered once the key is in the backup location.
+    /// Whether the operation generates a key that exists nowhere else. The response then waits until the key is in the backup
+    /// location.
     #[must_use]
     pub fn creates_key(self) -> bool {
         self.has(Flag::CreatesKey)
     }
 
-    /// Whether a failed pipeline run may do it while it is held: read, and give up what it has.
+    /// Whether a failed pipeline run may perform this operation while on hold. It may read, revoke its credentials, and end
+    /// itself.
     #[must_use]
     pub fn is_allowed_on_hold(self) -> bool {
         self.effect() == Effect::Query || self.has(Flag::OnHold)

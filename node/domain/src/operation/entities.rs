@@ -1,6 +1,6 @@
-//! Operations of entities and groups: whom clients of Vault know.
+//! Operations of entities and groups (Vault's identity engine).
 //!
-//! Rules for the system know them as `entity/ana` and `group/ops`.
+//! Policies refer to them by system paths such as `entity/ana` and `group/ops`.
 
 macro_rules! entities {
     ($($before:tt)*) => {

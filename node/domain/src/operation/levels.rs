@@ -1,34 +1,34 @@
-//! What operations have in common.
+//! Feature levels, the level that each operation requires, and predicates that classify operations.
 
 use super::{Flag, Operation};
 
-/// From this feature level on, tokens have cubbyholes, and secret ids networks and metadata of their own.
+/// From this feature level on, tokens have cubbyholes, and secret ids can have their own networks and metadata.
 pub const CUBBYHOLE_LEVEL: u32 = 3;
 /// From this feature level on there are connections, schedules and rotations.
 pub const ROTATION_LEVEL: u32 = 3;
-/// From this feature level on there are credentials for a while, and their leases.
+/// The feature level of dynamic credentials and leases.
 pub const LEASES_LEVEL: u32 = 4;
-/// From this feature level on there are keys that encrypt and sign for others.
+/// The feature level of transit keys.
 pub const TRANSIT_LEVEL: u32 = 4;
-/// From this feature level on, old records lie in the backup store.
+/// From this feature level on, old records are archived in the backup store.
 pub const ARCHIVE_LEVEL: u32 = 4;
 /// From this feature level on, keys are signed for SSH.
 pub const SSH_LEVEL: u32 = 5;
 
 /// From this feature level on there are certificate authorities.
 pub const PKI_LEVEL: u32 = 5;
-/// From this feature level on there are entities and groups, whose policies count for tokens.
+/// From this feature level on, there are entities and groups, and their policies apply to tokens.
 pub const ENTITIES_LEVEL: u32 = 5;
-/// From this feature level on, others have to approve emergencies where an environment says so.
+/// From this feature level on, an environment can require approvals for emergency rotations.
 pub const EMERGENCIES_LEVEL: u32 = 5;
-/// From this feature level on, a rotation that somebody has cancelled waits until its schedule comes round again. And what is wanted while a rotation
-/// is given up is another one, which follows it.
+/// From this feature level on, a cancelled rotation waits for its next scheduled time, and a request made while a rotation is
+/// being aborted queues a new one.
 pub const ROTATION_CANCEL_LEVEL: u32 = 6;
 /// From this feature level on, a generated value can be rotated without a schedule.
 pub const GENERATORS_LEVEL: u32 = 7;
 /// The feature level of Slack and PagerDuty sinks, and of routing alerts by kind.
 pub const SINK_ROUTING_LEVEL: u32 = 7;
-/// From this feature level on, people log in by a directory (LDAP), and few may read the passwords by which nodes look for them there.
+/// The feature level of LDAP logins, and of restricted access to their bind passwords.
 pub const LDAP_LEVEL: u32 = 6;
 /// From this feature level on, the journal does not record role ids.
 pub const ROLE_IDS_LEVEL: u32 = 7;
@@ -42,7 +42,8 @@ pub const CONTROLS_LEVEL: u32 = 9;
 pub const RECOVERY_LEVEL: u32 = 10;
 /// From this feature level on, standby members and their promotion are recorded.
 pub const STANDBY_LEVEL: u32 = 11;
-/// From this feature level on, a login through an identity provider records what that stated, and is tied to its entity in one decision.
+/// From this feature level on, a login through an identity provider records the user's profile, and is linked to its entity in
+/// the same decision.
 pub const PEOPLE_LEVEL: u32 = 12;
 /// From this feature level on, a rotation target can issue the new value.
 pub const ISSUED_KEYS_LEVEL: u32 = PEOPLE_LEVEL;
@@ -52,7 +53,8 @@ pub const LIFECYCLE_LEVEL: u32 = 13;
 pub const MAINTENANCE_LEVEL: u32 = 14;
 /// From this feature level on, the state remembers changes that were refused or had nothing to do.
 pub const FINAL_ANSWERS_LEVEL: u32 = 15;
-/// From this feature level on, the state says which period its dropped alerts concern, and stored credentials can be exposed.
+/// From this feature level on, the state records the time of the latest evicted warning or critical alert, and stored credentials
+/// can be marked as exposed.
 pub const EVIDENCE_LEVEL: u32 = FINAL_ANSWERS_LEVEL;
 /// From this feature level on, versions have the fingerprints and the age of their credentials, and revocations are recorded.
 pub const CREDENTIALS_LEVEL: u32 = 16;
@@ -60,13 +62,13 @@ pub const CREDENTIALS_LEVEL: u32 = 16;
 pub const APPROVALS_LEVEL: u32 = 17;
 /// From this feature level on, the server plans moves and copies of folders.
 pub const FOLDERS_LEVEL: u32 = 18;
-/// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
-/// `node/core/src/feature_level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
-/// gets the new level as it is.
+/// This build's feature level, which applies to the last range of operation numbers. A release that raises `LEVEL` in
+/// `node/core/src/feature_level.rs` closes that range in [`Operation::level`], and starts a new one at its own first operation. An empty
+/// range simply takes the new level.
 pub const NEWEST_LEVEL: u32 = 18;
 
 impl Operation {
-    /// Whether it is a look at the journal.
+    /// Whether it is requested with the shared command for journal queries.
     #[must_use]
     pub fn is_journal_query(self) -> bool {
         self.has(Flag::OfJournal)
@@ -78,13 +80,13 @@ impl Operation {
         (Operation::MountPut as u16..=Operation::NamespaceDelete as u16).contains(&(self as u16))
     }
 
-    /// Whether a node is asked to make, list or delete snapshots.
+    /// Whether it saves, lists or prunes snapshots.
     #[must_use]
     pub fn is_snapshot_request(self) -> bool {
         self.has(Flag::OfSnapshots)
     }
 
-    /// Whether it looks at the cluster or changes its members.
+    /// Whether it shows the cluster's status or manages its members.
     #[must_use]
     pub fn is_cluster_request(self) -> bool {
         self.has(Flag::OfCluster)
@@ -92,7 +94,7 @@ impl Operation {
 }
 
 impl Operation {
-    /// The feature level that a cluster needs to have for it: builds below it cannot read its number.
+    /// The feature level that the operation requires. Older builds cannot decode its number.
     #[must_use]
     pub fn level(self) -> u32 {
         match self as u16 {
@@ -119,7 +121,7 @@ impl Operation {
         }
     }
 
-    /// What a record calls it that a cluster of this level has to read: something older that comes close.
+    /// The operation to record at this feature level: itself if supported, or else an older substitute.
     #[must_use]
     pub fn for_level(self, level: u32) -> Operation {
         match self as u16 {
@@ -132,18 +134,18 @@ impl Operation {
         }
     }
 
-    /// Whether it is asked about all that is below its subject, a prefix: the right to anything there is enough.
+    /// Whether its subject is a prefix, so that a permission for anything below it is enough.
     #[must_use]
     pub fn has_prefix_subject(self) -> bool {
         self.has(Flag::Below)
     }
 
-    /// Whether whoever did it is shown what it changed as it stands now.
+    /// Whether its response shows the current state of the object that it changed.
     pub(crate) fn returns_current_state(self) -> bool {
         self.has(Flag::Shown)
     }
 
-    /// Whether it looks at keys, or begins what nodes then do among themselves.
+    /// Whether it shows key status, or starts a change of the root key or seal.
     #[must_use]
     pub fn is_key_request(self) -> bool {
         self.has(Flag::OfKeys)

@@ -1,4 +1,4 @@
-//! What the table of operations is made into, and how an operation becomes a number and comes back.
+//! The macros that generate `Operation` from its table, and conversions to and from its number.
 
 use super::Operation;
 
@@ -16,16 +16,17 @@ impl TryFrom<u16> for Operation {
     }
 }
 
-/// The rows of the first file. Each area that is named before them adds its own, one after the other.
+/// Collects the table: each area macro in the bracketed list appends its rows in turn.
 macro_rules! table {
     ([] $($rows:tt)*) => { operations! { $($rows)* } };
     ([$area:ident $($others:ident)*] $($rows:tt)*) => { $area! { [$($others)*] $($rows)* } };
 }
 
-/// `/// meaning  Name = number "word" Capability Effect GrantClass Flag…,` for each. Only the flags are optional.
+/// Generates `Operation` from documented rows of the form `Name = number "word" Capability Effect GrantClass Flag…,`. Only the
+/// flags are optional.
 macro_rules! operations {
     ($($(#[$doc:meta])* $name:ident = $number:literal $word:literal $capability:ident $effect:ident $grant:ident $($flag:ident)*,)*) => {
-        /// What was asked.
+        /// The kind of a request or audit record.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[serde(into = "u16", try_from = "u16")]
         #[allow(missing_docs)]
@@ -36,7 +37,7 @@ macro_rules! operations {
             /// Every operation.
             pub const ALL: &[Operation] = &[$(Operation::$name,)*];
 
-            /// The word people search for.
+            /// Its name in audit records and queries.
             #[must_use]
             pub fn word(self) -> &'static str {
                 match self { $(Operation::$name => $word,)* }
@@ -48,11 +49,11 @@ macro_rules! operations {
                 match number { $($number => Some(Operation::$name),)* _ => None }
             }
 
-            /// The capability that whoever asks for it must hold, where one is needed: the one map from operations to capabilities.
+            /// The capability that the operation requires, if any. This is the only mapping from operations to capabilities.
             ///
-            /// A put needs `create` instead where nothing stands yet; a copy, move or transaction needs what its parts need, here its
-            /// first. The holder of a policy or role may read it, a token may look at, renew, end and be tested by itself, and users see
-            /// and change what is theirs, without any.
+            /// A put of a new secret needs `create` instead. A copy, move or transaction needs those of all its parts; this
+            /// returns the first. No capability is needed to read a policy or role that one holds, to look up, renew, revoke or
+            /// test one's own token, or to view and change one's own account.
             #[must_use]
             pub fn capability(self) -> Option<Capability> {
                 match self { $(Operation::$name => needed!($capability),)* }

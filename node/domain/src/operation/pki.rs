@@ -1,7 +1,7 @@
 //! Operations of certificate authorities.
 //!
-//! Rules of an environment know them by paths below `pki/`, one for each thing that is done, as clients of Vault know it: `update` on
-//! `pki/web/issue/server` has the authority `web` issue a certificate as the role `server` says.
+//! Policies refer to them by Vault-style paths below `pki/` in an environment: `update` on `pki/web/issue/server` allows issuing
+//! a certificate from the CA `web` with the role `server`.
 
 macro_rules! pki {
     ($($before:tt)*) => {

@@ -1,11 +1,12 @@
-//! Operations of authorities that sign keys for SSH, and of passwords that log in once.
+//! Operations of SSH certificate authorities and one-time passwords.
 //!
-//! Rules of an environment know them by paths below `ssh/`: `update` on `ssh/sign/deploy` has a key signed as the role `deploy` says.
+//! Policies refer to them by paths below `ssh/` in an environment: `update` on `ssh/sign/deploy` allows signing a key with the
+//! role `deploy`.
 
 macro_rules! ssh {
     ($($before:tt)*) => {
         table! { $($before)*
-            // Whoever changes an authority or a role decides who logs in to hosts: the right to change secrets is not enough.
+            // CAs and roles control who can log in to hosts, so the permission to change secrets is not enough.
             /// Generate or import the key of an SSH certificate authority.
             SshAuthorityPut = 400 "ssh-authority.put" Governance Setting AdminLasting CreatesKey,
             /// Read the public key of an SSH certificate authority.
@@ -16,9 +17,9 @@ macro_rules! ssh {
             SshRolePut = 403 "ssh-role.put" Governance AccessChange Admin NotReplayed,
             /// Read an SSH role.
             SshRoleRead = 404 "ssh-role.read" Read Query Allowed,
-            /// List certificate roles.
+            /// List SSH roles.
             SshRoleList = 405 "ssh-role.list" List Query Allowed Below,
-            /// Delete a certificate role.
+            /// Delete an SSH role.
             SshRoleDelete = 406 "ssh-role.delete" Destroy AccessChange Admin NotReplayed,
             /// Sign a key for SSH.
             SshSign = 407 "ssh.sign" Update KeyUse Lasting,
@@ -28,7 +29,7 @@ macro_rules! ssh {
             SshPasswordUse = 409 "ssh-password.use" nothing Credential Admin,
             /// List one-time SSH passwords, without their values.
             SshPasswordList = 410 "ssh-password.list" List Query Allowed Below,
-            // Whoever asked for a password takes it back without any right.
+            // The requester of a password needs no permission to revoke it.
             /// Revoke one-time SSH passwords.
             SshPasswordRevoke = 411 "ssh-password.revoke" Delete Credential Allowed,
         }

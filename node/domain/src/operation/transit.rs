@@ -1,7 +1,7 @@
-//! Operations of keys that encrypt and sign for others.
+//! Operations of transit keys (encryption as a service).
 //!
-//! Rules of an environment know keys by paths below `transit/`, with what is done before the name: `update` on `transit/encrypt/cards` encrypts
-//! by the key `cards`, and `read` on `transit/decrypt/cards` decrypts.
+//! Policies refer to them by paths below `transit/` in an environment, with the operation before the key name: `update` on
+//! `transit/encrypt/cards` allows encrypting with the key `cards`, and `read` on `transit/decrypt/cards` decrypting.
 
 macro_rules! transit {
     ($($before:tt)*) => {
@@ -38,7 +38,7 @@ macro_rules! transit {
             TransitExport = 354 "transit.export" Read Disclosure Lasting,
             /// Back up a transit key with its settings and all versions, if its settings allow that.
             TransitBackup = 355 "transit.backup" Read Disclosure Lasting,
-            // It takes `read` on the backup, too, and `destroy` on a key that it replaces.
+            // Also requires `read` on the backup path, and `destroy` on a key that it replaces.
             /// Restore a transit key from a backup.
             TransitRestore = 356 "transit.restore" Create Setting Admin,
         }

@@ -1,4 +1,4 @@
-//! Questions about what somebody may do.
+//! The input of a policy test.
 
 use super::capability::Capability;
 use crate::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
@@ -6,37 +6,37 @@ use core::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What is asked.
+/// A hypothetical request to evaluate against the policies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessRequest {
-    /// Who would do it.
+    /// The caller to test.
     pub whom: TestedCaller,
-    /// What.
+    /// The requested capability.
     pub capability: Capability,
-    /// Where; `None` for the system.
+    /// The environment; `None` for the system.
     pub environment: Option<EnvironmentName>,
-    /// On what.
+    /// The path or name of the resource.
     pub subject: String,
-    /// From where, where that is known.
+    /// The client address, if known.
     pub address: Option<IpAddr>,
-    /// When; now where it is not said.
+    /// The time of the request; `None` for now.
     pub at: Option<Stamp>,
-    /// Whether with a second factor, where the token is not to say.
+    /// Overrides whether the token's login used a second factor.
     pub mfa: Option<bool>,
-    /// With a token so old, where the token is not to say.
+    /// Overrides the token's age.
     pub token_age_ms: Option<u64>,
 }
 
-/// Who would do it.
+/// The caller that a policy test evaluates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TestedCaller {
-    /// Whoever asks, with the token shown.
+    /// The calling token.
     Oneself,
     /// Each live token of this principal.
     Principal(PrincipalName),
     /// This token.
     Token(Accessor),
-    /// A token that would hold these.
+    /// A hypothetical token with these policies and roles.
     Holder {
         /// Its policies.
         policies: Vec<PolicyName>,
@@ -45,7 +45,7 @@ pub enum TestedCaller {
     },
 }
 
-/// As the journal names it.
+/// The form that the journal records.
 impl fmt::Display for TestedCaller {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,8 +1,8 @@
-//! Grants that were made ready before: a memory aid beside the state, never a part of it.
+//! A cache of compiled grants, kept beside the replicated state.
 //!
-//! What it answers follows from the policies, roles and entities, so it is no row, is in no snapshot, and two nodes that remember
-//! different grants judge the same. A state whose policies or roles change starts with an empty one. After a change of any entity or group,
-//! the policies of a token are collected again, and the compiled rules are kept.
+//! Its contents are derived from policies, roles and entities, so it is in neither the digest nor snapshots, and never affects a
+//! verdict. It is reset when a policy or role changes. After a change of any entity or group, a token's policies are collected
+//! again, but the compiled rules are kept.
 
 use super::grants::Grants;
 use crate::ids::{Accessor, PolicyName, RoleName};
@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
 
-/// What was made ready since the policies or roles changed last. A clone shares it.
+/// The grants compiled since the last change of a policy or role. Clones share the cache.
 #[derive(Clone, Default)]
 pub(crate) struct GrantsCache(Arc<RwLock<Entries>>);
 
@@ -19,11 +19,11 @@ pub(crate) struct GrantsCache(Arc<RwLock<Entries>>);
 struct Entries {
     tokens: HashMap<Accessor, TokenEntry>,
     sets: HashMap<Arc<PolicySet>, Arc<Grants>>,
-    /// Rules of all sets together, which is what they cost.
+    /// The total weight of all sets, in rules, as an estimate of memory use.
     rules: usize,
 }
 
-/// What a token names.
+/// The cache key: a token's policies and roles.
 #[derive(PartialEq, Eq, Hash)]
 struct PolicySet {
     policies: Vec<PolicyName>,
@@ -40,14 +40,14 @@ type EntityVersion = ([u8; 16], Arc<()>);
 
 struct TokenEntry {
     compiled: CompiledSet,
-    /// How many of the policies the token names itself. Those of its entity follow.
+    /// The number of policies attached directly to the token. Those of its entity follow them.
     direct: usize,
     entity: Option<EntityVersion>,
 }
 
 impl GrantsCache {
-    /// The grants of a token that has these policies, roles and entity. If none are ready, `inherited` lists the policies of the entity
-    /// and its groups, and `make` compiles all of them.
+    /// The grants of a token with these policies, roles and entity. On a cache miss, `inherited` lists the policies of the entity
+    /// and its groups, and `compile` compiles all of them.
     pub(crate) fn grants(
         &self,
         accessor: Accessor,
@@ -88,7 +88,7 @@ impl Entries {
     fn insert(&mut self, accessor: Accessor, token: TokenEntry) {
         let compiled = &token.compiled;
         let weight = if self.sets.contains_key(&compiled.set) { 0 } else { compiled.grants.weight() };
-        // Full is seldom, and filling it anew is quick: no need to know which was used last.
+        // The cache rarely fills up and refills quickly, so clear it instead of tracking LRU order.
         if self.rules + weight > limits::COMPILED_RULES_MAX || self.sets.len() >= limits::COMPILED_TOKENS_MAX {
             *self = Entries::default();
         }

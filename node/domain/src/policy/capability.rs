@@ -1,4 +1,4 @@
-//! What a rule can be about.
+//! Capabilities, and sets of them.
 
 use crate::limits;
 use crate::rejection::Rejection;
@@ -23,22 +23,22 @@ pub enum Capability {
     Cluster = 1 << 11,
     /// Take part in promotions between environments.
     Promote = 1 << 12,
-    /// Approve what somebody else asked for.
+    /// Approve another person's request.
     Approve = 1 << 13,
     /// Keys and seals: rotation, sealing an environment.
     Keys = 1 << 14,
     /// Users, machine roles, certificates, token issuers.
     Identities = 1 << 15,
-    /// Alerts and where they go.
+    /// Alerts and their sinks.
     Alerts = 1 << 16,
-    /// Rules for values, limits, settings of environments.
+    /// Value rules, limits and environment settings.
     Governance = 1 << 17,
     /// Search text for stored values, without reading them.
     Scan = 1 << 18,
 }
 
 impl Capability {
-    /// Every capability with its word.
+    /// Every capability with its name.
     pub const ALL: [(Capability, &'static str); 19] = [
         (Capability::Read, "read"),
         (Capability::Create, "create"),
@@ -61,10 +61,10 @@ impl Capability {
         (Capability::Scan, "scan"),
     ];
 
-    /// The capability that this word names.
+    /// Parses a capability name.
     ///
     /// # Errors
-    /// When there is none; the error lists those there are.
+    /// If it is unknown. The error lists the valid names.
     pub fn parse(word: &str) -> Result<Capability, Rejection> {
         let found = Capability::ALL.iter().find(|(_, known)| *known == word);
         found.map(|(capability, _)| *capability).ok_or_else(|| {
@@ -75,7 +75,7 @@ impl Capability {
         })
     }
 
-    /// The capability as the only one of a list.
+    /// A static slice that contains only this capability.
     pub(crate) fn singleton(self) -> &'static [Capability] {
         let at = Capability::LIST.iter().position(|known| *known == self);
         at.map_or(&[], |at| &Capability::LIST[at..=at])
@@ -91,7 +91,7 @@ impl Capability {
         list
     };
 
-    /// The word people use.
+    /// Its user-facing name.
     #[must_use]
     pub fn word(self) -> &'static str {
         Capability::ALL.iter().find(|(capability, _)| *capability == self).map_or("", |(_, word)| word)
@@ -107,10 +107,10 @@ impl Capabilities {
     /// also covers the capabilities that were added later.
     pub const EVERY: Capabilities = Capabilities((1 << 18) - 1);
 
-    /// The set of these words.
+    /// Parses a list of capability names.
     ///
     /// # Errors
-    /// When a word is unknown or there is none; the error lists them.
+    /// If the list is empty, or a name is unknown.
     pub fn parse<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<Capabilities, Rejection> {
         let mut set = 0;
         for word in words {
@@ -142,7 +142,7 @@ impl Capabilities {
         self.0 & other.0 != 0
     }
 
-    /// What is in either set.
+    /// The union of both sets.
     #[must_use]
     pub fn union(self, other: Capabilities) -> Capabilities {
         Capabilities(self.0 | other.0)
@@ -154,7 +154,7 @@ impl Capabilities {
         Capabilities(self.0 & !other.0)
     }
 
-    /// The words of the set, in their fixed order.
+    /// The names of the capabilities in the set, in a fixed order.
     pub fn words(self) -> impl Iterator<Item = &'static str> {
         Capability::ALL.into_iter().filter(move |(capability, _)| self.has(*capability)).map(|(_, word)| word)
     }

@@ -1,4 +1,4 @@
-//! When a rule counts: the circumstances of a request.
+//! Rule conditions: client address, time window, MFA and token age.
 
 use crate::ids::{ClockTime, Stamp};
 use crate::limits;
@@ -13,46 +13,46 @@ const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 /// Bit 0 is Monday.
 const EVERY_DAY: u8 = 0b111_1111;
 
-/// Under which circumstances a rule counts; all that are named must hold. A rule without conditions always counts.
+/// The conditions that must all hold for a rule to apply. A rule without any always applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Conditions {
-    /// The caller's address lies in one of these; empty: any.
+    /// The networks that the caller's address must be in; empty for any.
     pub addresses: Vec<IpNet>,
-    /// The time is within these hours.
+    /// The time window in which the rule applies.
     pub hours: Option<Hours>,
-    /// The caller showed a second factor when it logged in.
+    /// Whether the login must have used a second factor.
     pub mfa: bool,
-    /// The token was made at most so long ago.
+    /// The maximum age of the token.
     pub token_age_ms_max: Option<u64>,
 }
 
-/// What conditions are judged on.
+/// The request attributes that conditions are evaluated against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConditionContext {
-    /// Where the request came from, where that is known.
+    /// The client address, if known.
     pub address: Option<IpAddr>,
-    /// The leader's stamp.
+    /// The leader's log time.
     pub now: Stamp,
     /// The time of day, for rules that apply during certain hours.
     pub clock: ClockTime,
-    /// Whether the holder of the token showed a second factor.
+    /// Whether the token's login used a second factor.
     pub mfa: bool,
-    /// When the token was made.
+    /// When the token was created.
     pub token_created: Stamp,
 }
 
 /// The first condition of a rule that does not hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnmetCondition {
-    /// The address is known and outside.
+    /// The address is outside the rule's networks.
     Address(IpAddr),
-    /// The address is not known: an allowing rule does not count.
+    /// The address is unknown, so an allow rule does not apply.
     AddressUnknown,
     /// The time is outside the hours of the rule.
     Hours(Hours, ClockTime),
-    /// No second factor was shown.
+    /// The login used no second factor.
     Mfa,
-    /// The token is so old, and may be so old.
+    /// The token is too old.
     TokenAge {
         /// How old it is.
         age_ms: u64,
@@ -62,16 +62,15 @@ pub enum UnmetCondition {
 }
 
 impl Conditions {
-    /// Whether there are none, so that the rule always counts.
+    /// Whether there are no conditions, so that the rule always applies.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.addresses.is_empty() && self.hours.is_none() && !self.mfa && self.token_age_ms_max.is_none()
     }
 
-    /// The first condition that keeps a rule from counting.
+    /// Returns the first condition that does not hold.
     ///
-    /// Where the caller's address is not known, an address condition holds for a rule that denies and does not hold for one that
-    /// allows: doubt never gives anything away.
+    /// Address conditions fail closed: for an unknown address, they hold in a deny rule and not in an allow rule.
     #[must_use]
     pub fn unmet(&self, deny: bool, context: &ConditionContext) -> Option<UnmetCondition> {
         if !self.addresses.is_empty() {
@@ -94,10 +93,10 @@ impl Conditions {
         Some(UnmetCondition::TokenAge { age_ms, age_ms_max })
     }
 
-    /// Whether conditions that came from another node are ones that a door makes.
+    /// Validates the conditions, which may come from another node.
     ///
     /// # Errors
-    /// When they are not; the error names the condition.
+    /// If one is invalid. The error names it.
     pub fn check(&self) -> Result<(), Rejection> {
         if self.addresses.len() > limits::RULE_NETWORKS_MAX {
             let (found, max) = (self.addresses.len(), limits::RULE_NETWORKS_MAX);
@@ -109,14 +108,14 @@ impl Conditions {
         self.hours.map_or(Ok(()), Hours::check)
     }
 
-    /// About how many bytes they take in the log.
+    /// Their approximate size in the log, in bytes.
     #[must_use]
     pub fn size_hint(&self) -> usize {
         16 + self.addresses.len() * 20
     }
 }
 
-/// As people write it on a command line: `mfa, address in 10.0.0.0/8, hours mon-fri/08:00-18:00 UTC, token at most 3600 s old`.
+/// Formats them for display: `mfa, address in 10.0.0.0/8, hours mon-fri/08:00-18:00 UTC, token at most 3600 s old`.
 impl fmt::Display for Conditions {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
@@ -152,7 +151,7 @@ impl fmt::Display for UnmetCondition {
     }
 }
 
-/// Day and time, as hours are written.
+/// Formats the weekday and time in UTC: `mon 08:00`.
 fn format_time(time: ClockTime) -> String {
     let (day, minute) = day_and_minute(time);
     format!("{} {:02}:{:02}", DAYS[day], minute / 60, minute % 60)
@@ -167,14 +166,14 @@ fn day_and_minute(time: ClockTime) -> (usize, u16) {
     (usize::try_from(day).unwrap_or(0), u16::try_from(minute).unwrap_or(0))
 }
 
-/// A part of each week, UTC.
+/// A weekly time window, in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Hours {
     /// Bit 0 is Monday, bit 6 Sunday: the days on which the window starts.
     pub days: u8,
-    /// First minute of the day that counts.
+    /// The start as a minute of the day, inclusive.
     pub from_minute: u16,
-    /// First minute of the day that counts no more; at or before `from_minute`, the window runs past midnight into the next day.
+    /// The end as a minute of the day, exclusive. If it is at or before `from_minute`, the window runs past midnight.
     pub to_minute: u16,
 }
 
@@ -226,7 +225,7 @@ fn parse_days(text: &str) -> Option<u8> {
     for part in text.split(',') {
         let (first, last) = part.split_once('-').unwrap_or((part, part));
         let (first, last) = (number(first)?, number(last)?);
-        // `sat-mon` goes round the end of the week.
+        // `sat-mon` wraps around the end of the week.
         let count = (last + 7 - first) % 7;
         days |= (0..=count).fold(0, |days, step| days | 1 << ((first + step) % 7));
     }

@@ -8,30 +8,30 @@ use crate::ids::{EnvironmentName, RoleName};
 use crate::limits;
 use std::sync::Arc;
 
-/// The verdict, and every rule that is about the request.
+/// The verdict, and the rules that match the request.
 #[derive(Clone, Debug)]
 pub struct Explanation {
-    /// What `authorize` goes by.
+    /// The verdict that `authorize` uses.
     pub verdict: Verdict,
     /// By policy and in the order of its rules; at most [`limits::EXPLAINED_RULES_MAX`].
     pub considered: Vec<MatchedRule>,
-    /// How many more there are.
+    /// The number of matching rules beyond that limit.
     pub omitted: usize,
 }
 
-/// A rule that is about a request.
+/// A rule that matches a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MatchedRule {
     /// The rule.
     pub rule_ref: RuleRef,
-    /// The roles through which the token has its policy; empty where the token names it itself.
+    /// The roles that give the token this policy; empty if it is attached directly.
     pub roles: Vec<RoleName>,
-    /// Why it does not count, where it does not.
+    /// The condition that prevents the rule from applying, if any.
     pub unmet: Option<UnmetCondition>,
 }
 
 impl Explanation {
-    /// Asks each rule by itself. `policies` come with the roles that give them, by name.
+    /// Evaluates each rule separately. `policies` are ordered by name, each with the roles that grant it.
     pub(crate) fn new(
         verdict: Verdict,
         policies: impl Iterator<Item = (Arc<Policy>, Vec<RoleName>)>,

@@ -1,4 +1,4 @@
-//! All rules of a token together, made ready to be asked.
+//! All rules of a token, compiled for evaluation.
 
 use super::acl::index::RuleSet;
 use super::capability::{Capabilities, Capability};
@@ -15,16 +15,16 @@ use std::sync::{Arc, OnceLock};
 /// A compiled native rule takes about as much memory as this many compiled Vault rules.
 const VAULT_RULES_PER_NATIVE: usize = 8;
 
-/// The rules of some policies. The answer does not depend on the order in which the policies were named.
+/// The compiled rules of a set of policies. Verdicts do not depend on the order of the policies.
 #[derive(Debug)]
 pub struct Grants {
-    /// Invariant: by name, each once.
+    /// Invariant: sorted by name, without duplicates.
     policies: Vec<Arc<Policy>>,
-    /// Which policy and which rule of it, by number.
+    /// For each rule number, the index of its policy and its index in that policy.
     rules: Vec<(u32, u32)>,
-    /// Nothing where there are too many rules: then they are asked one after the other.
+    /// `None` if there are too many rules, which are then scanned linearly.
     trees: Option<Trees>,
-    /// The native policies of the same names as the token's Vault policies. Their rules decide nothing.
+    /// Native approximations of the token's Vault policies, for display and estimates. `evaluate` ignores them.
     summaries: Vec<Arc<Policy>>,
     /// The rules of the token's Vault policies.
     pub(crate) acl: Arc<[RuleSet]>,
@@ -37,12 +37,11 @@ pub struct Grants {
 struct Trees {
     /// Rules for every environment and for the system.
     global: Tree,
-    /// Rules for one.
     by_environment: BTreeMap<EnvironmentName, Tree>,
 }
 
 impl Grants {
-    /// The rules of these policies.
+    /// Compiles these policies.
     #[must_use]
     pub fn compile(policies: impl IntoIterator<Item = Arc<Policy>>) -> Grants {
         let mut policies: Vec<Arc<Policy>> = policies.into_iter().collect();
@@ -64,7 +63,7 @@ impl Grants {
         }
     }
 
-    /// As `of`, for policies of both languages.
+    /// Like `compile`, for a mix of native and Vault policies.
     pub(crate) fn from_views<'a>(policies: impl Iterator<Item = PolicyView<'a>>) -> Grants {
         let (mut summaries, mut native) = (Vec::new(), Vec::new());
         for policy in policies {
@@ -126,7 +125,7 @@ impl Grants {
         self.policies.iter()
     }
 
-    /// Which rule decides about `capability` on `subject`; a system subject has no environment.
+    /// Evaluates `capability` on `subject`. A system subject has no environment.
     #[must_use]
     pub fn evaluate(
         &self,
@@ -138,7 +137,7 @@ impl Grants {
         self.evaluate_with((capability, environment, subject), |deny, conditions| conditions.unmet(deny, context).is_none())
     }
 
-    /// As `judge`. `counts` says whether a denying or an allowing rule with such conditions applies.
+    /// Like `evaluate`, but `applies` decides whether the conditions of a deny rule (`true`) or an allow rule hold.
     pub(crate) fn evaluate_with(
         &self,
         (capability, environment, subject): (Capability, Option<&EnvironmentName>, &str),
@@ -159,13 +158,13 @@ impl Grants {
         self.verdict(found)
     }
 
-    /// Which rule decides whether anything at all may be listed under `prefix`, whatever stands there.
+    /// Evaluates whether any possible path under `prefix` may be listed.
     #[must_use]
     pub fn evaluate_listing(&self, environment: &EnvironmentName, prefix: &str, context: &ConditionContext) -> Verdict {
         self.evaluate_under(Capability::List, environment, prefix, context)
     }
 
-    /// Which rule decides whether `capability` can be used on anything at all under `prefix`, whatever stands there.
+    /// Evaluates whether `capability` is allowed on any possible path under `prefix`.
     #[must_use]
     pub fn evaluate_under(
         &self,
@@ -195,7 +194,7 @@ impl Grants {
         self.verdict(found)
     }
 
-    /// Which rule decides whether `capability` can be used on all that could ever stand under `prefix`. Asked seldom: it looks at every rule.
+    /// Evaluates whether `capability` is allowed on every possible path under `prefix`. It is rarely called, and scans all rules.
     #[must_use]
     pub fn evaluate_all_under(
         &self,
@@ -234,7 +233,7 @@ impl Grants {
         has(true, true) || (has(false, true) && !has(false, false))
     }
 
-    /// For each conditional rule about `read` there, whether it applies now.
+    /// For each conditional rule on `read` in this environment, whether it applies now.
     pub(crate) fn read_conditions_met(&self, environment: &EnvironmentName, context: &ConditionContext) -> Vec<bool> {
         let rules = self.rules.iter().map(|position| self.rule(*position));
         let conditional =
@@ -242,7 +241,8 @@ impl Grants {
         conditional.map(|rule| rule.conditions.unmet(rule.deny, context).is_none()).collect()
     }
 
-    /// Whether there may be circumstances under which `capability` can be used on `to` and not on `from`. Asked seldom: it looks at every rule.
+    /// Whether `capability` might, under some conditions, be allowed on `to` but not on `from`. It is rarely called, and scans
+    /// all rules.
     pub(crate) fn may_gain_access(&self, capability: Capability, environment: &EnvironmentName, to: &str, from: &str) -> bool {
         let matches = |rule: &Rule, subject: &str| rule.matches(capability, Some(environment), subject);
         let is_denied = |rule: &Rule| rule.deny && rule.conditions.is_empty() && matches(rule, to);
@@ -284,7 +284,7 @@ impl Trees {
         trees
     }
 
-    /// The trees whose rules are about this environment.
+    /// The trees with the rules that cover this environment.
     fn for_environment(&self, environment: Option<&EnvironmentName>) -> impl Iterator<Item = &Tree> {
         std::iter::once(&self.global).chain(environment.and_then(|name| self.by_environment.get(name)))
     }

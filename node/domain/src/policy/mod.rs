@@ -1,28 +1,29 @@
-//! Who may do what, where.
+//! Authorization: policies, roles and their evaluation.
 //!
-//! A token's rules are those of its policies and those of the policies of its roles, all together: it makes no difference which
-//! of them a rule came from, nor in which order they stand. A policy or role that is not there gives nothing.
+//! A token has the rules of its policies and of its roles' policies. Their origin and order do not matter. A missing policy or
+//! role grants nothing.
 //!
 //! # Which rule decides
 //!
-//! 1. A token that is bound to environments has no rights in any other environment, nor in the system.
-//! 2. A rule is *about* a request when it names its capability, its environment (a rule for `*` is about every environment and
-//!    about the system; a rule for one environment is about that one and not about the system), and a pattern that its path fits.
-//! 3. A rule that is about a request *counts* when all its conditions hold. An address that is not known fits no address
-//!    condition: an allowing rule with one does not count then, and a denying rule with one counts, because doubt gives nothing away.
-//! 4. If any denying rule counts, the request is denied: however specific its pattern, whatever allows it.
-//! 5. Otherwise, if any allowing rule counts, it is allowed.
+//! 1. A token that is bound to environments has no permissions in other environments or in the system.
+//! 2. A rule *matches* a request if it covers its capability, environment and path.
+//! 3. A matching rule *applies* if all its conditions hold.
+//! 4. If any deny rule applies, the request is denied, however specific the allow rules are.
+//! 5. Otherwise, if any allow rule applies, it is allowed.
 //! 6. Otherwise it is denied.
 //!
-//! What clients of Vault have said of policies, roles and mounts stands in secrets. Changing one of those takes a second right
+//! A rule for the environment `*` covers every environment and the system; a rule for one environment covers only that. Address
+//! conditions fail closed: for an unknown address, they hold in deny rules and not in allow rules.
+//!
+//! Vault API settings for policies, roles and mounts are stored as secrets. Changing one requires a second permission
 //! ([`vault_settings`]).
 //!
 //! Policies that were written through the Vault API have their own model ([`acl`]).
 //!
-//! A listing under a prefix is denied when a denying rule for `list` counts that covers all that could stand there, allowed when
-//! an allowing one could fit something there, and shows only the paths that may be listed themselves.
+//! Listing a prefix is denied if an applicable deny rule for `list` covers every possible path under it, and otherwise allowed if
+//! an allow rule could match some path there. The result shows only paths that may themselves be listed.
 //!
-//! `ops/docs/use/policies.md` says the same to whoever writes policies; `tests/it/oracle` says it a third time, too simply to be wrong.
+//! `ops/docs/use/policies.md` explains this to policy authors, and `tests/it/oracle` is a simple reference implementation.
 
 mod access_request;
 pub mod acl;

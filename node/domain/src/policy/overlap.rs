@@ -1,7 +1,7 @@
-//! Which denials can take away some of what a rule allows.
+//! Determines whether a deny rule can restrict what an allow rule grants.
 //!
-//! Most requests are judged by one path. Some are allowed by one path, and refused if a rule denies them under another. So denials are compared by
-//! every path under which they count.
+//! Most requests are evaluated on one path. Some are allowed on one path, but refused if a rule denies another. Deny rules are
+//! therefore compared on every path through which they apply.
 
 use super::capability::Capability::{Destroy, Governance, Tokens, Update};
 use super::pattern::PathPattern;
@@ -9,7 +9,7 @@ use super::rule::Rule;
 use super::vault_settings::{CONNECTIONS, OWN_TOKENS, VAULT_ENV};
 
 impl Rule {
-    /// Whether a denial may count for something that this rule allows, whatever the conditions of both are.
+    /// Whether `denial` may apply to something that this rule allows, ignoring the conditions of both.
     #[must_use]
     pub fn may_overlap(&self, denial: &Rule) -> bool {
         let same_scope = match (&self.environment, &denial.environment) {
@@ -25,25 +25,26 @@ impl Rule {
                 || (share(Tokens) && self.covers_own_tokens() && denial.environment.is_none()))
     }
 
-    /// Whether the rule is about tokens in one's own name. Nobody makes these who is denied `tokens` on that name.
+    /// Whether the rule covers the path for creating tokens for one's own principal. Denying `tokens` on that principal blocks
+    /// this too.
     fn covers_own_tokens(&self) -> bool {
         self.environment.as_ref().is_none_or(|name| name.as_str() == VAULT_ENV) && self.path.matches(OWN_TOKENS)
     }
 }
 
-/// Whether one pattern fits the name of a connection, and the other its path below [`CONNECTIONS`].
+/// Whether one pattern matches a connection's name, and the other its path below [`CONNECTIONS`].
 fn match_same_connection(one: &PathPattern, other: &PathPattern) -> bool {
     one.with_prefix(CONNECTIONS).overlaps(other) || other.with_prefix(CONNECTIONS).overlaps(one)
 }
 
-/// Whether `denied` fits an issuer of a certificate authority, and `allowed` something that is refused there to whoever is denied that issuer.
+/// Whether `denied` matches an issuer of a CA, and `allowed` an operation that this denial also blocks.
 ///
-/// An issuer also signs where none is named, can be made the default, and goes when all are deleted. So this is everything at the authority, except
-/// for what is done by a role, with another issuer, or with certificates that are signed already.
+/// An issuer also signs when none is named, can be made the default, and is removed when all are deleted. So this covers every
+/// operation of the CA, except those that use a role, another issuer, or already signed certificates.
 fn concerns_issuer(allowed: &PathPattern, denied: &PathPattern) -> bool {
     let mut parts = denied.stem().splitn(3, '/');
     let (Some("pki" | "+"), Some(authority), Some(rest)) = (parts.next(), parts.next(), parts.next()) else { return false };
-    // The last segment of an open pattern can be the start of one. `issue/server` is a role, and no issuer.
+    // The segment before a final `*` may be partial. `issue/server` names a role, not an issuer.
     let denies_issuer = match rest.split_once('/') {
         Some((part, _)) => matches!(part, "+" | "issuer"),
         None => matches!(rest, "+" | "issuer") || (denied.ends_with_star() && "issuer".starts_with(rest)),

@@ -1,18 +1,18 @@
-//! Which paths a rule is about.
+//! The path patterns of native policy rules.
 
 use crate::ids::{bad_name_redacted, check_segment};
 use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// `db/password`, `db/+/password` (any one segment), `db/*` (all that starts so), `*`.
+/// A path pattern: `db/password`, `db/+/password` (any one segment), `db/*` (any suffix), or `*`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PathPattern {
     /// The pattern without its final `*`.
     stem: String,
     /// Whether it ended in `*`.
     open: bool,
-    /// Whether a segment is `+`; otherwise a plain comparison does.
+    /// Whether a segment is `+`. If not, a plain string comparison is enough.
     wild: bool,
 }
 
@@ -20,7 +20,7 @@ impl PathPattern {
     /// Parses a pattern.
     ///
     /// # Errors
-    /// When it has a `*` elsewhere than at its end, an empty segment, or is too long.
+    /// If it is too long, or has a `*` before its end, or an empty or invalid segment.
     pub fn parse(text: &str) -> Result<PathPattern, Rejection> {
         let invalid = |why: &str| Rejection::from(bad_name_redacted("path pattern", text, why));
         if text.is_empty() || text.len() > limits::PATH_BYTES_MAX {
@@ -44,13 +44,13 @@ impl PathPattern {
         Ok(PathPattern { stem: stem.to_owned(), open, wild: stem.split('/').any(|segment| segment == "+") })
     }
 
-    /// The pattern of every path.
+    /// The pattern `*`, which matches every path.
     #[must_use]
     pub fn every() -> PathPattern {
         PathPattern { stem: String::new(), open: true, wild: false }
     }
 
-    /// A pattern that is only shown, as this text.
+    /// A display-only pattern with this unparsed text.
     pub(crate) fn verbatim(text: &str) -> PathPattern {
         PathPattern { stem: text.to_owned(), open: false, wild: false }
     }
@@ -65,12 +65,12 @@ impl PathPattern {
         self.open
     }
 
-    /// The pattern of everything that has this folder before what fits this one. The folder ends in `/`.
+    /// The pattern with `folder` prepended. The folder must end in `/`.
     pub(super) fn with_prefix(&self, folder: &str) -> PathPattern {
         PathPattern { stem: format!("{folder}{}", self.stem), open: self.open, wild: self.wild }
     }
 
-    /// Whether `path` fits.
+    /// Whether `path` matches.
     #[must_use]
     pub fn matches(&self, path: &str) -> bool {
         if self.wild {
@@ -79,31 +79,32 @@ impl PathPattern {
         if self.open { path.starts_with(&self.stem) } else { path == self.stem }
     }
 
-    /// Whether the last segment is `+`, with nothing behind it.
+    /// Whether the last segment is `+`, without a final `*`.
     pub(super) fn ends_with_any_segment(&self) -> bool {
         !self.open && self.stem.rsplit('/').next() == Some("+")
     }
 
-    /// Whether `path` stands for all that a final `+` fits one by one. An empty path does, and `entity/` stands for all entities.
+    /// Whether `path` names a whole collection, and a final `+` matches each of its items. Such a path is empty or ends in `/`,
+    /// like `entity/`.
     pub(super) fn matches_collection(&self, path: &str) -> bool {
         let is_collection = path.is_empty() || path.ends_with('/');
         is_collection && self.ends_with_any_segment() && self.matches(&format!("{path}x"))
     }
 
-    /// Whether every path that starts with `prefix` fits.
+    /// Whether every path that starts with `prefix` matches.
     #[must_use]
     pub fn matches_all_under(&self, prefix: &str) -> bool {
         self.open && self.matches(prefix)
     }
 
-    /// Whether some path that starts with `prefix` could fit.
+    /// Whether some path that starts with `prefix` could match.
     #[must_use]
     pub fn matches_some_under(&self, prefix: &str) -> bool {
         let mut wanted = self.stem.split('/').peekable();
         let mut found = prefix.split('/').peekable();
         while let Some(candidate) = found.next() {
             let Some(segment) = wanted.next() else { return false };
-            // The last segment of a prefix is the start of one, and so is that of a pattern before its `*`.
+            // The last segment of a prefix may be partial, and so may that of a pattern before its `*`.
             let (is_partial, is_glob) = (found.peek().is_none(), self.open && wanted.peek().is_none());
             let is_match = segment == "+"
                 || segment == candidate
@@ -116,7 +117,7 @@ impl PathPattern {
         true
     }
 
-    /// Whether some path fits both patterns.
+    /// Whether some path matches both patterns.
     #[must_use]
     pub fn overlaps(&self, other: &PathPattern) -> bool {
         let (mut left, mut right) = (self.stem.split('/').peekable(), other.stem.split('/').peekable());
@@ -126,7 +127,7 @@ impl PathPattern {
                 (None, None) => return true,
                 _ => return false,
             };
-            // The last segment of an open pattern is the start of one, and anything may follow.
+            // The segment before a final `*` may be partial, and anything may follow it.
             let (this_glob, that_glob) = (self.open && left.peek().is_none(), other.open && right.peek().is_none());
             let is_match = this == "+"
                 || that == "+"
@@ -146,7 +147,7 @@ impl PathPattern {
             let Some(candidate) = found.next() else { return false };
             let is_glob = self.open && wanted.peek().is_none();
             let is_match = match segment {
-                // Before a `*` it also fits an empty segment.
+                // Before a `*`, it also matches an empty segment.
                 "+" => is_glob || !candidate.is_empty(),
                 segment => segment == candidate || (is_glob && candidate.starts_with(segment)),
             };

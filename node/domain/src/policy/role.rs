@@ -1,18 +1,18 @@
-//! Roles: policies under a name.
+//! Roles: named sets of policies.
 
 use crate::ids::{PolicyName, RoleName, Stamp};
 use serde::{Deserialize, Serialize};
 
-/// Some policies under a name, for tokens and identities to carry.
+/// A named set of policies that can be attached to tokens and identities.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Role {
     /// Its name.
     pub name: RoleName,
     /// What it is for.
     pub description: String,
-    /// What it gives.
+    /// The policies that it grants.
     pub policies: Vec<PolicyName>,
-    /// Counts changes, from 1.
+    /// Starts at 1, and increases with each change.
     pub version: u64,
     /// When it last changed.
     pub updated: Stamp,

@@ -1,4 +1,4 @@
-//! Policies: rules under a name.
+//! Native policies and their rules.
 
 use super::capability::{Capabilities, Capability};
 use super::condition::Conditions;
@@ -7,51 +7,51 @@ use crate::ids::{EnvironmentName, PolicyName, Stamp};
 use crate::limits;
 use serde::{Deserialize, Serialize};
 
-/// Some rules under a name.
+/// A named set of rules.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
-    /// Its name, which tokens and roles carry.
+    /// The name by which tokens and roles refer to it.
     pub name: PolicyName,
     /// Its rules; their order does not matter.
     pub rules: Vec<Rule>,
-    /// Counts changes, from 1.
+    /// Starts at 1, and increases with each change.
     pub version: u64,
     /// When it last changed.
     pub updated: Stamp,
 }
 
-/// One rule.
+/// Allows or denies capabilities on matching paths.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
     /// An environment, or `None` for all of them and for the system.
     pub environment: Option<EnvironmentName>,
-    /// Which paths.
+    /// The paths that it covers.
     pub path: PathPattern,
-    /// What it is about.
+    /// The capabilities that it allows or denies.
     pub capabilities: Capabilities,
     /// Whether it denies rather than allows.
     pub deny: bool,
-    /// When it counts at all.
+    /// The conditions under which it applies.
     pub conditions: Conditions,
 }
 
 impl Rule {
-    /// Whether the rule is about `capability` on `subject`; a system subject has no environment.
+    /// Whether the rule matches `capability` on `subject`, ignoring conditions. A system subject has no environment.
     ///
-    /// Some requests are about everything at once, such as `token list`. A rule that allows `+` does not allow them, but one that denies `+`
-    /// denies them.
+    /// Some requests cover a whole collection, such as `token list`. A rule that allows `+` does not allow them, but one that
+    /// denies `+` denies them.
     #[must_use]
     pub fn matches(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
         self.matches_scope(capability, environment)
             && (self.path.matches(subject) || (self.deny && self.path.matches_collection(subject)))
     }
 
-    /// Whether the rule is about `capability` there, on some subject.
+    /// Whether the rule covers this capability and environment, ignoring the path.
     pub(crate) fn matches_scope(&self, capability: Capability, environment: Option<&EnvironmentName>) -> bool {
         self.capabilities.effective().has(capability) && (self.environment.is_none() || self.environment.as_ref() == environment)
     }
 
-    /// At most how many bytes it takes in the log.
+    /// An upper bound of its size in the log, in bytes.
     pub(crate) fn size_hint(&self) -> usize {
         limits::PATH_BYTES_MAX + limits::NAME_BYTES_MAX + 16 + self.conditions.size_hint()
     }

@@ -1,4 +1,4 @@
-//! Rules as a tree of the segments of their patterns, so that a request meets those alone that are about it.
+//! A trie of rules by path segment, so that a request visits only the rules that match its path.
 
 use super::capability::{Capabilities, Capability};
 use super::condition::Conditions;
@@ -6,29 +6,29 @@ use super::rule::Rule;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-/// The number of a rule among those of its grants: lower stands earlier.
+/// A rule's position among all rules of its `Grants`.
 pub(super) type RuleNumber = u32;
 
-/// Rules that are all about one environment, or about every one.
+/// The rules for one environment, or those for all environments.
 #[derive(Debug)]
 pub(super) struct Tree {
-    /// Invariant: the first is the root, and every number in a node is one of a node.
+    /// Invariant: the first node is the root, and all child indexes are in bounds.
     nodes: Vec<Node>,
 }
 
 #[derive(Debug, Default)]
 struct Node {
-    /// By the next segment. In order, so that those that start so are found by range.
+    /// Child nodes by segment. Sorted, so that a range scan finds those with a given prefix.
     children: BTreeMap<Box<str>, usize>,
-    /// Where `+` leads.
+    /// The child for `+`.
     wildcard: Option<usize>,
     /// Patterns that end here.
     exact: Slot,
-    /// Patterns with a final `*`, by what the next segment starts with.
+    /// Patterns with a final `*`, by the prefix of the next segment.
     globs: BTreeMap<Box<str>, Slot>,
-    /// Invariant: the lengths of the keys of `open`, ascending.
+    /// Invariant: the distinct key lengths of `globs`, ascending.
     glob_lengths: Vec<usize>,
-    /// What allowing rules at this node and below it are about.
+    /// The capabilities of all allow rules at or below this node.
     allowed_below: Capabilities,
 }
 
@@ -39,14 +39,14 @@ pub(super) struct Slot {
     deny: RuleList,
 }
 
-/// Invariant: ascending numbers; a rule that can never be the first to count is left out.
+/// Invariant: rule numbers ascend. Rules shadowed by earlier ones may be omitted.
 #[derive(Debug, Default)]
 struct RuleList {
     unconditional: Vec<(Capabilities, RuleNumber)>,
     conditional: Vec<(Capabilities, RuleNumber, Conditions)>,
 }
 
-/// The first rules found that count.
+/// The first applicable allow rule and deny rule found so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Matches {
     pub(super) allow: Option<RuleNumber>,
@@ -60,7 +60,7 @@ impl Default for Tree {
 }
 
 impl Tree {
-    /// Takes in a rule. Rules come in the order of their numbers.
+    /// Inserts a rule. Rules must be inserted in ascending order of their numbers.
     pub(super) fn insert(&mut self, rule: &Rule, number: RuleNumber) {
         let mut segments: Vec<&str> = rule.path.stem().split('/').collect();
         let last = if rule.path.ends_with_star() { segments.pop() } else { None };
@@ -73,7 +73,7 @@ impl Tree {
             self.mark_allowed(node, rule);
         }
         if rule.deny && rule.path.ends_with_any_segment() {
-            // The subject of a request about all at once ends before that segment.
+            // A request for the whole collection has an empty segment in place of the `+`.
             let all = self.ensure_child(before_last, "");
             self.nodes[all].exact.insert(rule, number);
         }
@@ -108,12 +108,12 @@ impl Tree {
         found
     }
 
-    /// Looks at the rules of every pattern that `path` fits.
+    /// Visits the rules of every pattern that matches `path`.
     pub(super) fn visit_matching(&self, path: &str, visit: &mut impl FnMut(&Slot)) {
         self.walk(0, Some(path), &mut |slot, _| visit(slot));
     }
 
-    /// Looks at the rules of every pattern that all paths fit which start with `prefix`.
+    /// Visits the rules of every pattern that matches all paths under `prefix`.
     pub(super) fn visit_covering(&self, prefix: &str, visit: &mut impl FnMut(&Slot)) {
         self.walk(0, Some(prefix), &mut |slot, is_glob| {
             if is_glob {
@@ -122,7 +122,7 @@ impl Tree {
         });
     }
 
-    /// `rest` is what is left of the path behind this node: `None` where it ends here.
+    /// `rest` is the remaining path after this node; `None` at the end of the path.
     fn walk(&self, node: usize, rest: Option<&str>, visit: &mut impl FnMut(&Slot, bool)) {
         let node = &self.nodes[node];
         let Some(rest) = rest else { return visit(&node.exact, false) };
@@ -140,7 +140,7 @@ impl Tree {
         }
     }
 
-    /// An allowing rule that counts with a pattern that some path could fit which starts with `prefix`.
+    /// Finds an applicable allow rule that could match some path under `prefix`.
     pub(super) fn find_allow_under(
         &self,
         prefix: &str,
@@ -163,7 +163,7 @@ impl Tree {
         }
         let (segment, tail) = split(prefix);
         let Some(tail) = tail else {
-            // The last segment of a prefix is the start of one.
+            // The last segment of a prefix may be partial.
             let globs = node.globs.iter().filter(|(start, _)| start.starts_with(segment) || segment.starts_with(&***start));
             let prefixed = node
                 .children
@@ -183,7 +183,7 @@ impl Tree {
             .or_else(|| children.into_iter().find_map(|child| self.find_under(child, tail, pick, capability)))
     }
 
-    /// Of this node or any below it.
+    /// Searches this node and all its descendants.
     fn find_in_subtree(
         &self,
         node: usize,
@@ -220,7 +220,7 @@ impl Slot {
     fn insert(&mut self, rule: &Rule, number: RuleNumber) {
         let list = if rule.deny { &mut self.deny } else { &mut self.allow };
         let union = |sets: &mut dyn Iterator<Item = Capabilities>| sets.fold(Capabilities::default(), Capabilities::union);
-        // What earlier rules say already, this one is never the first to say.
+        // Skip a rule that earlier rules shadow, because it can never be the first match.
         let always = union(&mut list.unconditional.iter().map(|(capabilities, _)| *capabilities));
         if rule.conditions.is_empty() {
             if !always.covers(rule.capabilities.effective()) {
@@ -235,7 +235,7 @@ impl Slot {
         }
     }
 
-    /// Keeps the first rules that are about `capability` and count.
+    /// Updates `found` with the lowest-numbered rules that cover `capability` and apply.
     pub(super) fn evaluate(&self, capability: Capability, applies: &impl Fn(bool, &Conditions) -> bool, found: &mut Matches) {
         let earlier = |current: Option<RuleNumber>, other: Option<RuleNumber>| match (current, other) {
             (Some(current), Some(other)) => Some(current.min(other)),
@@ -246,7 +246,8 @@ impl Slot {
     }
 }
 
-/// How many conditional rules of one pattern a new one is compared with: leaving one in costs a little time, never a verdict.
+/// How many earlier conditional rules of a pattern are checked for shadowing. Keeping a shadowed rule costs time, but never
+/// changes a verdict.
 const SHADOW_CHECKS_MAX: usize = 64;
 
 impl RuleList {

@@ -1,4 +1,4 @@
-//! What rules are judged on, and what comes of it.
+//! The input and the result of policy evaluation.
 
 use super::acl::AclRequest;
 use super::condition::ConditionContext;
@@ -8,14 +8,14 @@ use crate::token::Token;
 use core::net::IpAddr;
 use std::sync::Arc;
 
-/// Who asks, from where and when: what rules are judged on.
+/// The token, address and time that rules are evaluated against.
 #[derive(Clone, Copy, Debug)]
 pub struct AccessContext<'a> {
-    /// The token shown.
+    /// The presented token.
     pub token: &'a Token,
-    /// Where the request came from, where that is known.
+    /// The client address, if known.
     pub address: Option<IpAddr>,
-    /// The leader's stamp.
+    /// The leader's log time.
     pub now: Stamp,
     /// The time of day, for rules that apply during certain hours.
     pub clock: ClockTime,
@@ -24,13 +24,13 @@ pub struct AccessContext<'a> {
 }
 
 impl<'a> AccessContext<'a> {
-    /// A native request from an unknown address, while the clock agrees with the log.
+    /// The context of a native request from an unknown address, with clock time equal to log time.
     #[must_use]
     pub fn at(token: &'a Token, now: Stamp) -> AccessContext<'a> {
         AccessContext { token, address: None, now, clock: now.as_clock_time(), vault: None }
     }
 
-    /// What conditions are judged on.
+    /// The attributes that conditions are evaluated against.
     #[must_use]
     pub fn condition_context(&self) -> ConditionContext {
         ConditionContext {
@@ -42,8 +42,8 @@ impl<'a> AccessContext<'a> {
         }
     }
 
-    /// Whether the terms of the token let it act there at all. A token that is bound to environments has no business in the
-    /// system either, or it could make itself one that is not.
+    /// Whether the token is bound to environments other than this one. A bound token cannot access the system (`None`) either, or
+    /// it could create an unbound token.
     #[must_use]
     pub fn is_out_of_scope(&self, environment: Option<&EnvironmentName>) -> bool {
         let bound = &self.token.terms.environments;
@@ -51,12 +51,12 @@ impl<'a> AccessContext<'a> {
     }
 }
 
-/// The rule that decided.
+/// A reference to one rule of a policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleRef {
     /// Its policy.
     pub policy: Arc<Policy>,
-    /// Which rule of it, from 0. Invariant: there is one.
+    /// The rule's index in the policy. Invariant: in bounds.
     pub index: usize,
 }
 
@@ -68,27 +68,27 @@ impl RuleRef {
     }
 }
 
-/// Which rule decided.
+/// The result of evaluating a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// This rule allows it and none denies it.
     Allowed(RuleRef),
     /// This rule denies it.
     Denied(RuleRef),
-    /// No rule that counts is about it.
+    /// No rule applies.
     NoRule,
     /// The token is bound to other environments.
     OutOfScope,
 }
 
 impl Verdict {
-    /// Whether the request may go on.
+    /// Whether the request is allowed.
     #[must_use]
     pub fn is_allowed(&self) -> bool {
         matches!(self, Verdict::Allowed(_))
     }
 
-    /// The rule that decided, where one did.
+    /// The deciding rule, if any.
     #[must_use]
     pub fn deciding_rule(&self) -> Option<&RuleRef> {
         match self {
@@ -97,7 +97,7 @@ impl Verdict {
         }
     }
 
-    /// Why, in the words of a refusal; `token` is the one that was judged.
+    /// Explains the verdict for an error message. `token` is the token that was evaluated.
     #[must_use]
     pub fn reason(&self, token: &Token) -> String {
         match self {

@@ -1,4 +1,4 @@
-//! A stored policy, in the language in which it is evaluated.
+//! A view of a stored policy as either a native or a Vault policy.
 
 use super::acl::AclPolicy;
 use super::rule::{Policy, Rule};
@@ -14,7 +14,8 @@ pub enum PolicyView<'a> {
     Vault(&'a AclPolicy, Summary<'a>),
 }
 
-/// The native row of a Vault policy. Its rules lack templates, constraints and priorities, so no permission may follow from them.
+/// The native approximation of a Vault policy. Its rules lack templates, constraints and priorities, so it must not be used to
+/// authorize requests.
 #[derive(Clone, Copy, Debug)]
 pub struct Summary<'a>(&'a Arc<Policy>);
 
@@ -29,7 +30,7 @@ impl<'a> PolicyView<'a> {
         &self.for_display().name
     }
 
-    /// Counts changes, from 1.
+    /// Starts at 1, and increases with each change.
     #[must_use]
     pub fn version(self) -> u64 {
         self.for_display().version

@@ -1,8 +1,8 @@
-//! A digest of the state that follows every change at the cost of the rows that changed.
+//! An incremental digest of the state. An update hashes only the rows that changed.
 //!
-//! It is the sum, modulo 2^64 in each of four lanes, of the BLAKE3 hashes of all rows: a row is taken out by subtraction and put in
-//! by addition, in any order. It finds replicas that have diverged by fault or bug. It is not a commitment against an attacker
-//! who chooses rows (sums of hashes can be collided with effort); the journal's chain is.
+//! It is the sum, modulo 2^64 in each of four lanes, of the BLAKE3 hashes of all rows, so rows can be added and subtracted in any
+//! order. It detects replicas that have diverged through a fault or bug. Unlike the journal's chain, it is not a commitment
+//! against an attacker who chooses rows, because sums of hashes can be collided with effort.
 
 use proto_record::codec::{self, Kind};
 use serde::{Deserialize, Serialize};
@@ -12,17 +12,17 @@ const CONTEXT: &str = "holdfast/v1/state-row";
 
 type Lanes = [u64; 4];
 
-/// The sum over all rows. All members compare it, whatever their release: what a row adds may never change.
+/// The sum over all rows. Members of different releases compare it, so a row's hash must never change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
     lanes: Lanes,
-    /// Whether it stays as it is, because nobody will ask for it.
+    /// Whether updates are skipped, because the digest will never be read.
     #[serde(skip)]
     is_idle: bool,
 }
 
-/// What a row has added to the digest, if that is known. It saves hashing the row again when the row is removed. All summands are equal, so that
-/// two rows with the same content are, too.
+/// A row's cached hash, if known, which avoids rehashing the row on removal. All values compare equal, so the cache does not
+/// affect row equality.
 #[derive(Clone, Debug, Default)]
 pub struct RowHash(Option<Box<Lanes>>);
 
@@ -35,18 +35,18 @@ impl PartialEq for RowHash {
 impl Eq for RowHash {}
 
 impl Digest {
-    /// For a state whose digest nobody asks for: its changes hash no rows.
+    /// A digest that ignores updates, for a state that never reads it.
     #[must_use]
     pub fn disabled() -> Digest {
         Digest { is_idle: true, ..Digest::default() }
     }
 
-    /// Adds a row. Each kind of rows has a number of its own.
+    /// Adds a row. Each kind of row has a unique number.
     pub fn add(&mut self, kind: u8, row: &impl Serialize) {
         self.add_lanes(kind, row);
     }
 
-    /// As [`add`](Digest::add); what was added can be kept with the row.
+    /// Like [`add`](Digest::add), but returns the hash, to be cached with the row.
     pub fn add_cached(&mut self, kind: u8, row: &impl Serialize) -> RowHash {
         RowHash(self.add_lanes(kind, row).map(Box::new))
     }
@@ -60,12 +60,12 @@ impl Digest {
         Some(lanes)
     }
 
-    /// Takes out a row that was added.
+    /// Removes a row that was added.
     pub fn subtract(&mut self, kind: u8, row: &impl Serialize) {
         self.subtract_cached(kind, row, &RowHash::default());
     }
 
-    /// As [`subtract`](Digest::subtract), for a row with which was kept what it had added.
+    /// Like [`subtract`](Digest::subtract), but uses the row's cached hash if there is one.
     pub fn subtract_cached(&mut self, kind: u8, row: &impl Serialize, RowHash(cached): &RowHash) {
         if !self.is_idle {
             let lanes = cached.as_deref().copied().unwrap_or_else(|| lanes(kind, row));

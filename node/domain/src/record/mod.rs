@@ -1,4 +1,4 @@
-//! What every kind of record has in common, and the digest of the state that records lead to.
+//! Types shared by all kinds of records, and the state digest.
 
 mod digest;
 
@@ -6,21 +6,21 @@ pub use digest::{Digest, RowHash};
 
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 
-/// Which record is being folded.
+/// The context of the record that is being applied.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordContext<'a> {
-    /// Its number.
+    /// Its sequence number.
     pub seq: Revision,
-    /// Its stamp.
+    /// Its log time.
     pub stamp: Stamp,
-    /// Who asked.
+    /// The principal that made the request.
     pub actor: Option<&'a PrincipalName>,
-    /// The feature level of the cluster at that record. Where a release changes what a kind of record does, records below its level go on doing what
-    /// they did: so nodes of two releases come to the same state, and whoever reads an old log again does.
+    /// The cluster's feature level at this record. When a release changes a record's effect, records below its level keep the old
+    /// behaviour, so that mixed-version nodes and replays of old logs reach the same state.
     pub level: u32,
 }
 
-/// What an event is about, for the fields of a record.
+/// The object that an event concerns, as the fields of its audit record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct AuditTarget<'a> {
@@ -31,7 +31,7 @@ pub struct AuditTarget<'a> {
 }
 
 impl<'a> AuditTarget<'a> {
-    /// Something of the system.
+    /// A system object, outside all environments.
     #[must_use]
     pub fn system(subject: &'a str) -> AuditTarget<'a> {
         AuditTarget { environment: "", subject, secret: 0, version: 0 }

@@ -1,20 +1,20 @@
-//! What can be asked about snapshots and restores.
+//! Commands for snapshots and restores.
 
 use super::{BRANCHES, Branch, Drill, SavedSnapshot};
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 
-/// What a holder of a token asks.
+/// A command from an authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RecoveryCommand {
-    /// May it be done? The node that took the request does it once this is on the journal.
+    /// Authorizes an operation, which the receiving node performs once this is recorded in the journal.
     Ask {
         operation: Operation,
         subject: String,
     },
-    /// Bringing back what an environment held; each value that comes back is a write of its own besides.
+    /// Authorizes restoring an environment's secrets. Each restored value is a separate write.
     Restore {
         environment: EnvironmentName,
         subject: String,
@@ -26,7 +26,7 @@ pub enum RecoveryCommand {
     },
 }
 
-/// What the cluster asks of itself.
+/// A command that the cluster issues itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RecoverySystemCommand {
@@ -37,7 +37,7 @@ pub enum RecoverySystemCommand {
 }
 
 impl RecoveryCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match self {
@@ -53,7 +53,7 @@ impl RecoveryCommand {
 }
 
 impl RecoverySystemCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match self {

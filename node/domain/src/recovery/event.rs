@@ -1,4 +1,4 @@
-//! What happened to snapshots, and what a cluster came back from.
+//! Events for snapshots, restores, recoveries and drills.
 
 use super::{BRANCHES, Branch, Failover, Fork, ReservedVersions};
 use crate::ids::{Revision, Stamp};
@@ -6,31 +6,31 @@ use crate::operation::Operation;
 use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened. New kinds are added at the end.
+/// An event in the replicated log. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecoveryEvent {
-    /// A snapshot lies whole where it should.
+    /// A snapshot was completely written to its backup location.
     SnapshotSaved(Box<SavedSnapshot>),
-    /// A snapshot that was due was not made.
+    /// A scheduled snapshot failed.
     SnapshotFailed {
-        /// Where it should have gone.
+        /// The backup location.
         to: String,
         /// What went wrong.
         why: String,
     },
-    /// The first record of a timeline that starts at a snapshot: all tokens and wrappings from before it have ended.
+    /// The first record after a restore from a snapshot. All earlier tokens and wrapping tokens are revoked.
     Restored(Box<Restored>),
-    /// The first record of a timeline that one surviving node went on with, after a majority was lost.
+    /// The first record after a recovery from quorum loss with one surviving node.
     Recovered(Box<Recovered>),
-    /// What a drill found.
+    /// The result of a restore drill.
     DrillReported(Box<Drill>),
-    /// Snapshots were deleted from where they lay.
+    /// Snapshots were deleted from a backup location.
     SnapshotsPruned {
-        /// Where.
+        /// The backup location.
         from: String,
-        /// How many.
+        /// The number of deleted snapshots.
         count: u64,
-        /// Their bytes.
+        /// Their total size.
         bytes: u64,
     },
     /// Follows `Restored` or `Recovered`. Connections and stores are paused, because they may have newer values.
@@ -53,83 +53,83 @@ pub enum RecoveryEvent {
 pub struct SavedSnapshot {
     /// Its name in the set.
     pub file: String,
-    /// Where the set is, without credentials.
+    /// The backup location, without credentials.
     pub to: String,
-    /// For an increment: the newest record of the state that it starts from.
+    /// The base revision of an incremental snapshot; `None` for a full one.
     pub after: Option<Revision>,
-    /// The newest record of the state that it leads to.
+    /// The revision that it restores to.
     pub revision: Revision,
-    /// Where the log stood, for the next increment.
+    /// The log index from which the next increment continues.
     pub log_index: u64,
     /// BLAKE3 of the file before its signature.
     pub digest: [u8; 32],
-    /// Its bytes.
+    /// The file size.
     pub bytes: u64,
-    /// Secrets in the state that it leads to.
+    /// The number of secrets at `revision`.
     pub secrets: u64,
-    /// Why it is a full one though an increment was due; empty where there is nothing to say.
+    /// Why a full snapshot was taken instead of an increment; otherwise empty.
     pub note: String,
 }
 
-/// What a timeline started from.
+/// The details of a cluster restore from snapshots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restored {
     /// The epoch that starts with it.
     pub epoch: u32,
     /// The epoch of the snapshot.
     pub from_epoch: u32,
-    /// The newest record that came back.
+    /// The newest restored record.
     pub revision: Revision,
-    /// Its stamp.
+    /// The log time of that record.
     pub stamp: Stamp,
-    /// The files, in the order of use.
+    /// The snapshot files, in the order in which they were applied.
     pub files: Vec<String>,
-    /// Where they lay.
+    /// The backup location.
     pub from: String,
-    /// BLAKE3 of the last of them.
+    /// BLAKE3 of the last file.
     pub digest: [u8; 32],
-    /// Who did it, as the machine knew them.
+    /// The operator, as identified by the host.
     pub by: String,
 }
 
-/// What a timeline went on from after a loss.
+/// The details of a recovery from quorum loss.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovered {
     /// The epoch that starts with it.
     pub epoch: u32,
-    /// The node whose data it is.
+    /// The surviving node.
     pub node: u64,
     /// The newest record that it had: later ones, if there were any, are lost.
     pub revision: Revision,
-    /// Its stamp.
+    /// The log time of that record.
     pub stamp: Stamp,
-    /// Records that this node had and did not know to be committed; they count from now on.
+    /// The number of records that the node did not know to be committed. They are now treated as committed.
     pub unsure: u64,
-    /// Members from before that are gone.
+    /// The ids of the lost members.
     pub lost: Vec<u64>,
-    /// Who did it, as the machine knew them.
+    /// The operator, as identified by the host.
     pub by: String,
 }
 
-/// What a drill found.
+/// The result of a restore drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drill {
-    /// Whether everything was as it should be.
+    /// Whether all checks passed.
     pub passed: bool,
-    /// Where the snapshots lay.
+    /// The backup location.
     pub from: String,
-    /// The newest record that came back.
+    /// The newest restored record.
     pub revision: Revision,
-    /// Secrets that came back.
+    /// The number of restored secrets.
     pub secrets: u64,
-    /// From the first byte read to the first secret answered.
+    /// The time from reading the first byte to serving the first secret.
     pub took_ms: u64,
     /// BLAKE3 of the report.
     pub report: [u8; 32],
 }
 
 impl RecoveryEvent {
-    /// What was asked.
+    /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
@@ -147,13 +147,13 @@ impl RecoveryEvent {
         }
     }
 
-    /// Whether the state changes by it, beyond the count of records.
+    /// Whether the event changes the state, apart from advancing the revision.
     #[must_use]
     pub fn is_change(&self) -> bool {
         !matches!(self, RecoveryEvent::SnapshotsPruned { .. })
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the size of its variable-length fields in the log, never far too low.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
@@ -176,7 +176,7 @@ impl RecoveryEvent {
         }
     }
 
-    /// What it is about, for the fields of a record.
+    /// The environment, subject, secret and version for the audit record.
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {

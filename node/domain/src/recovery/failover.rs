@@ -1,4 +1,5 @@
-//! Forced promotions of standbys, and the records that the old primary wrote after each.
+//! Failover and failback. A failover promotes the standby nodes by force. A branch is the audit records that the old primary
+//! region wrote after that, which are uploaded during failback.
 
 use crate::ids::{Revision, Stamp};
 use serde::{Deserialize, Serialize};
@@ -22,9 +23,9 @@ pub struct Failover {
     pub epoch: u32,
     /// The epoch of the old primary.
     pub parent: u32,
-    /// The last record that was taken over.
+    /// The last record that the standbys inherited from the old primary.
     pub fork: ChainPoint,
-    /// The last one that was known to be committed. A later leader of the old primary may have replaced those after it.
+    /// The last record known to be committed. A later leader of the old primary may have replaced the records after it.
     pub committed: ChainPoint,
     /// The standbys that became voters.
     pub voters: Vec<u64>,
@@ -35,36 +36,37 @@ pub struct Failover {
 pub struct Branch {
     /// The epoch that wrote them.
     pub epoch: u32,
-    /// The node whose log they come from.
+    /// The node that had them in its log.
     pub node: u64,
     /// Term, leader and index of the last entry in that log.
     pub log_end: (u64, u64, u64),
     /// The voters as of that entry.
     pub voters: Vec<u64>,
-    /// The record before the first one. The branch is empty if this is its head.
+    /// The revision just before the branch's first record. It equals that of `head` if the branch is empty.
     pub after: Revision,
     /// The last record.
     pub head: ChainPoint,
-    /// Its time.
+    /// The log time of the last record.
     pub stamp: Stamp,
 }
 
-/// A promotion, and how far its old primary is accounted for.
+/// A failover, and the progress of collecting the old primary's remaining records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failback {
     /// The promotion.
     pub failover: Failover,
     /// The most advanced branch that was uploaded.
     pub branch: Option<Branch>,
-    /// The old nodes that have uploaded theirs. None of them starts again. Invariant: at most `limits::MEMBERS_MAX`.
+    /// The old primary's nodes that have uploaded their branches. None of them starts again. Invariant: at most
+    /// `limits::MEMBERS_MAX`.
     pub nodes: BTreeSet<u64>,
     /// When an operator declared that the other old nodes are gone.
     pub closed: Option<Stamp>,
 }
 
 impl Failback {
-    /// Whether every request that the old primary answered is in the journal or the branch. Raft guarantees that of the most advanced log
-    /// in any majority.
+    /// Whether every request that the old primary answered is in the journal or the branch. That holds once a majority of its
+    /// voters have uploaded, because in Raft the most advanced log of any majority has all committed entries.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         let is_majority = |voters: &[u64]| voters.iter().filter(|voter| self.nodes.contains(*voter)).count() * 2 > voters.len();

@@ -1,4 +1,4 @@
-//! Snapshots, restores and drills, as far as the journal and the state know of them.
+//! The commands, events and state for snapshots, restores and restore drills.
 
 mod command;
 mod event;

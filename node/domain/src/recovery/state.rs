@@ -1,4 +1,4 @@
-//! What the state knows of snapshots, restores and drills.
+//! The replicated state of snapshots, restores and drills.
 
 use super::{BOOTSTRAP_EPOCH, Drill, Failback, Fork, RecoveryEvent, SavedSnapshot};
 use crate::ids::{Revision, Stamp};
@@ -8,61 +8,61 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Kinds of rows in the digest: 112 to 119 are of recovery.
+/// Row kinds in the digest. Recovery uses 112 to 119.
 mod row {
     pub(super) const RECOVERY: u8 = 112;
 }
 
-/// The part of the state that is about recovery.
+/// The latest snapshots and drill, and the history of restores and recoveries.
 #[derive(Clone, Debug, Default)]
 pub struct RecoveryState {
-    /// The newest snapshot that was saved, whole or not.
+    /// The newest snapshot, full or incremental.
     saved: Option<Arc<RecordedSnapshot>>,
-    /// The newest that holds a whole state.
+    /// The newest full snapshot.
     full: Option<Arc<RecordedSnapshot>>,
     /// The last drill.
     drill: Option<Arc<RecordedDrill>>,
-    /// When a snapshot failed that was due, and none was saved since.
+    /// When a scheduled snapshot last failed, unless one was saved since.
     failed: Option<Stamp>,
-    /// Where timelines started, oldest first. Invariant: at most `limits::TIMELINES_MAX`.
+    /// The restores and recoveries, oldest first. Invariant: at most `limits::TIMELINES_MAX`.
     timelines: Vec<Timeline>,
     fork: Option<Arc<Fork>>,
     /// Oldest first, one for each of `timelines` that began with a promotion.
     failbacks: Vec<Arc<Failback>>,
 }
 
-/// A snapshot, and when the journal heard of it.
+/// A saved snapshot, with the time of its record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedSnapshot {
-    /// Which one.
+    /// The snapshot.
     pub snapshot: SavedSnapshot,
-    /// When.
+    /// When it was recorded.
     pub at: Stamp,
 }
 
-/// A drill, and when the journal heard of it.
+/// A drill result, with the time of its record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedDrill {
-    /// What it found.
+    /// The result.
     pub drill: Drill,
-    /// When.
+    /// When it was recorded.
     pub at: Stamp,
 }
 
-/// A start of the cluster's history besides its founding.
+/// A period of the cluster's history that began with a restore or a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeline {
     /// Its epoch.
     pub epoch: u32,
-    /// The newest record from before.
+    /// The last record before it.
     pub after: Revision,
-    /// Since when.
+    /// When it began.
     pub since: Stamp,
-    /// The journal begins with it, as after a restore. After a recovery it goes on.
+    /// `true` after a restore, which restarts the journal; `false` after a recovery, which continues it.
     pub anew: bool,
 }
 
-/// One piece of it in a snapshot.
+/// One row of this state in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RecoveryRow {
@@ -78,13 +78,13 @@ pub enum RecoveryRow {
 }
 
 impl RecoveryState {
-    /// The newest snapshot that was saved, whole or not.
+    /// The newest snapshot, full or incremental.
     #[must_use]
     pub fn last_snapshot(&self) -> Option<&RecordedSnapshot> {
         self.saved.as_deref()
     }
 
-    /// The newest that holds a whole state.
+    /// The newest full snapshot.
     #[must_use]
     pub fn last_full_snapshot(&self) -> Option<&RecordedSnapshot> {
         self.full.as_deref()
@@ -96,13 +96,13 @@ impl RecoveryState {
         self.drill.as_deref()
     }
 
-    /// When a snapshot failed that was due, where none was saved since.
+    /// When a scheduled snapshot last failed, unless one was saved since.
     #[must_use]
     pub fn failed_at(&self) -> Option<Stamp> {
         self.failed
     }
 
-    /// Where timelines started besides the founding, oldest first.
+    /// The timelines after the initial one, oldest first.
     #[must_use]
     pub fn timelines(&self) -> &[Timeline] {
         &self.timelines
@@ -114,7 +114,7 @@ impl RecoveryState {
         self.timelines.last().map_or(BOOTSTRAP_EPOCH, |timeline| timeline.epoch)
     }
 
-    /// How that timeline began. `None` for the founding one, and for one that began below feature level 10.
+    /// How the newest timeline began. `None` for the initial one, and for one that began below feature level 10.
     #[must_use]
     pub fn fork(&self) -> Option<&Fork> {
         self.fork.as_deref()
@@ -151,7 +151,7 @@ impl RecoveryState {
     }
 
     pub(crate) fn fold(&mut self, event: &RecoveryEvent, ctx: &RecordContext<'_>, digest: &mut Digest) {
-        // There are a handful of rows: all of them out, and in again.
+        // There are few rows, so subtract them all from the digest and add them back afterwards.
         self.rows().for_each(|row| digest.subtract(row::RECOVERY, &row));
         match event {
             RecoveryEvent::SnapshotSaved(snapshot) => {
@@ -188,7 +188,7 @@ impl RecoveryState {
         self.rows().for_each(|row| digest.add(row::RECOVERY, &row));
     }
 
-    /// An increment after a snapshot of another timeline would prove nothing.
+    /// Also clears the latest snapshots, because an increment cannot build on a snapshot of another timeline.
     fn start_timeline(&mut self, timeline: Timeline) {
         (self.saved, self.full, self.failed, self.fork) = (None, None, None, None);
         self.timelines.push(timeline);
@@ -197,7 +197,7 @@ impl RecoveryState {
         self.failbacks.retain(|failback| self.timelines.iter().any(|timeline| timeline.epoch == failback.failover.epoch));
     }
 
-    /// All pieces, lazily.
+    /// Iterates over all snapshot rows.
     pub(crate) fn rows(&self) -> impl Iterator<Item = RecoveryRow> + '_ {
         let saved = self.saved.iter().cloned().map(RecoveryRow::Saved);
         saved
@@ -209,7 +209,7 @@ impl RecoveryState {
             .chain(self.failbacks.iter().cloned().map(RecoveryRow::Failback))
     }
 
-    /// Takes in one piece of a snapshot.
+    /// Loads one snapshot row.
     pub(crate) fn load_row(&mut self, row: RecoveryRow) {
         match row {
             RecoveryRow::Saved(saved) => self.saved = Some(saved),
@@ -222,7 +222,7 @@ impl RecoveryState {
         }
     }
 
-    /// Adds all rows to a digest that is computed anew.
+    /// Adds all rows to a digest that is being recomputed.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
         self.rows().for_each(|row| digest.add(row::RECOVERY, &row));
     }

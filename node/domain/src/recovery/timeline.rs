@@ -1,4 +1,4 @@
-//! The role of a timeline, and what it takes over from those that it replaces.
+//! Timelines (the cluster's history since a restore or recovery): their roles, fork points and reserved versions.
 
 use crate::ids::{EnvironmentName, Revision, SecretId, SecretPath};
 use serde::{Deserialize, Serialize};
@@ -6,14 +6,15 @@ use serde::{Deserialize, Serialize};
 /// The epoch of a cluster that was never restored or recovered.
 pub const BOOTSTRAP_EPOCH: u32 = 1;
 
-/// Whether a timeline may act outside the cluster.
+/// Whether a timeline may change external systems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimelineRole {
-    /// The one that clients use. Only it changes databases, stores and backups.
+    /// The production timeline. Only it changes external databases, stores and backups.
     Live,
-    /// Restored beside the live one. It serves clients, and changes nothing outside.
+    /// A copy restored alongside the live timeline. It serves clients, but changes no external system.
     TestCopy,
-    /// Replaced by a later live one. No state says so: each node learns it by itself, even without a quorum.
+    /// Replaced by a later live timeline. This is not in the replicated state: each node detects it by itself, even without a
+    /// quorum.
     Superseded,
 }
 
@@ -36,7 +37,7 @@ pub struct Fork {
     pub revision: Revision,
     /// The journal's chain at that record.
     pub chain: [u8; 32],
-    /// A test copy replaces nothing.
+    /// Whether the timeline is a test copy, which supersedes no other.
     pub is_test_copy: bool,
     /// The epochs that must stop serving, ascending. Invariant: at most `limits::TIMELINES_MAX`.
     pub supersedes: Vec<u32>,
@@ -53,7 +54,7 @@ impl Fork {
 /// The highest version numbers that were given out after a restore point. Clients may remember them, so they are skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReservedVersions {
-    /// Where.
+    /// The environment of the secrets and keys.
     pub environment: EnvironmentName,
     /// For each path, the secret that was there and its newest version. The id is 0 if that secret was not restored.
     pub secrets: Vec<(SecretPath, SecretId, u64)>,

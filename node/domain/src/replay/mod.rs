@@ -1,4 +1,4 @@
-//! Requests of the past, judged again under a policy that is only proposed.
+//! Policy simulation: re-evaluates recorded requests under a proposed policy.
 
 mod permission;
 
@@ -13,68 +13,68 @@ use crate::token::Token;
 use core::net::IpAddr;
 use std::collections::BTreeMap;
 
-/// One record, as far as a replay needs it.
+/// The fields of an audit record that a replay needs.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordedRequest<'a> {
-    /// Its number.
+    /// Its sequence number.
     pub seq: u64,
     /// When it was decided.
     pub stamp: Stamp,
-    /// Who asked.
+    /// The principal that made the request.
     pub actor: &'a str,
-    /// The token shown, where one was.
+    /// The accessor of the presented token, if any.
     pub accessor: Option<Accessor>,
-    /// From where, where that is known.
+    /// The client address, if known.
     pub address: Option<IpAddr>,
-    /// What came of it.
+    /// The recorded outcome.
     pub event: &'a Event,
 }
 
-/// Two states that differ in one policy, and what requests make of the difference.
+/// Compares the verdicts of two states that differ in one policy.
 #[derive(Debug)]
 pub struct Replay {
     current: State,
     proposed: State,
     changes: BTreeMap<(bool, String, &'static str, String, String), Change>,
     counts: ReplayCounts,
-    /// For each actor with a token that is gone: since when it can log in, and what its next login would get.
+    /// For each actor with a token that no longer exists: since when it can log in, and the token that its next login would get.
     logins: BTreeMap<String, Option<(Stamp, Token)>>,
 }
 
-/// Requests of one actor, operation and subject whose verdict would change.
+/// The requests of one actor, operation and subject that would get a different verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// How many.
+    /// The number of requests.
     pub count: u64,
-    /// The newest of them.
+    /// The sequence number of the newest one.
     pub seq_last: u64,
 }
 
-/// What became of the requests that were replayed.
+/// The number of replayed requests, by result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReplayCounts {
-    /// Judged under both, with the same verdict.
+    /// Same verdict under both policies.
     pub same: u64,
     /// Allowed now, denied under the proposed policy.
     pub denied: u64,
     /// Denied now, allowed under the proposed policy.
     pub allowed: u64,
-    /// Not judged: no token was shown, or none that counted.
+    /// Skipped: the record has no token accessor.
     pub without_token: u64,
-    /// Not judged: their token is gone, and the next login of their actor cannot stand in for it.
+    /// Skipped: the token no longer exists, and the actor's next login cannot substitute for it.
     pub token_gone: u64,
-    /// Not judged: no policy decides about them.
+    /// Skipped: no permission is required.
     pub need_nothing: u64,
-    /// Not judged: the record does not tell all that was asked.
+    /// Skipped: the record does not show all required permissions.
     pub unknown: u64,
-    /// Judged, and the rules in force today say something else than was said then.
+    /// Evaluated, but the verdict under the current rules differs from the recorded outcome.
     pub differ_from_record: u64,
-    /// Changes that were counted and are not told apart, because there are too many.
+    /// Changes that were counted but not listed, because there are too many.
     pub not_listed: u64,
 }
 
 impl Replay {
-    /// A replay of `state` as it would be with these rules under this name.
+    /// Starts a simulation in which the policy `name` has these rules.
     #[must_use]
     pub fn new(state: &State, name: PolicyName, rules: Vec<Rule>) -> Replay {
         let version = state.policy(&name).map_or(1, |policy| policy.version() + 1);
@@ -88,7 +88,7 @@ impl Replay {
         }
     }
 
-    /// Judges one request again.
+    /// Evaluates one recorded request under both states.
     pub fn replay(&mut self, record: &RecordedRequest<'_>) {
         let permissions = match Requirement::from_event(record.event) {
             Requirement::Nothing => return self.counts.need_nothing += 1,
@@ -130,7 +130,7 @@ impl Replay {
         change.seq_last = change.seq_last.max(record.seq);
     }
 
-    /// What was counted so far.
+    /// The totals so far.
     #[must_use]
     pub fn counts(&self) -> ReplayCounts {
         self.counts
@@ -149,8 +149,8 @@ fn next_login(state: &State, actor: &str) -> Option<(Stamp, Token)> {
     Some((state.login_exists_since(&principal)?, state.next_login_token(&principal)?))
 }
 
-/// The verdicts, today and under the proposal, on a request whose token is gone. The record does not tell the token's age or second
-/// factor, so the login is tried with each. Those tries that explain the recorded outcome must exist, and agree.
+/// The current and proposed verdicts for a request with a token that no longer exists. The record has neither the token's age nor
+/// its MFA status, so each combination is tried. At least one must explain the recorded outcome, and all that do must agree.
 fn evaluate_by_login(
     login: &Token,
     at: Stamp,

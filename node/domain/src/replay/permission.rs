@@ -1,4 +1,4 @@
-//! Which rights a recorded request needed, as far as its record tells.
+//! Infers from an audit record which permissions its request required.
 
 use crate::areas::leases::creds_prefix;
 use crate::event::{Cause, Event};
@@ -8,29 +8,29 @@ use crate::operation::Operation;
 use crate::policy::{AccessContext, Capability, Verdict};
 use crate::state::State;
 
-/// What a request needed.
+/// The permissions that a request required.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Requirement {
-    /// Nothing but a token, or not even that.
+    /// No permission.
     Nothing,
     /// All of these.
     All(Vec<Permission>),
-    /// The record does not tell.
+    /// They cannot be inferred from the record.
     Unknown,
 }
 
-/// One right.
+/// One required permission.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Permission {
     /// Any one of these is enough.
     pub any_of: &'static [Capability],
-    /// Where; `None` for the system.
+    /// The environment; `None` for the system.
     pub environment: Option<EnvironmentName>,
-    /// On what.
+    /// The path or name of the resource.
     pub subject: String,
-    /// Whether `subject` is a prefix, and the right to anything at all below it is enough.
+    /// Whether `subject` is a prefix, so that a permission for anything below it is enough.
     pub is_prefix: bool,
-    /// Whether `subject` is a connection, which rules know by two names.
+    /// Whether `subject` is a connection, which rules can refer to by two names.
     pub is_connection: bool,
 }
 
@@ -45,7 +45,7 @@ impl Permission {
         }
     }
 
-    /// Whether the token has it.
+    /// Whether the token has this permission.
     #[must_use]
     pub fn is_held(&self, state: &State, access: &AccessContext<'_>) -> bool {
         let evaluate = |capability: &Capability| match &self.environment {
@@ -58,7 +58,7 @@ impl Permission {
 }
 
 impl Requirement {
-    /// What the request of this record needed.
+    /// Infers the permissions that the request behind this event required.
     #[must_use]
     pub fn from_event(event: &Event) -> Requirement {
         let require = |environment: &EnvironmentName, path: &dyn ToString, any_of| {
@@ -69,7 +69,7 @@ impl Requirement {
                 Cause::Promotion { .. } => Requirement::Unknown,
                 Cause::Patch | Cause::Rollback { .. } => require(environment, path, &[Capability::Update]),
                 _ if *version > 1 => {
-                    // What is said of a secret stands in the record where it changes.
+                    // The record contains metadata only if the write changed it.
                     let metadata = (!patch.is_empty()).then_some(&[Capability::Metadata][..]);
                     let needed = std::iter::once(&[Capability::Update][..]).chain(metadata);
                     Requirement::All(needed.map(|any_of| Permission::new(any_of, Some(environment), path)).collect())
@@ -83,15 +83,15 @@ impl Requirement {
                     Permission::new(&[Capability::Create], Some(environment), to),
                 ])
             }
-            // The check of a transaction: the one look of it that is a record of its own.
+            // A transaction's check item, the only read-only part that gets its own record.
             Event::Observed { operation: Operation::SecretTransact, environment: Some(environment), subject } => {
                 require(environment, subject, &[Capability::List])
             }
-            // Its record names the environment and path that were asked about, not what was asked of the system.
+            // The record names the tested environment and path, not the system permission that the test required.
             Event::Observed { operation: Operation::PolicyTest, .. } => Requirement::Unknown,
-            // A login needs no right: its token is the answer.
+            // A login needs no permission. The recorded token is its result.
             event if event.is_login() => Requirement::Nothing,
-            // Alerts are asked about under their numbers.
+            // Policies refer to alerts by id.
             Event::Guard(GuardEvent::AlertAcknowledged { alert }) => {
                 Requirement::from_operation(Operation::AlertAcknowledge, "", &format!("alert-{alert}"))
             }
@@ -117,7 +117,7 @@ impl Requirement {
             Some(capability) => Requirement::All(vec![Permission::new(capability.singleton(), None, name)]),
         };
         match operation {
-            // What is done to an environment as a whole is asked of the system, under its name.
+            // Operations on a whole environment require a system permission on its name.
             Operation::EnvironmentCreate
             | Operation::EnvironmentDelete
             | Operation::EnvironmentSet
@@ -125,7 +125,7 @@ impl Requirement {
             | Operation::EnvironmentUnseal
             | Operation::KeyRotate
             | Operation::RuleCheck => in_system(environment),
-            // The record says what was asked, which is no path.
+            // The recorded subject is the query, not a path.
             operation if operation.is_journal_query() => in_system(""),
             Operation::AuditProve | Operation::AuditReport => in_system(""),
             Operation::KeyRotateSystem => in_system("system"),
@@ -145,7 +145,7 @@ impl Requirement {
             | Operation::ScanConsent
             | Operation::ScanWithdraw
             | Operation::LeaseForget => Requirement::Unknown,
-            // Callers need no right to what is their own. The record does not say whether it was.
+            // Callers need no permission for their own objects, and the record does not show the owner.
             Operation::TokenRenew
             | Operation::TokenLookup
             | Operation::UserRead
@@ -158,7 +158,8 @@ impl Requirement {
             | Operation::LeaseRevoke
             | Operation::SshPasswordRevoke => Requirement::Unknown,
             Operation::SecretWatch if !is_folder(subject) => Requirement::All(vec![permission(&[Capability::Read])]),
-            // A refused write does not say whether something stood there; a refused copy, move or transaction not what else it named.
+            // A refused write does not record whether the secret existed. A refused copy, move or transaction does not record its
+            // other paths.
             Operation::SecretPut => Requirement::All(vec![permission(&[Capability::Create, Capability::Update])]),
             Operation::SecretCopy | Operation::SecretMove | Operation::SecretTransact | Operation::PolicySimulate => {
                 Requirement::Unknown
@@ -166,7 +167,7 @@ impl Requirement {
             operation => match operation.capability() {
                 None => Requirement::Nothing,
                 Some(capability) => {
-                    // A list of what one authority has needs the right to the path of that list, not to something below it.
+                    // Listing the contents of one CA requires a permission on that exact path, not on something below it.
                     let is_single_ca = operation == Operation::PkiList && !subject.ends_with('/');
                     let is_prefix = operation.has_prefix_subject() && !is_single_ca;
                     let is_connection =
@@ -182,7 +183,7 @@ fn is_folder(subject: &str) -> bool {
     subject.is_empty() || subject.ends_with('/')
 }
 
-/// The path by which rules know what a record names.
+/// Converts a record's subject to the path that policies use.
 fn policy_path(operation: Operation, subject: &str) -> String {
     let role_path = || creds_prefix(subject.split('/').next().unwrap_or_default());
     match operation {

@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// Clients enforce a rule with exactly this path, so its use is not in the audit log.
 const OFFLINE_CACHE: &str = "offline-cache";
 
-/// Equal requests that were allowed, as the audit log's index counts them.
+/// A group of identical allowed requests, as the audit log's index counts them.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
 pub struct RequestGroup<'a> {
@@ -43,7 +43,7 @@ pub struct AccessReview<'a> {
     unattributed: u64,
 }
 
-/// One principal.
+/// The policies of one principal, and how it used them.
 #[derive(Debug, Default)]
 pub struct PrincipalUsage {
     /// The policies of its tokens and its login, each with the capabilities that it used of each rule.
@@ -105,7 +105,7 @@ impl<'a> AccessReview<'a> {
         self.holders.iter()
     }
 
-    /// Requests of principals whose policies are unknown, because they have neither a token nor a login now.
+    /// Requests of principals with unknown policies, because they have neither a token nor a login now.
     #[must_use]
     pub fn unattributed(&self) -> u64 {
         self.unattributed
@@ -147,7 +147,7 @@ impl PrincipalUsage {
         self.policies.values().any(|(policy, _)| policy.rules.iter().any(|rule| need.is_met_by(rule)))
     }
 
-    /// What the principal gets when it logs in, if it can.
+    /// Collects the policies that the principal would get by logging in. `None` if it cannot log in.
     fn from_login(state: &State, principal: &PrincipalName) -> Option<PrincipalUsage> {
         let mut holder = PrincipalUsage::default();
         if let Some(name) = principal.as_str().strip_prefix(PRINCIPAL_PREFIX) {
@@ -170,8 +170,8 @@ impl PrincipalUsage {
 }
 
 impl State {
-    /// Whether a policy should be as small as its use. Root is fixed, a pipeline's policy is generated, and those of break-glass profiles
-    /// are meant to go unused.
+    /// Whether the review should propose narrowing this policy. It skips `root`, which is fixed, pipeline policies, which are
+    /// generated, and break-glass policies, which are meant to go unused.
     #[must_use]
     pub fn is_reviewable(&self, policy: &PolicyName) -> bool {
         let generated = Pipeline::name_of_policy(policy);

@@ -9,11 +9,11 @@ use crate::policy::{Capabilities, Capability, PathPattern, Rule};
 use crate::replay::{Permission, Requirement};
 use crate::state::State;
 
-/// One capability at one place.
+/// A capability that a request may have needed, and where.
 #[derive(Clone, Debug)]
 pub(super) struct Need {
     pub(super) capability: Capability,
-    /// `None` is the system; with `Reach::Unknown` it is any environment too.
+    /// `None` is the system. With `PathScope::Unknown`, it is any environment too.
     pub(super) environment: Option<EnvironmentName>,
     pub(super) scope: PathScope,
 }
@@ -38,7 +38,7 @@ impl Need {
     }
 }
 
-/// `is_held` says whether a rule of the principal meets a need.
+/// Infers the permissions that the requests may have needed. `is_held` says whether a rule of the principal satisfies a need.
 pub(super) fn infer(state: &State, requests: &RequestGroup<'_>, is_held: impl Fn(&Need) -> bool) -> Vec<Need> {
     if let Some(needs) = for_promotion(state, requests) {
         return needs;
@@ -70,7 +70,8 @@ pub(super) fn infer(state: &State, requests: &RequestGroup<'_>, is_held: impl Fn
             Requirement::Unknown => needs_at(operation.capability().as_slice(), &None, &PathScope::Unknown),
         },
     };
-    // No rule explains why it was allowed, so its object has another name in policies, as connections and read nodes do. Secrets have only one.
+    // If no rule explains why the request was allowed, policies must refer to its object by another name, as for connections and
+    // read nodes. So treat the path as unknown. That cannot happen for secrets, which have only one name.
     if !operation.word().starts_with("secret.") && !needs.iter().any(is_held) {
         for need in &mut needs {
             need.scope = PathScope::Unknown;
@@ -105,7 +106,8 @@ pub(super) fn infer(state: &State, requests: &RequestGroup<'_>, is_held: impl Fn
     needs
 }
 
-/// What an operation may have needed of a rule that allows everything, if that is all of it: only such a rule lets its holder grant any policy.
+/// Returns every capability if the operation grants policies and the rule allows everything, because only such a rule lets its
+/// holder grant any policy.
 pub(super) fn for_unrestricted(operation: Operation, rule: &Rule) -> Option<Vec<Need>> {
     use Operation as O;
     const GRANT_OPERATIONS: &[Operation] = &[
@@ -142,7 +144,8 @@ fn for_promotion(state: &State, requests: &RequestGroup<'_>) -> Option<Vec<Need>
         scope: PathScope::Unknown,
     };
     match operation {
-        // Any token may list them. An approver does so to find work, but it promotes nothing.
+        // Listing needs no capability. It is treated as a use of `approve`, because approvers list to find pending requests, but
+        // not of `promote`.
         O::PromotionRead | O::ApprovalList if subject.is_empty() => Some(vec![need(Approve, None)]),
         O::PromotionRead => {
             let id = subject.strip_prefix("promotion-")?.parse::<u64>().ok()?;
@@ -162,7 +165,8 @@ fn for_promotion(state: &State, requests: &RequestGroup<'_>) -> Option<Vec<Need>
     }
 }
 
-/// The index does not say whether a write changed metadata, or which kind of item of a transaction a record is.
+/// The capabilities that a write may have needed. It overestimates, because the audit index records neither metadata changes nor
+/// the kind of a transaction item.
 fn write_capabilities(requests: &RequestGroup<'_>) -> Option<&'static [Capability]> {
     use Capability::{Create, Delete, List, Metadata, Update};
     match requests.operation {
@@ -187,7 +191,7 @@ fn implicit_in_environment(operation: Operation) -> &'static [Capability] {
             &[Governance, Read, Create, Update, Delete]
         }
         O::StorePut | O::StoreCheck => &[Read],
-        // Somebody else may apply it, and the records of the writes are then theirs.
+        // Another person may apply it, and the writes are then recorded under their name.
         O::ChangePropose => &[Create, Update, Delete, Metadata, Capability::Destroy, Governance, Capability::Promote],
         O::ChangeReveal => &[Capability::Approve, Read],
         O::ChangeRead => &[Capability::Approve],

@@ -1,22 +1,23 @@
-//! Where one rule was used, and the narrower rules that cover those places.
+//! Tracks where a rule was used, and derives narrower rules that cover those uses.
 
 use super::needs::{Need, PathScope};
 use crate::ids::EnvironmentName;
 use crate::policy::{Capabilities, PathPattern, Rule};
 use std::collections::BTreeMap;
 
-/// A rule is split into about this many. Further uses keep the rule's own path in their environment.
+/// The approximate maximum number of narrower rules per rule. Further uses keep the rule's original path pattern, in their
+/// environment.
 const LOCATIONS_MAX: usize = 32;
 
 /// An environment and a top-level folder or secret. `None` keeps what the rule has.
 type Location = (Option<EnvironmentName>, Option<String>);
 
-/// The capabilities that were used at each place.
+/// The capabilities that were used at each location.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RuleUse(BTreeMap<Location, Capabilities>);
 
 impl RuleUse {
-    /// `rule` meets `need`.
+    /// Records that `rule` satisfied `need`.
     pub(super) fn add(&mut self, rule: &Rule, need: &Need) {
         let is_narrowed = need.environment.is_some() && rule.path == PathPattern::every();
         let mut location =

@@ -1,4 +1,4 @@
-//! What can be asked about secrets that change by themselves.
+//! Commands for rotations, schedules and connections.
 
 use super::CONNECTION_PRINCIPALS;
 use super::connection::Connection;
@@ -10,11 +10,11 @@ use crate::operation::Operation;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
-/// What a holder of a token asks.
+/// A command from an authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RotationCommand {
-    /// The node that took the request logs in there once this is on the journal, by the secret of the administrator.
+    /// Once this is recorded in the journal, the receiving node tests the login with the admin secret.
     CheckConnection {
         environment: EnvironmentName,
         name: ConnectionName,
@@ -24,7 +24,7 @@ pub enum RotationCommand {
         environment: EnvironmentName,
         connection: Box<Connection>,
     },
-    /// It was checked after a restore.
+    /// Resumes a connection that was checked after a restore.
     ResumeConnection {
         environment: EnvironmentName,
         name: ConnectionName,
@@ -47,7 +47,7 @@ pub enum RotationCommand {
     ListSchedules {
         environment: EnvironmentName,
     },
-    /// Each path is answered by itself.
+    /// Requests immediate rotation. Each path gets its own result.
     Now {
         environment: EnvironmentName,
         paths: Vec<SecretPath>,
@@ -66,7 +66,7 @@ pub enum RotationCommand {
         environment: EnvironmentName,
         path: SecretPath,
     },
-    /// Sets how many others have to approve an emergency there; 0 for none.
+    /// Sets the number of approvals that an emergency rotation requires; 0 for none.
     SetApprovals {
         environment: EnvironmentName,
         approvals: u32,
@@ -80,7 +80,7 @@ pub enum RotationCommand {
         emergency: u64,
         reason: String,
     },
-    /// Sets how many others have to approve a promotion into the environment, and how many an emergency there.
+    /// Sets the number of approvals for both incoming promotions and emergency rotations.
     SetAllApprovals {
         environment: EnvironmentName,
         promotions: u32,
@@ -95,25 +95,26 @@ pub enum RotationCommand {
     },
 }
 
-/// What the node that leads asks of the cluster. It has seen an older state: what it decided on has to hold still.
+/// A command that the leader issues. It is based on an earlier state, so its preconditions are checked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RotationSystemCommand {
-    /// `schedule` is the one that counts for the secret, with its version. Where no outside system has to accept the new value, readers
-    /// have it at once. `failure` says why there is none.
+    /// Starts a rotation. `schedule` is the applicable schedule and its version. The new value is published at once unless an
+    /// external system must accept it. `failure` says why there is no new value.
     Begin { environment: EnvironmentName, secret: SecretId, schedule: (Target, u64), beginning: Box<RunStart>, failure: String },
-    /// `turn` is that of the rotation when this was decided, and `newest` the newest version of its secret.
+    /// Records a step. `turn` and `newest` are the rotation's turn counter and the secret's newest version, as the leader saw
+    /// them.
     Step { environment: EnvironmentName, secret: SecretId, run: u64, turn: u32, newest: u64, step: RunStep },
-    /// Readers get the new value: the one that waits, or this one where no outside system had to accept it.
+    /// Publishes the new value: the stored candidate, or `sealed` if no external system had to accept it.
     Finish { environment: EnvironmentName, secret: SecretId, run: u64, turn: u32, sealed: Option<Box<Sealed>> },
-    /// What somebody wants cannot be done.
+    /// Discards a rotation request that cannot be carried out.
     Drop { environment: EnvironmentName, secret: SecretId, why: String },
     /// A stored version is about to be sent to this webhook. The leader submits it to itself, so older members never decode it.
     Disclose { environment: EnvironmentName, secret: SecretId, version: u64, connection: ConnectionName },
 }
 
 impl RotationCommand {
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let fields = |operation, environment: &EnvironmentName, subject: String| (operation, environment.to_string(), subject);
@@ -159,13 +160,13 @@ impl RotationCommand {
 }
 
 impl RotationSystemCommand {
-    /// The webhook, where a read is recorded under its name.
+    /// For `Disclose`, the webhook's principal, under which the read is recorded.
     pub(crate) fn actor(&self) -> Option<PrincipalName> {
         let RotationSystemCommand::Disclose { connection, .. } = self else { return None };
         PrincipalName::parse(&limits::truncate(format!("{CONNECTION_PRINCIPALS}{connection}"), limits::NAME_BYTES_MAX)).ok()
     }
 
-    /// Operation, environment and subject, for the record of a request that is not done.
+    /// The operation, environment and subject to record if the command is refused.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let (operation, environment, secret) = match self {

@@ -1,4 +1,4 @@
-//! Outside systems that hold credentials, such as databases.
+//! Connections to external systems that hold credentials, such as databases.
 
 use crate::ids::{ConnectionName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
@@ -11,15 +11,15 @@ use std::collections::BTreeSet;
 pub const CONNECTION_PRINCIPALS: &str = "connection/";
 
 words! {
-    /// What an outside system speaks.
+    /// The protocol of an external system.
     SystemKind, "the kind of a connection" {
         /// PostgreSQL.
         Postgres "postgres",
         /// MariaDB and MySQL.
         Mysql "mysql",
-        /// Redis and its relatives.
+        /// Redis and compatible servers.
         Redis "redis",
-        /// A program of somebody's own that is asked over HTTP.
+        /// A custom HTTP endpoint.
         Webhook "webhook",
         /// A webhook that issues, lists and revokes a vendor's keys.
         KeyWebhook "key-webhook",
@@ -35,24 +35,24 @@ impl SystemKind {
         matches!(self, SystemKind::KeyWebhook | SystemKind::AwsIam)
     }
 
-    /// Whether stored values are handed to a program, which makes it a reader.
+    /// Whether it is a webhook. Webhooks receive stored values, so they are treated as readers.
     #[must_use]
     pub fn is_webhook(self) -> bool {
         matches!(self, SystemKind::Webhook | SystemKind::KeyWebhook)
     }
 }
 
-/// Whether an outside system shows who it is.
+/// The TLS mode of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SystemTls {
-    /// Its certificate is signed by one of these authorities, as PEM; empty: by one that the machine trusts.
+    /// Verifies the server's certificate and name.
     Verified {
-        /// The authorities.
+        /// The trusted CA certificates, as PEM. If empty, the host's trust store is used.
         authorities: String,
     },
-    /// It speaks without TLS, because somebody said so.
+    /// TLS is explicitly disabled.
     Off,
-    /// Its certificate is signed by one of these CAs, and may have any name.
+    /// Verifies that one of these CAs signed the server's certificate, but not the server's name.
     CaOnly {
         /// The CA certificates, as PEM.
         authorities: String,
@@ -70,36 +70,36 @@ impl SystemTls {
     }
 }
 
-/// An outside system, and who the cluster is there.
+/// An external system, and the admin account that the cluster uses on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Connection {
     /// Its name in its environment.
     pub name: ConnectionName,
-    /// What it speaks.
+    /// Its protocol.
     pub kind: SystemKind,
     /// `host:port`, or the URL of a webhook.
     pub address: String,
-    /// Which database; empty: the system's own.
+    /// The database name; empty for the system's default.
     pub database: String,
-    /// Whether it shows who it is.
+    /// The TLS mode.
     pub tls: SystemTls,
-    /// The secret with the name and the password of its administrator, in the same environment.
+    /// The secret with the admin user name and password, in the same environment.
     pub admin: Option<SecretPath>,
-    /// Counts changes, from 1.
+    /// Starts at 1, and increases with each change.
     pub version: u64,
     /// When it last changed.
     pub updated: Stamp,
     /// Who changed it last.
     pub updated_by: PrincipalName,
-    /// The cluster came back from a snapshot: nothing outside changes through it before somebody has looked.
+    /// Set after a restore. The connection makes no external changes until an operator has checked it.
     pub is_paused: bool,
 }
 
 impl Connection {
-    /// Whether it can be kept as it is.
+    /// Validates the connection.
     ///
     /// # Errors
-    /// When something in it is too long or no single line.
+    /// If the address, database name or TLS settings are invalid, or a required admin secret is not named.
     pub fn check(&self) -> Result<(), Rejection> {
         let name = &self.name;
         if self.address.len() > limits::ADDRESS_BYTES_MAX || self.database.len() > limits::USER_BYTES_MAX {
@@ -172,7 +172,7 @@ impl Connection {
         }
     }
 
-    /// An address stands in the journal: a password in it would, too.
+    /// The address is recorded in the journal, so it must not contain a password.
     fn check_url(&self) -> Result<(), Rejection> {
         let scheme = if self.tls == SystemTls::Off { "http://" } else { "https://" };
         let host = self.address.strip_prefix(scheme).and_then(|rest| rest.split(['/', '?', '#']).next());

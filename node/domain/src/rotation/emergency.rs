@@ -1,32 +1,32 @@
-//! Emergencies that others have to approve before anything changes.
+//! Emergency rotations that require approval.
 
 use crate::ids::{PrincipalName, RequestId, SecretPath, Stamp};
 use crate::limits;
 use serde::{Deserialize, Serialize};
 
-/// Secrets that somebody wants changed at once, until others have approved it.
+/// A request to rotate secrets immediately, pending approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Emergency {
-    /// Number of the record that asked for it.
+    /// The number of the record that created it.
     pub id: u64,
-    /// Which secrets. Invariant: 1 to `limits::ROTATE_NOW_MAX`.
+    /// The secrets to rotate. Invariant: 1 to `limits::ROTATE_NOW_MAX`.
     pub paths: Vec<SecretPath>,
-    /// Why they have to change.
+    /// Why they must be rotated.
     pub reason: String,
-    /// Who asked for it.
+    /// The requester.
     pub asked_by: PrincipalName,
-    /// Everybody who led to the token of the one who asked. None of them can approve it.
+    /// The direct and indirect creators of the requester's token. None of them can approve it.
     pub makers: Vec<PrincipalName>,
-    /// The id of the request that asked for it. A repeated request finds it by this id.
+    /// The id of the original request, by which a retry finds it.
     pub request: RequestId,
-    /// When it was asked for.
+    /// When it was requested.
     pub asked: Stamp,
-    /// Who approved it. Invariant: nobody twice, and never the one who asked.
+    /// The approvers. Invariant: no duplicates, and never the requester.
     pub approved_by: Vec<PrincipalName>,
 }
 
 impl Emergency {
-    /// When it ends, unless enough people have approved it before.
+    /// When it expires, unless it is approved first.
     #[must_use]
     pub fn expires(&self) -> Stamp {
         self.asked.plus_ms(limits::EMERGENCY_AGE_MS_MAX)

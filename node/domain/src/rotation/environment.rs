@@ -1,4 +1,4 @@
-//! What one environment knows of rotations: nothing of it is ever used for another.
+//! The rotation state of one environment. None of it applies to another environment.
 
 use super::connection::{Connection, SystemKind};
 use super::emergency::Emergency;
@@ -15,52 +15,53 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// That somebody wants a secret changed as soon as possible.
+/// A queued request to rotate a secret as soon as possible.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueuedRotation {
-    /// Which secret.
+    /// The secret to rotate.
     pub secret: SecretId,
-    /// Who wants it.
+    /// Who requested it, and why.
     pub asked: RotationCause,
-    /// Since when.
+    /// When it was requested.
     pub since: Stamp,
 }
 
 /// The rotations of one environment.
 #[derive(Clone, Debug, Default)]
 pub struct EnvironmentRotations {
-    /// Outside systems, by name.
+    /// Connections to rotation targets, by name.
     pub connections: OrdMap<ConnectionName, Arc<Connection>>,
-    /// By what they are about.
+    /// Schedules, by the secret, folder or type that they apply to.
     pub schedules: OrdMap<Target, Arc<Schedule>>,
-    /// Secrets that somebody wants changed. Invariant: none of them has a rotation that may still bring readers a new value.
+    /// Requested rotations that have not started. Invariant: none of these secrets has a run that may still publish a value.
     pub queued: OrdMap<SecretId, Arc<QueuedRotation>>,
-    /// Rotations under way: one of a secret at most.
+    /// Rotations in progress, at most one per secret.
     pub runs: OrdMap<SecretId, Arc<Run>>,
-    /// Which version was read for the first time and when, of secrets whose schedule wants to know.
+    /// The version and time of the first read, for secrets with a `When::AfterRead` schedule.
     pub first_reads: OrdMap<SecretId, (u64, Stamp)>,
-    /// Which version somebody has kept by cancelling a rotation, and when. Its next rotation ends that.
+    /// The version that was kept by cancelling a rotation, and when. Cleared when the secret's next rotation starts.
     pub cancelled: OrdMap<SecretId, (u64, Stamp)>,
-    /// Which version of a secret was generated, and how the next one is. Each rotation of that version moves it on.
+    /// The generated version of a secret, and how to generate the next. Rotating that version advances the entry.
     pub generated: OrdMap<SecretId, (u64, Arc<Schedule>)>,
-    /// The latest consecutive versions of a secret that were replaced in a rotation target. The end is the version that was set there last.
+    /// The latest range of consecutive versions of a secret that rotations have replaced in its target. The range's end is the
+    /// version that was set there last.
     pub in_target: OrdMap<SecretId, Range<u64>>,
     /// The keys of secrets whose target issues them.
     pub ledgers: OrdMap<SecretId, Arc<KeyLedger>>,
-    /// How many others have to approve an emergency; 0 for none.
+    /// The number of approvals by other people that an emergency rotation needs; 0 for none.
     pub approvals: u32,
     /// Emergencies that wait for approval, by id. Invariant: at most `limits::EMERGENCIES_MAX`.
     pub emergencies: OrdMap<u64, Arc<Emergency>>,
-    /// Invariant: those of `runs` that have not given readers their value yet.
+    /// Invariant: the `runs` that have not published their value yet.
     pub(super) unfinished: OrdSet<SecretId>,
-    /// Invariant: those of `runs` whose old value is being shut out.
+    /// Invariant: the `runs` whose old value is being revoked.
     pub(super) revoking: OrdSet<SecretId>,
-    /// Invariant: how many schedules want to know of reads.
+    /// Invariant: the number of `When::AfterRead` schedules.
     pub(super) after_read_count: usize,
 }
 
 impl EnvironmentRotations {
-    /// The schedule that counts for what stands there.
+    /// Returns the most specific schedule for a path and type.
     #[must_use]
     pub fn schedule_for(&self, path: &SecretPath, kind: SecretType) -> Option<&Arc<Schedule>> {
         if self.schedules.is_empty() {
@@ -68,7 +69,7 @@ impl EnvironmentRotations {
         }
         let exact = self.schedules.get(&Target::Secret(path.clone()));
         if path.as_str().starts_with(ADMINISTRATORS) {
-            // Each is the business of whoever governs its connection. Nobody asks that of one who makes a schedule for many secrets.
+            // Rotating an administrator needs permission on its connection, which is not checked for folder or type schedules.
             return exact;
         }
         let prefixes = path.as_str().rmatch_indices('/').map(|(at, _)| &path.as_str()[..=at]);
@@ -78,7 +79,7 @@ impl EnvironmentRotations {
             .or_else(|| self.schedules.get(&Target::Kind(kind)))
     }
 
-    /// The schedule that counts for a secret.
+    /// Returns the schedule that applies to a secret.
     #[must_use]
     pub fn schedule(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.schedule_for(&secret.path, secret.about.kind)
@@ -123,13 +124,13 @@ impl EnvironmentRotations {
         self.issuer(&start.account.as_ref()?.connection)
     }
 
-    /// The connections that log in by what stands there.
+    /// Returns the connections whose administrator credential is stored at `path`.
     pub fn administered_by<'a>(&'a self, path: &'a SecretPath) -> impl Iterator<Item = &'a Arc<Connection>> {
         self.connections.values().filter(move |connection| connection.admin.as_ref() == Some(path))
     }
 
-    /// A connection that would not get in any more if this schedule drew a value there, because its system would not be told. The program behind
-    /// a webhook may read its key from Holdfast, so a schedule for that very secret may change it.
+    /// Returns a connection that would be locked out if the schedule generated a value at `path` without updating a target. A
+    /// webhook receiver may read its key from Holdfast, so a schedule for exactly that secret may rotate it.
     #[must_use]
     pub fn locked_out_by<'a>(&'a self, schedule: &Schedule, path: &'a SecretPath) -> Option<&'a Arc<Connection>> {
         let is_locked_out =
@@ -137,23 +138,24 @@ impl EnvironmentRotations {
         if schedule.outside.is_some() { None } else { self.administered_by(path).find(is_locked_out) }
     }
 
-    /// Whether somebody wants a secret changed who cannot wait until programs have moved over from its old value.
+    /// Whether an emergency rotation of the secret is queued.
     #[must_use]
     pub fn is_urgent(&self, secret: SecretId) -> bool {
         self.queued.get(&secret).is_some_and(|queued| queued.asked.is_emergency)
     }
 
-    /// Rotations that have not given readers their value yet.
+    /// Rotations that have not published their value yet.
     pub fn unfinished(&self) -> impl ExactSizeIterator<Item = &Arc<Run>> {
         self.unfinished.iter().filter_map(|secret| self.runs.get(secret)).collect::<Vec<_>>().into_iter()
     }
 
-    /// Rotations whose old value is being shut out.
+    /// Rotations whose old value is being revoked.
     pub fn revoking(&self) -> impl Iterator<Item = &Arc<Run>> {
         self.revoking.iter().filter_map(|secret| self.runs.get(secret))
     }
 
-    /// Secrets whose rotation, wish, generator or first read has changed since `before`. It costs what has changed, not what is there.
+    /// Secrets whose run, queued request, generator or first read has changed since `before`. The cost is proportional to the
+    /// changes.
     pub fn changed_since<'a>(&'a self, before: &'a EnvironmentRotations) -> impl Iterator<Item = SecretId> + 'a {
         fn changed<'a, V: PartialEq>(
             old: &'a OrdMap<SecretId, V>,
@@ -167,20 +169,20 @@ impl EnvironmentRotations {
         runs.chain(changed(&before.queued, &self.queued)).chain(changed(&before.first_reads, &self.first_reads))
     }
 
-    /// What the schedules are about that have changed since `before`.
+    /// The targets of the schedules that have changed since `before`.
     pub fn rescheduled_since<'a>(&'a self, before: &'a EnvironmentRotations) -> impl Iterator<Item = &'a Target> {
         before.schedules.diff(&self.schedules).map(|difference| match difference {
             DiffItem::Add(target, _) | DiffItem::Remove(target, _) | DiffItem::Update { new: (target, _), .. } => target,
         })
     }
 
-    /// Whether nothing changes here by itself.
+    /// Whether there are no schedules, runs or queued requests.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.schedules.is_empty() && self.runs.is_empty() && self.queued.is_empty()
     }
 
-    /// Whether this is the first read of a version that its schedule waits for.
+    /// Whether this is the first read of the newest version under a `When::AfterRead` schedule.
     pub(crate) fn awaits_read(&self, secret: &Secret, version: u64) -> bool {
         self.after_read_count > 0
             && version == secret.newest

@@ -1,4 +1,4 @@
-//! What happened to secrets that change by themselves.
+//! Events for rotations, schedules and connections.
 
 use super::connection::Connection;
 use super::emergency::Emergency;
@@ -10,7 +10,7 @@ use crate::record::AuditTarget;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened. New kinds are added at the end.
+/// An event in the replicated log. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RotationEvent {
@@ -22,7 +22,7 @@ pub enum RotationEvent {
         environment: EnvironmentName,
         name: ConnectionName,
     },
-    /// Somebody has looked at it after a restore: what it leads to is the cluster's own.
+    /// After a restore, an operator confirmed that the connection's target belongs to this cluster.
     ConnectionResumed {
         environment: EnvironmentName,
         name: ConnectionName,
@@ -35,14 +35,14 @@ pub enum RotationEvent {
         environment: EnvironmentName,
         target: Target,
     },
-    /// Goes along with the first read of a version whose schedule waits for it.
+    /// Accompanies the first read of a version that is rotated after being read.
     FirstRead {
         environment: EnvironmentName,
         path: SecretPath,
         secret: SecretId,
         version: u64,
     },
-    /// Somebody wants a secret changed as soon as possible.
+    /// An immediate rotation was requested.
     Wanted {
         environment: EnvironmentName,
         path: SecretPath,
@@ -50,7 +50,7 @@ pub enum RotationEvent {
         reason: String,
         is_emergency: bool,
     },
-    /// That cannot be done any more.
+    /// A rotation request was discarded, because it can no longer be carried out.
     Unwanted {
         environment: EnvironmentName,
         path: SecretPath,
@@ -70,35 +70,36 @@ pub enum RotationEvent {
         run: u64,
         step: RunStep,
     },
-    /// From now on so many others have to approve an emergency there; 0 for none.
+    /// Sets the number of approvals that an emergency rotation requires; 0 for none.
     ApprovalsSet {
         environment: EnvironmentName,
         approvals: u32,
     },
-    /// Nothing changes before others have approved it.
+    /// An emergency rotation was requested, and awaits approval.
     EmergencyAsked {
         environment: EnvironmentName,
         emergency: Box<Emergency>,
     },
-    /// `is_enough` marks the last approval that was needed. The same decision then also records that the secrets are to change.
+    /// `is_enough` marks the last required approval. The same decision then also requests the rotations.
     EmergencyApproved {
         environment: EnvironmentName,
         emergency: u64,
         is_enough: bool,
     },
-    /// Somebody has rejected it, or the one who asked for it has taken it back.
+    /// An emergency rotation was rejected, or withdrawn by its requester.
     EmergencyRejected {
         environment: EnvironmentName,
         emergency: u64,
         reason: String,
     },
-    /// As `ApprovalsSet`, and promotions into the environment need so many from now on.
+    /// Like `ApprovalsSet`, and also sets the approvals for promotions into the environment.
     AllApprovalsSet {
         environment: EnvironmentName,
         promotions: u32,
         emergencies: u32,
     },
-    /// This version was generated. On request, `schedule` replaces it if no other schedule applies.
+    /// Records that this version was generated. If no other schedule applies, a requested rotation uses `schedule` to generate
+    /// the next.
     GeneratorSet {
         environment: EnvironmentName,
         path: SecretPath,
@@ -109,7 +110,7 @@ pub enum RotationEvent {
 }
 
 impl RotationEvent {
-    /// What was asked.
+    /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
@@ -141,13 +142,13 @@ impl RotationEvent {
         }
     }
 
-    /// Whether it goes along with a request rather than being asked for.
+    /// Whether the event is a side effect of a request.
     #[must_use]
     pub fn is_side_effect(&self) -> bool {
         matches!(self, RotationEvent::FirstRead { .. })
     }
 
-    /// Texts that people or outside systems wrote.
+    /// The event's free text from a user or an external system, if any.
     pub(crate) fn texts(&mut self) -> Option<&mut String> {
         match self {
             RotationEvent::EmergencyAsked { emergency, .. } => Some(&mut emergency.reason),
@@ -166,7 +167,7 @@ impl RotationEvent {
         }
     }
 
-    /// About how many bytes of varying size it takes in the log, never much less than it does.
+    /// Estimates the size of its variable-length fields in the log, never far too low.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
@@ -196,7 +197,7 @@ impl RotationEvent {
         }
     }
 
-    /// The event as a journal leaf holds it, where that is not all of it.
+    /// The event without its encrypted payloads, for the journal leaf. `None` if it is recorded unchanged.
     #[must_use]
     pub fn without_payload(&self) -> Option<RotationEvent> {
         let strip = |sealed: &Sealed| {
@@ -218,7 +219,7 @@ impl RotationEvent {
         }
     }
 
-    /// Environment, subject, secret and version as a record shows them.
+    /// The environment, subject, secret and version for the audit record.
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
@@ -258,12 +259,12 @@ impl RotationEvent {
     }
 }
 
-/// What a record shows of an emergency. The id stands where other records have a version.
+/// The record fields for an emergency rotation, with its id in the version field.
 fn emergency_target(environment: &EnvironmentName, id: u64) -> AuditTarget<'_> {
     AuditTarget { environment: environment.as_str(), version: id, ..AuditTarget::system("emergency") }
 }
 
-/// What a schedule is about, as a record names it: a path, a folder or the word of a type.
+/// A schedule's target as a record subject: a path, a folder or a type name.
 fn subject_of(target: &Target) -> &str {
     match target {
         Target::Kind(kind) => kind.word(),

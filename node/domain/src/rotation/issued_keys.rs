@@ -1,7 +1,9 @@
-//! The saga where the target issues the new value. The phases and records are those of every rotation; the effects differ.
+//! Rotation of secrets whose target issues the new value, such as AWS IAM access keys. It has the same phases and records as
+//! other rotations, but different actions.
 //!
-//! Setting a password can be repeated, but issuing a key cannot. So a key is requested once per record, by the leader that wrote it.
-//! Whoever finds an open request without a value waits until nothing can arrive any more, and revokes what it left behind.
+//! Setting a password is idempotent, but issuing a key is not. So each recorded request is sent once, by the leader that recorded
+//! it. A leader that finds a pending request without a value waits until no request is in flight, then revokes any key that the
+//! request created.
 
 use super::ledger::{KeyLedger, ListedKey};
 use super::run::{Phase, Run, RunStep};
@@ -9,7 +11,7 @@ use super::saga::{Action, SecretFacts, TargetObservations, give_up, is_grace_ove
 use crate::ids::Stamp;
 use crate::limits;
 
-/// What the state says of a secret whose target issues its values.
+/// The replicated state of a secret whose target issues its values.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct KeyFacts {
     /// Its keys. Before the first request, an empty ledger.
@@ -18,7 +20,7 @@ pub struct KeyFacts {
     pub propagation_ms: u64,
 }
 
-/// The answer of a target to `list`.
+/// A target's response to `list`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct KeyList {
     /// All keys of the user.
@@ -27,7 +29,7 @@ pub struct KeyList {
     pub limit: Option<usize>,
 }
 
-/// The answer of a target to `test`.
+/// A target's response to `test`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum KeyTestResult {
     /// The value is the key with this id, and works.
@@ -39,15 +41,15 @@ pub enum KeyTestResult {
 /// Which value is tested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum KeyValue {
-    /// The one that readers do not have yet.
+    /// The new value, which is not published yet.
     New,
-    /// The one that readers get.
+    /// The value that readers get.
     Current,
-    /// The one that the rotation has replaced.
+    /// The value that the rotation has replaced.
     Replaced,
 }
 
-/// What a leader has seen of the keys since the last record.
+/// What a leader has observed about the keys since the last record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ObservedKeys {
     /// This leader has just recorded the request, and has not sent it.
@@ -56,11 +58,11 @@ pub struct ObservedKeys {
     pub tested: Vec<(KeyValue, KeyTestResult)>,
     /// The keys, if they were listed since the last revocation.
     pub listing: Option<KeyList>,
-    /// The key that the target said it revoked.
+    /// The key that the target reported as revoked.
     pub revoked: Option<String>,
 }
 
-/// What a leader asks of an issuing target.
+/// A request from the leader to a target that issues keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeyAction {
     /// List the keys of the user.
@@ -73,7 +75,7 @@ pub enum KeyAction {
     Revoke(String),
 }
 
-/// One decision. Its methods return `Err` with what has to be done first.
+/// Chooses the next action. Its methods return `Err` with a prerequisite action, such as listing the keys.
 struct Planner<'a> {
     run: &'a Run,
     facts: &'a SecretFacts,
@@ -111,7 +113,7 @@ pub(super) fn next_action(
 }
 
 impl<'a> Planner<'a> {
-    /// Adopts the current key, makes room if that takes only an owned key, and records the request.
+    /// Adopts the current key and records the request. At the key limit, first revokes a surplus owned key.
     fn request(&self) -> Result<Action, Action> {
         let listing = self.listing()?;
         let working = self.test(KeyValue::Current)?;
@@ -153,14 +155,14 @@ impl<'a> Planner<'a> {
     /// Revokes what the open request has created.
     fn undo(&self) -> Result<Action, Action> {
         let (listing, ledger) = (self.listing()?, self.ledger);
-        // Somebody may have taken the new key from the target and written it.
+        // A user may have copied the new key from the target into the secret.
         let written = if self.is_superseded() { self.test(KeyValue::Current)? } else { None };
         let new = || listing.keys.iter().filter(move |key| !ledger.before.contains(&key.id) && Some(&key.id) != written);
         let issued = ledger.issued.as_ref().filter(|id| ledger.owned.contains(id) && Some(*id) != written);
         if let Some(id) = issued.or_else(|| new().find(|key| ledger.matches_label(key)).map(|key| &key.id)) {
             return Ok(revoke(id));
         }
-        // Writing another value does not end a leaked key.
+        // Writing another value does not revoke a leaked key.
         let is_replaced = self.run.is_emergency() && self.is_superseded();
         if let Some(id) = self.surplus(listing, written).next().filter(|_| is_replaced) {
             return Ok(revoke(id));
@@ -185,7 +187,7 @@ impl<'a> Planner<'a> {
         let listing = self.listing()?;
         let working = self.test(KeyValue::Current)?;
         if let Some(id) = self.surplus(listing, working).next() {
-            // An emergency has verified its key before it published it, and does not wait for a second opinion.
+            // An emergency rotation verified its key before publishing it, so it does not wait for another successful test.
             let is_verified = self.run.is_emergency() && self.ledger.key_of(self.facts.newest).is_some();
             if working.is_some() || is_verified || self.facts.is_urgent || self.facts.is_deleted {
                 return Ok(revoke(id));
@@ -202,7 +204,8 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Owned keys that the current version does not contain. A list may lag, so recorded ones count even if they are not on it.
+    /// The owned keys other than the current one. The target's list may lag, so keys in the ledger are included even if they are
+    /// not listed.
     fn surplus(&self, listing: &'a KeyList, working: Option<&'a String>) -> impl Iterator<Item = &'a String> + use<'a> {
         let ledger = self.ledger;
         let kept = [working, ledger.key_of(self.facts.newest)];
@@ -210,7 +213,8 @@ impl<'a> Planner<'a> {
         ledger.owned.iter().chain(labelled).filter(move |id| !kept.contains(&Some(*id)))
     }
 
-    /// The keys. A revocation is recorded first, once the list confirms it.
+    /// Returns the target's key list. `Err` if the list must be fetched first, or a revocation must first be confirmed and
+    /// recorded.
     fn listing(&self) -> Result<&'a KeyList, Action> {
         let listing = self.observed.listing.as_ref().ok_or(Action::Key(KeyAction::List))?;
         match &self.observed.revoked {
@@ -222,7 +226,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The key that a value is, if it works.
+    /// Returns the key id of a value, if the value works.
     fn test(&self, value: KeyValue) -> Result<Option<&'a String>, Action> {
         match self.observed.tested.iter().find(|(tested, _)| *tested == value) {
             None => Err(Action::Key(KeyAction::Test(value))),
@@ -231,7 +235,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Whether somebody has written or deleted a value since the rotation began. It is asked only before the new one is published.
+    /// Whether a value was written or deleted since the rotation began. Only meaningful before the new value is published.
     fn is_superseded(&self) -> bool {
         self.facts.newest != self.run.beginning.from || self.facts.is_deleted
     }

@@ -1,7 +1,7 @@
-//! Which keys of an issuing target belong to a secret. Only these are ever revoked.
+//! Tracks which keys in a key-issuing target (such as AWS IAM) belong to a secret. Holdfast revokes only these.
 //!
-//! A key is owned on one of three proofs: the target returned it to Holdfast, it carries a label that only this ledger hands out, or it
-//! was the secret's working value when a rotation began (adoption). That a key appeared at the right time is no proof.
+//! A key is owned if the target returned it to Holdfast, if it has a label that only this ledger generates, or if it was the
+//! secret's working value when a rotation began (adoption). Being created at about the right time is not proof of ownership.
 
 use super::run::{Account, RunStep};
 use serde::{Deserialize, Serialize};
@@ -18,11 +18,11 @@ pub struct ListedKey {
 /// The keys of one secret in one target. It outlives its rotations.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct KeyLedger {
-    /// Whose keys they are.
+    /// The account that the keys belong to.
     pub account: Account,
-    /// The address of the connection. Ids mean nothing at another one.
+    /// The connection's address. Key ids are valid only for this address.
     pub address: String,
-    /// Random, and the start of every label.
+    /// The random prefix of every label.
     pub tag: String,
     /// Counts the requests for a key.
     pub attempt: u64,
@@ -30,9 +30,9 @@ pub struct KeyLedger {
     pub owned: Vec<String>,
     /// A version of the secret, and the key that it contains.
     pub current: Option<(u64, String)>,
-    /// The keys that existed before the open request, or were left to a person since.
+    /// The keys that existed before the pending request, or that have since been left for manual cleanup.
     pub before: Vec<String>,
-    /// The key that answered the open request.
+    /// The id of the key that was issued for the pending request.
     pub issued: Option<String>,
 }
 

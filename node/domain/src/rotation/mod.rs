@@ -1,7 +1,8 @@
-//! Secrets that change by themselves: outside systems, schedules, and rotations under way.
+//! Secret rotation: connections to external systems, schedules, and rotations in progress.
 //!
-//! A rotation is a saga on the log: what is about to be done outside is recorded before it, and what came of it after. [`next`] says what
-//! comes next, from the state and from what was seen outside; whoever leads asks it, and goes on where the leader before has stopped.
+//! A rotation is a saga on the log: each external action is recorded before it runs, and its result afterwards. [`next_action`] derives
+//! the next action from the state and from observations of the external system, so a new leader resumes where the previous one
+//! stopped.
 
 mod command;
 mod connection;

@@ -7,127 +7,127 @@ use crate::sealed::Sealed;
 use proto_time::Backoff;
 use serde::{Deserialize, Serialize};
 
-/// Whose password changes in an outside system.
+/// The account in a rotation target that gets a new password.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Account {
-    /// Which system.
+    /// The connection to the target.
     pub connection: ConnectionName,
     /// The user that gets the new password.
     pub user: String,
-    /// The one that has had its turn, and ends with the grace; empty where one user is all there is.
+    /// With two alternating users, the previous one, which is disabled after the grace period. Otherwise empty.
     pub other: String,
 }
 
-/// Who asked for a rotation.
+/// Who requested a rotation, and why.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RotationCause {
-    /// Who.
+    /// The requester.
     pub by: PrincipalName,
-    /// Why.
+    /// The reason that they gave.
     pub reason: String,
-    /// Whether somebody may know the value.
+    /// Whether the current value may be compromised.
     pub is_emergency: bool,
 }
 
-/// What a rotation begins with.
+/// The initial parameters of a rotation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunStart {
     /// The version that it replaces.
     pub from: u64,
-    /// Since when it has been due.
+    /// When it became due.
     pub due: Stamp,
-    /// Who asked for it; `None`: its schedule did.
+    /// The manual request; `None` for a scheduled rotation.
     pub asked: Option<RotationCause>,
-    /// How long the old value goes on at least and at most, in milliseconds.
+    /// The minimum and maximum grace period of the old value, in milliseconds.
     pub grace_ms: (u64, u64),
-    /// Where it has to be accepted.
+    /// The account to update, if there is a rotation target.
     pub account: Option<Account>,
-    /// The new value, until readers have it. Without its bytes in a journal leaf.
+    /// The new value, until it is published. Journal leaves omit its bytes.
     pub candidate: Option<Box<Sealed>>,
 }
 
-/// Where a rotation stands.
+/// The phase of a rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Phase {
-    /// The outside system knows the current value alone, and a new one has to be drawn.
+    /// The target has only the current value, and a new one must be generated.
     Waiting,
-    /// The outside system may know the new value.
+    /// The new value is being set, so the target may have it.
     Setting,
-    /// The outside system gets the current value back.
+    /// The target is being rolled back to the current value.
     Undoing,
-    /// Readers have the new value, and the old one goes on.
+    /// The new value is published, and the old one is in its grace period.
     Grace,
-    /// The old user may be shut out.
+    /// The old credential is being revoked.
     Ending,
 }
 
-/// A rotation under way.
+/// A rotation in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
     /// Number of its first record.
     pub id: u64,
-    /// Of which secret.
+    /// The secret being rotated.
     pub secret: SecretId,
-    /// What it began with; the new value is there as long as it is needed.
+    /// Its initial parameters. They hold the new value only while it is needed.
     pub beginning: RunStart,
     /// When it began.
     pub begun: Stamp,
-    /// Where it stands …
+    /// The current phase.
     pub phase: Phase,
-    /// … since when.
+    /// When it entered the phase.
     pub since: Stamp,
-    /// Counts its records: whoever decides on an older one is refused.
+    /// Incremented by each record, so that a step based on stale state is rejected.
     pub turn: u32,
-    /// The version that it made; 0 until then.
+    /// The version that it published; 0 until then.
     pub version: u64,
-    /// It ends when the outside system has the current value back.
+    /// Whether it was aborted. It is removed once the target is rolled back.
     pub is_given_up: bool,
-    /// Failures in a row, …
+    /// The number of consecutive failures.
     pub failures: u32,
-    /// … what the last one was, …
+    /// The message of the last failure.
     pub last_failure: String,
-    /// … and when it was.
+    /// The time of the last failure.
     pub failed: Stamp,
-    /// Nothing is tried before, but see [`tried_from`](Run::tried_from).
+    /// The earliest time of the next attempt, which `Run::retry_at` may shorten.
     pub next_try: Stamp,
 }
 
-/// What happens to a rotation after its first record. That readers get the new value is recorded as a version of the secret.
+/// A step of a rotation after its first record. Publishing the new value is recorded as a version of the secret instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunStep {
-    /// Another value was drawn, and the outside system may know it from here on.
+    /// A new value was generated, and the target may have it from now on.
     Drawn {
-        /// Whose it is there.
+        /// The account in the target.
         account: Account,
-        /// Without its bytes in a journal leaf.
+        /// The new value. Journal leaves omit its bytes.
         candidate: Box<Sealed>,
     },
-    /// What was tried did not work. It is tried again later.
+    /// The attempt failed, and is retried later.
     Failed {
         /// What went wrong.
         why: String,
     },
-    /// The outside system does not take the new value. It gets the current one back, and then another value is drawn.
+    /// The target rejected the new value. It is rolled back, and then another value is generated.
     Refused {
-        /// What it said.
+        /// The error message.
         why: String,
     },
-    /// The current value stays. The outside system gets it back where it may not have it, and then the rotation ends.
+    /// The rotation is aborted and the current value stays. The target is rolled back first if it may have changed.
     GivenUp {
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// The outside system has the current value, and no other.
+    /// The rollback is complete: the target has only the current value.
     Undone,
-    /// Whoever logs in by the old value is shut out from here on.
+    /// Revocation of the old value has started.
     Ending,
-    /// The old value has ended.
+    /// The old value is retired, which completes the rotation.
     Ended,
-    /// Somebody wants it tried again now.
+    /// A user requested an immediate retry.
     Resumed,
-    /// As `GivenUp`, because somebody wants to keep the current value until its schedule comes round again.
+    /// Like `GivenUp`, but requested by a user, to keep the current value until its schedule is next due.
     Cancelled {
-        /// Why.
+        /// The reason.
         why: String,
     },
     /// The target is about to be asked for a key, and may have issued one from here on.
@@ -147,7 +147,7 @@ pub enum RunStep {
         /// The target's name for the key.
         id: String,
     },
-    /// These keys may come from a request whose reply was lost. Nothing proves that, so they are left to a person.
+    /// These keys may come from a request whose response was lost. That cannot be proven, so they are left for manual cleanup.
     KeysLeft {
         /// The target's names for them.
         ids: Vec<String>,
@@ -174,20 +174,20 @@ impl Run {
         }
     }
 
-    /// Whether readers have the new value.
+    /// Whether the new value is published.
     #[must_use]
     pub fn is_published(&self) -> bool {
         matches!(self.phase, Phase::Grace | Phase::Ending)
     }
 
-    /// Whether somebody may know the old value.
+    /// Whether the old value may be compromised.
     #[must_use]
     pub fn is_emergency(&self) -> bool {
         self.beginning.asked.as_ref().is_some_and(|cause| cause.is_emergency)
     }
 
-    /// Nothing is tried before. Halfway through and in an emergency, where each minute hurts, a rotation waits for a minute at most, however often
-    /// it has failed.
+    /// Returns the earliest time of the next attempt. While the target is being changed, and in an emergency, delay is costly, so
+    /// the backoff is capped at one minute.
     #[must_use]
     pub fn retry_at(&self) -> Stamp {
         let is_mid_change = matches!(self.phase, Phase::Setting | Phase::Undoing | Phase::Ending);
@@ -197,13 +197,13 @@ impl Run {
         self.next_try
     }
 
-    /// When the old value ends at the latest.
+    /// The end of the maximum grace period.
     #[must_use]
     pub fn grace_ends(&self) -> Stamp {
         self.since.plus_ms(self.beginning.grace_ms.1)
     }
 
-    /// Whether it can happen where the rotation stands.
+    /// Whether the step is valid in the current state.
     #[must_use]
     pub fn allows(&self, step: &RunStep) -> bool {
         let has_account = self.beginning.account.is_some();
@@ -223,14 +223,14 @@ impl Run {
         }
     }
 
-    /// Whether the new value can go to readers where the rotation stands.
+    /// Whether the new value can be published in the current phase.
     #[must_use]
     pub fn can_publish(&self) -> bool {
         let has_account = self.beginning.account.is_some();
         self.phase == if has_account { Phase::Setting } else { Phase::Waiting }
     }
 
-    /// Folds a step; whether the rotation is still there after it.
+    /// Applies a step. Returns `false` if the rotation is over.
     pub(crate) fn apply(&mut self, step: &RunStep, now: Stamp) -> bool {
         self.turn += 1;
         match step {
@@ -272,7 +272,7 @@ impl Run {
         true
     }
 
-    /// Readers have the new value.
+    /// Records that the new value was published as `version`.
     pub(crate) fn publish(&mut self, version: u64, now: Stamp) {
         self.turn += 1;
         self.version = version;
@@ -281,7 +281,7 @@ impl Run {
         self.enter(Phase::Grace, now);
     }
 
-    /// Somebody cannot wait for it.
+    /// Retries at once for a manual request. An emergency also drops the grace period.
     pub(crate) fn expedite(&mut self, cause: RotationCause, now: Stamp) {
         self.turn += 1;
         self.next_try = now;
@@ -301,7 +301,7 @@ impl Run {
         why.clone_into(&mut self.last_failure);
     }
 
-    /// Where nobody can say which value the outside system has, readers may have the wrong one: that does not wait for long.
+    /// The backoff starts shorter while the target's value is unknown, because readers may have the wrong one.
     fn backoff_ms(&self) -> u64 {
         let is_in_doubt = matches!(self.phase, Phase::Setting | Phase::Undoing);
         let first = if is_in_doubt { limits::IN_DOUBT_WAIT_MS_MIN } else { limits::FAILURE_WAIT_MS_MIN };

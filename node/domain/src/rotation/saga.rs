@@ -1,24 +1,24 @@
-//! What comes next in a rotation: a pure function of the state and of what was seen outside.
+//! Chooses the next action of a rotation, as a pure function of the state and of what was observed in the target.
 //!
-//! Two leaders may believe for a moment that they lead, and an outside system may do late what it was asked. So there is one rule: until
-//! all that was sent before has arrived or is lost, nothing is set outside but the new value, which is the same for whoever sets it.
+//! Two nodes may briefly both act as leader, and a target may execute a request late. So while earlier requests may be in flight,
+//! only the new value is set in the target, because it is the same for every leader.
 
 use super::issued_keys::{self, KeyAction, KeyFacts, ObservedKeys};
 use super::run::{Account, Phase, Run, RunStep};
 use crate::ids::Stamp;
 
-/// What the state and the journal say of a secret while it changes.
+/// What the state and the journal contain about a secret being rotated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SecretFacts {
     /// The version that readers get.
     pub newest: u64,
     /// It was deleted: readers get nothing, and no new value can follow it.
     pub is_deleted: bool,
-    /// The user of the outside system that its value names; `None` where it has no value any more.
+    /// The target's user that the current value names; `None` if there is no value any more.
     pub user: Option<String>,
-    /// All who have read the old version have read the new one.
+    /// Every reader of the old version has read the new one.
     pub is_read_by_all: bool,
-    /// Somebody wants the secret changed in an emergency: no old value goes on then.
+    /// An emergency rotation is queued, which cuts any grace period short.
     pub is_urgent: bool,
     /// An external store is to get the new value and does not have it yet, so its readers still use the old one.
     pub is_missing_in_store: bool,
@@ -26,26 +26,26 @@ pub struct SecretFacts {
     pub keys: Option<KeyFacts>,
 }
 
-/// What a leader has seen outside since the last record of a rotation.
+/// What a leader has observed in the target since the rotation's last record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TargetObservations {
-    /// Nothing that an earlier leader, or an earlier try, has sent can arrive any more.
+    /// No request of an earlier leader or attempt is still in flight.
     pub is_quiet: bool,
-    /// Whether the password works that the phase is about, where that was asked since it was last set.
+    /// Whether this phase's password works, if it was tested since it was last set.
     pub works: Option<bool>,
-    /// It was set.
+    /// The password was set.
     pub was_set: bool,
-    /// Users that were shut out.
+    /// Users that were disabled.
     pub disabled_users: Vec<String>,
-    /// The sessions have ended of a user that stays.
+    /// The sessions of a user that stays enabled were terminated.
     pub have_sessions_ended: bool,
-    /// The outside system did not do what it was asked: what it said, and whether it said no.
+    /// A request to the target failed: the message, and whether it was an explicit rejection.
     pub failure: Option<(String, bool)>,
     /// What a target that issues keys has answered.
     pub keys: ObservedKeys,
 }
 
-/// Whose password.
+/// Selects the password to test or set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum WhichPassword {
     /// The new value, which readers do not have yet.
@@ -59,17 +59,17 @@ pub enum WhichPassword {
 pub enum Action {
     /// Nothing, for now.
     Wait,
-    /// Ask the outside system whether this password works.
+    /// Test whether this password works in the target.
     Test(WhichPassword),
-    /// Have it accept this password.
+    /// Set this password in the target.
     Set(WhichPassword),
-    /// Have it accept no password of this user.
+    /// Disable this user's login.
     DisableUser(String),
-    /// Have it end the sessions of this user, who stays: somebody may be in by the old password.
+    /// Terminate the sessions of a user that stays enabled, because they may have been opened with the old password.
     EndSessions(String),
-    /// Draw another value, and record it.
+    /// Generate a new value, and record it.
     Generate,
-    /// Give readers the new value.
+    /// Publish the new value to readers.
     Publish,
     /// Record a step.
     Record(RunStep),
@@ -77,7 +77,7 @@ pub enum Action {
     Key(KeyAction),
 }
 
-/// What comes next at `now`.
+/// Returns the action to take at `now`.
 #[must_use]
 pub fn next_action(run: &Run, facts: &SecretFacts, observed: &TargetObservations, now: Stamp) -> Action {
     if now < run.retry_at() {
@@ -108,7 +108,7 @@ pub fn next_action(run: &Run, facts: &SecretFacts, observed: &TargetObservations
         Phase::Waiting | Phase::Setting if is_superseded => give_up(facts),
         Phase::Waiting | Phase::Setting => Action::Generate,
         Phase::Undoing => roll_back(run, account, facts, observed, now),
-        // With one user a value that somebody brought back has to reach the outside system at once.
+        // With a single user, a value that was restored meanwhile must reach the target at once.
         Phase::Grace if is_grace_over(run, facts, now) || (is_superseded && account.other.is_empty()) => {
             Action::Record(RunStep::Ending)
         }
@@ -119,7 +119,8 @@ pub fn next_action(run: &Run, facts: &SecretFacts, observed: &TargetObservations
 
 pub(super) fn is_grace_over(run: &Run, facts: &SecretFacts, now: Stamp) -> bool {
     let is_due = now >= run.since.plus_ms(run.beginning.grace_ms.0);
-    // A store extends even the longest grace period, but gives none to a rotation that has none.
+    // While an external store lacks the new value, the grace period extends beyond its maximum, unless the rotation has no grace
+    // period at all.
     let is_extended = facts.is_missing_in_store && run.beginning.grace_ms.1 > 0;
     facts.is_urgent || (!is_extended && (now >= run.grace_ends() || (is_due && facts.is_read_by_all)))
 }
@@ -129,7 +130,7 @@ pub(super) fn give_up(facts: &SecretFacts) -> Action {
     Action::Record(RunStep::GivenUp { why: format!("somebody {verb} v{} meanwhile", facts.newest) })
 }
 
-/// Looks before it sets: an earlier leader may have come so far.
+/// Tests before it sets, because an earlier leader may have set the password already.
 fn set_new(observed: &TargetObservations) -> Action {
     match (&observed.failure, observed.works) {
         (Some((why, true)), _) => Action::Record(RunStep::Refused { why: why.clone() }),
@@ -143,9 +144,10 @@ fn set_new(observed: &TargetObservations) -> Action {
     }
 }
 
-/// The outside system has the current value, and not the one that readers never got.
+/// Rolls the target back to the current value, replacing the unpublished one.
 ///
-/// Somebody may have put a value of the user whose turn it is. Programs have that of the other one still, which goes on for the minimum of the grace.
+/// A value for the incoming user may have been written manually. Applications still use the other user then, so it stays enabled
+/// for the minimum grace period.
 fn roll_back(run: &Run, account: &Account, facts: &SecretFacts, observed: &TargetObservations, now: Stamp) -> Action {
     let disables_other = !account.other.is_empty() && facts.user.as_ref() == Some(&account.user);
     let is_in_grace = !facts.is_urgent && now < run.since.plus_ms(run.beginning.grace_ms.0);
@@ -157,7 +159,7 @@ fn roll_back(run: &Run, account: &Account, facts: &SecretFacts, observed: &Targe
     }
 }
 
-/// The outside system has the current value, and no other. In an emergency nobody stays who came by another one.
+/// Leaves only the current value valid in the target. An emergency with a single user also terminates its sessions.
 fn revoke_old(run: &Run, account: &Account, facts: &SecretFacts, observed: &TargetObservations) -> Action {
     let must_end_sessions = run.is_emergency() && account.other.is_empty() && !observed.have_sessions_ended;
     reconcile([&account.other, &account.user], facts, observed).unwrap_or_else(|| {
@@ -165,7 +167,7 @@ fn revoke_old(run: &Run, account: &Account, facts: &SecretFacts, observed: &Targ
     })
 }
 
-/// What it still takes until the value works that readers get, and none of these users but its own logs in.
+/// Returns the next action needed to make the current value work and to disable those `users` that it does not name.
 fn reconcile<const N: usize>(users: [&String; N], facts: &SecretFacts, observed: &TargetObservations) -> Option<Action> {
     let restore = facts.user.as_ref().and_then(|_| restore_current(observed));
     restore.or_else(|| {
@@ -175,7 +177,7 @@ fn reconcile<const N: usize>(users: [&String; N], facts: &SecretFacts, observed:
     })
 }
 
-/// What it still takes until the value works that readers get.
+/// Returns the next action needed to make the current value work.
 fn restore_current(observed: &TargetObservations) -> Option<Action> {
     match observed.works {
         None => Some(Action::Test(WhichPassword::Current)),

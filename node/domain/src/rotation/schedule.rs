@@ -1,4 +1,4 @@
-//! Schedules: which secrets change, when and how.
+//! Rotation schedules: which secrets are rotated, when and how.
 
 use crate::folder::Folder;
 use crate::guard::CharacterClasses;
@@ -10,8 +10,8 @@ use crate::secret::SecretType;
 use crate::words::words;
 use serde::{Deserialize, Serialize};
 
-/// What a schedule is about. Of several the most specific counts: a secret, then its longest folder, then its type. For administrators of
-/// databases that clients of Vault have named, only the first does.
+/// What a schedule applies to. The most specific wins: a secret, then its deepest folder, then its type. Database administrators
+/// configured through the Vault API use only a schedule for their own secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Target {
     /// One secret.
@@ -37,7 +37,7 @@ impl Target {
         Ok(Target::Folder(name))
     }
 
-    /// The start of every path that it can be about.
+    /// The common prefix of all paths that it can apply to.
     #[must_use]
     pub fn prefix(&self) -> &str {
         match self {
@@ -58,20 +58,20 @@ impl std::fmt::Display for Target {
     }
 }
 
-/// When a secret is due, counted from its newest version. The node that leads knows calendars and time zones; the domain knows none.
+/// When a secret is due, counted from its newest version. The leader evaluates calendars and time zones; the domain does not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum When {
-    /// Only when somebody asks.
+    /// Only on request.
     Never,
-    /// After so many milliseconds.
+    /// After this many milliseconds.
     Every(u64),
     /// A month later, at the same hour.
     Monthly,
-    /// At the next time that fits the expression.
+    /// At the next time that matches the expression.
     Cron(String),
-    /// So many days before the version ends, or before its type wants a new one.
+    /// This many days before the version expires, or is due because of its type.
     BeforeExpiry(u32),
-    /// So many milliseconds after it was read for the first time.
+    /// This many milliseconds after its first read.
     AfterRead(u64),
 }
 
@@ -80,28 +80,28 @@ pub enum When {
 pub struct Window {
     /// One bit for each day, Monday first. A window over midnight belongs to the day on which it begins.
     pub days: u8,
-    /// Minute of the day at which it begins …
+    /// The start, as a minute of the day.
     pub from: u16,
-    /// … and at which it ends; the same one: a whole day.
+    /// The end, as a minute of the day. Equal to `from` for a whole day.
     pub to: u16,
 }
 
 words! {
     /// What becomes of the old value.
     Strategy, "the strategy of a schedule" {
-        /// It ends at once.
+        /// It is revoked at once.
         Immediate "immediate",
-        /// It goes on until its grace has ended.
+        /// It stays valid during the grace period.
         Graceful "graceful",
-        /// So does the old user of the outside system: two of them take turns.
+        /// Two users of the target alternate, and the old one stays valid during the grace period.
         TwoUsers "two-users",
     }
 }
 
 words! {
-    /// What is drawn.
+    /// The kind of value to generate.
     GeneratorKind, "the kind of value to generate" {
-        /// Characters of several kinds.
+        /// Characters of several classes.
         Password "password",
         /// A prefix and characters of an alphabet.
         Token "token",
@@ -113,7 +113,7 @@ words! {
 }
 
 words! {
-    /// What a token is drawn from.
+    /// The characters of a generated token.
     Alphabet, "an alphabet" {
         /// Letters and digits.
         Letters "letters",
@@ -125,7 +125,7 @@ words! {
 }
 
 impl GeneratorKind {
-    /// What is drawn for secrets of this type where nobody says it.
+    /// Returns the default for secrets of this type.
     #[must_use]
     pub fn for_type(kind: SecretType) -> GeneratorKind {
         match kind {
@@ -136,7 +136,7 @@ impl GeneratorKind {
         }
     }
 
-    /// The refusal of something that only others of these have.
+    /// Builds the error for an option that only the `others` support.
     #[must_use]
     pub fn unsupported_option(self, option: &str, others: &[GeneratorKind]) -> Rejection {
         let others: Vec<&str> = others.iter().map(|kind| kind.word()).collect();
@@ -148,20 +148,20 @@ impl GeneratorKind {
     }
 }
 
-/// How new values are drawn. What is 0 or empty is chosen by whoever draws.
+/// How new values are generated. Zero or empty fields use the generator's defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Generator {
-    /// What; `None`: by the type of the secret.
+    /// The kind of value; `None` derives it from the secret's type.
     pub kind: Option<GeneratorKind>,
-    /// Characters without the prefix.
+    /// The length in characters, without the prefix.
     pub length: u32,
-    /// Kinds of characters, each of them there.
+    /// Character classes, each of which must occur.
     pub classes: CharacterClasses,
     /// What a token starts with.
     pub prefix: String,
-    /// What a token is drawn from.
+    /// The alphabet of a token.
     pub alphabet: Alphabet,
-    /// The secret of the authority that signs certificates.
+    /// The secret that holds the CA that signs certificates.
     pub authority: Option<SecretPath>,
     /// Names in a certificate, or the comment of a key.
     pub names: Vec<String>,
@@ -169,37 +169,37 @@ pub struct Generator {
     pub valid_days: u32,
 }
 
-/// The outside system that has to accept new values.
+/// The rotation target in which a schedule sets new values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetBinding {
-    /// Which one.
+    /// The connection to the target.
     pub connection: ConnectionName,
-    /// Whose password changes there; empty: the value says it.
+    /// The user that gets the new password. If empty, it is taken from the value.
     pub user: String,
-    /// The other of two users; empty: named after the first.
+    /// The second of two alternating users. If empty, it is named after the first.
     pub second_user: String,
 }
 
-/// Which secrets change, when and how.
+/// Which secrets are rotated, when and how.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
-    /// Which.
+    /// The secrets that it applies to.
     pub target: Target,
-    /// When.
+    /// When they are due.
     pub when: When,
-    /// Of `when` and of the window; empty: UTC.
+    /// The time zone of `when` and `window`; empty for UTC.
     pub time_zone: String,
     /// When rotations may begin.
     pub window: Option<Window>,
     /// What becomes of the old value.
     pub strategy: Strategy,
-    /// How long it goes on at least, in milliseconds.
+    /// The minimum grace period, in milliseconds.
     pub grace_ms_min: u64,
-    /// How long it goes on at most, in milliseconds.
+    /// The maximum grace period, in milliseconds.
     pub grace_ms_max: u64,
-    /// Who has to accept new values.
+    /// The external system in which new values are set.
     pub outside: Option<TargetBinding>,
-    /// How they are drawn.
+    /// How new values are generated.
     pub generator: Generator,
     /// Counts changes, from 1.
     pub version: u64,
@@ -215,14 +215,14 @@ impl Schedule {
         matches!(self.target, Target::Secret(_))
     }
 
-    /// What is drawn, where that is the same for all of its secrets.
+    /// The kind of value generated, if it is the same for all of its secrets.
     #[must_use]
     pub fn generator_kind(&self) -> Option<GeneratorKind> {
         let type_default = if let Target::Kind(kind) = self.target { Some(GeneratorKind::for_type(kind)) } else { None };
         self.generator.kind.or(type_default)
     }
 
-    /// `known` is the type of the one secret that it is about.
+    /// Validates the schedule. `secret_type` is the type of its secret, if it names a single one.
     pub(crate) fn check(&self, secret_type: Option<SecretType>) -> Result<(), Rejection> {
         self.check_times()?;
         self.generator.check()?;
@@ -318,7 +318,7 @@ impl Default for Generator {
 }
 
 impl Generator {
-    /// Refuses what would have no effect.
+    /// Rejects options that have no effect for `kind`.
     fn check_options(&self, kind: GeneratorKind) -> Result<(), Rejection> {
         use GeneratorKind::{Password, SshKey, Tls, Token};
         let options: [(bool, &str, &[GeneratorKind]); 7] = [

@@ -1,4 +1,4 @@
-//! What all records so far amount to, as far as secrets change by themselves.
+//! The replicated rotation state, and how events are folded into it.
 
 use super::connection::Connection;
 use super::emergency::Emergency;
@@ -15,20 +15,20 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Kinds of rows in the digest: 128 to 135 are of rotation.
+/// Row tags in the state digest. Rotation owns 128 to 135.
 mod row {
     pub(super) const ROTATION: u8 = 128;
 }
 
-/// The part of the state that is about rotation. A persistent structure: a clone costs nothing.
+/// The rotation part of the state. It is a persistent data structure, so cloning is cheap.
 #[derive(Clone, Debug, Default)]
 pub struct RotationState {
     environments: OrdMap<EnvironmentName, EnvironmentRotations>,
-    /// What is asked of an environment that has none.
+    /// Returned for environments without rotation state.
     empty: Arc<EnvironmentRotations>,
 }
 
-/// One piece of it in a snapshot.
+/// One snapshot row of the rotation state. `Wish` is a queued rotation request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum RotationRow {
@@ -38,12 +38,12 @@ pub enum RotationRow {
     Run(EnvironmentName, Arc<Run>),
     /// Which version was read for the first time, and when.
     Read(EnvironmentName, SecretId, u64, Stamp),
-    /// How many others have to approve an emergency. Invariant: not 0.
+    /// The approvals that an emergency rotation needs. Invariant: not 0.
     Approvals(EnvironmentName, u32),
     Emergency(EnvironmentName, Arc<Emergency>),
-    /// Which version somebody has kept by cancelling a rotation, and when.
+    /// The version that was kept by cancelling a rotation, and when.
     Kept(EnvironmentName, SecretId, u64, Stamp),
-    /// Which version was generated, and how the next one is.
+    /// The generated version, and how to generate the next.
     Generated(EnvironmentName, SecretId, u64, Arc<Schedule>),
     /// Which versions were replaced in a rotation target.
     InTarget(EnvironmentName, SecretId, Range<u64>),
@@ -58,18 +58,18 @@ impl RotationState {
         self.environments.get(environment).unwrap_or(&self.empty)
     }
 
-    /// Environments in which there are any, or were.
+    /// All environments that have or had rotation state.
     pub fn environments(&self) -> impl Iterator<Item = (&EnvironmentName, &EnvironmentRotations)> {
         self.environments.iter()
     }
 
-    /// Whether there is nothing at all: an older build can read such a state.
+    /// Whether there are no rows, so that an older build can read the state.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rows().next().is_none()
     }
 
-    /// Whether a new value that waits is sealed by this version of its environment's key.
+    /// Whether an unpublished value is encrypted with this version of its environment's key.
     #[must_use]
     pub fn needs_key(&self, environment: &EnvironmentName, version: u32) -> bool {
         let mut candidates = self.environment(environment).unfinished().filter_map(|run| run.beginning.candidate.as_ref());
@@ -199,7 +199,7 @@ impl RotationState {
         Ok(())
     }
 
-    /// Readers have the new value: a version says so that this rotation made.
+    /// Records that a rotation published its new value as `version`.
     pub(crate) fn publish(
         &mut self,
         environment: &EnvironmentName,
@@ -227,7 +227,7 @@ impl RotationState {
         Ok(())
     }
 
-    /// A new version has a generated value of the secret `source`.
+    /// Copies the generator of `source` to a new version that holds its generated value.
     pub(crate) fn inherit_generator(
         &mut self,
         (source_environment, source): (&EnvironmentName, SecretId),
@@ -240,7 +240,8 @@ impl RotationState {
         self.upsert(environment, digest, RotationRow::Generated(environment.clone(), secret, version, schedule));
     }
 
-    /// A copy of a cluster must not change the systems of the real one, and after a restore nobody knows which values those have.
+    /// Pauses all connections: a copy of a cluster must not change the original's targets, and their values are unknown after a
+    /// restore.
     pub(crate) fn pause_connections(&mut self, digest: &mut Digest) {
         let connections = self
             .environments
@@ -270,7 +271,7 @@ impl RotationState {
         Ok(())
     }
 
-    /// A rotation that waits is tried at once. Where there is none, or it brings readers no new value any more, another one is wanted.
+    /// Expedites the secret's run, or queues a rotation if no run can still publish a value.
     fn request(
         &mut self,
         environment: &EnvironmentName,
@@ -279,7 +280,7 @@ impl RotationState {
         ctx: &RecordContext<'_>,
         digest: &mut Digest,
     ) {
-        // Below that level a wish joins a rotation that is given up, too, and ends with it.
+        // Below `ROTATION_CANCEL_LEVEL`, a request also joins an aborted rotation, and is dropped with it.
         let is_active = |run: &&Arc<Run>| !run.is_published() && (!run.is_given_up || ctx.level < ROTATION_CANCEL_LEVEL);
         let existing = self.environment(environment).runs.get(&secret).filter(is_active);
         let row = match existing {
@@ -332,14 +333,13 @@ impl RotationState {
         self.upsert(environment, digest, RotationRow::InTarget(environment.clone(), secret, versions));
     }
 
-    /// Nobody keeps the current value any more.
     fn clear_cancellation(&mut self, environment: &EnvironmentName, secret: SecretId, digest: &mut Digest) {
         if let Some((version, at)) = self.environment_mut(environment).cancelled.remove(&secret) {
             digest.subtract(row::ROTATION, &RotationRow::Kept(environment.clone(), secret, version, at));
         }
     }
 
-    /// Changes a run, which goes where `change` says that it does not stay.
+    /// Applies `change` to a run, and removes the run if it returns `false`.
     fn change_run(
         &mut self,
         environment: &EnvironmentName,
@@ -366,7 +366,7 @@ impl RotationState {
         self.environments.entry(environment.clone()).or_default()
     }
 
-    /// Puts a row in, and takes out the one that stood in its place.
+    /// Inserts or replaces a row, and updates the digest.
     fn upsert(&mut self, environment: &EnvironmentName, digest: &mut Digest, row: RotationRow) {
         digest.add(row::ROTATION, &row);
         if let Some(old) = self.insert(environment, row) {
@@ -374,7 +374,7 @@ impl RotationState {
         }
     }
 
-    /// The row that stood in its place.
+    /// Inserts a row without updating the digest. Returns the replaced row, except for `Approvals`.
     fn insert(&mut self, environment: &EnvironmentName, row: RotationRow) -> Option<RotationRow> {
         let rotations = self.environment_mut(environment);
         let name = || environment.clone();
@@ -438,7 +438,7 @@ impl RotationState {
         }
     }
 
-    /// All pieces, lazily.
+    /// Iterates over all snapshot rows.
     pub(crate) fn rows(&self) -> impl Iterator<Item = RotationRow> + '_ {
         self.environments.iter().flat_map(|(name, rotations)| {
             let connections = rotations.connections.values().map(|row| RotationRow::Connection(name.clone(), row.clone()));
@@ -471,7 +471,7 @@ impl RotationState {
         })
     }
 
-    /// Takes in one piece of a snapshot.
+    /// Loads one row of a snapshot.
     pub(crate) fn load_row(&mut self, row: RotationRow) {
         let environment = match &row {
             RotationRow::Connection(name, _)
@@ -489,7 +489,7 @@ impl RotationState {
         self.insert(&environment, row);
     }
 
-    /// Adds all rows to a digest that is computed anew.
+    /// Adds all rows to a digest that is being recomputed.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
         self.rows().for_each(|row| digest.add(row::ROTATION, &row));
     }

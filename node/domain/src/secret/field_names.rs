@@ -3,14 +3,14 @@
 /// Endings of names of fields that hold a credential, without separators and in lower case.
 const SECRET_ENDINGS: [&str; 9] =
     ["password", "passwd", "passphrase", "pwd", "secret", "token", "apikey", "secretkey", "secretaccesskey"];
-/// Last words that mean the same, but also end other words, such as `bypass`.
+/// Also indicate a credential, but only as a whole last word, because they are suffixes of other words such as `bypass`.
 const SECRET_WORDS: [&str; 2] = ["pass", "pw"];
 const USER_ENDINGS: [&str; 2] = ["user", "username"];
 /// Endings of names of fields that say where to log in.
 const ADDRESS_ENDINGS: [&str; 11] =
     ["host", "hostname", "server", "address", "port", "database", "dbname", "db", "schema", "engine", "sslmode"];
 
-/// Last words of names that hold a credential which a rotation would not pick by itself.
+/// Last words that indicate a credential, but not one that a rotation selects automatically.
 const CREDENTIAL_WORDS: &str = "bindpass credential credentials passwords pin secrets tokens";
 const KEY_WORDS: &str = "basic bearer hook key keys salt seed webhook";
 /// Last words of names that hold something public.
@@ -23,11 +23,11 @@ const SETTING_WORDS: &str = "account addr address algorithm arn at audience buck
 /// What the name of a field or the path of a secret suggests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NameKind {
-    /// The field that a rotation replaces whatever others there are.
+    /// The field that a rotation replaces in preference to all others.
     Password,
     /// Another credential.
     Credential,
-    /// A credential if the value looks like one, which that of `partition_key` does not.
+    /// A credential only if the value looks like one; the value of `partition_key` does not.
     Key,
     /// Only the value can tell.
     Unknown,
@@ -35,7 +35,7 @@ pub enum NameKind {
     Setting,
 }
 
-/// Judges a name mostly by its last word.
+/// Classifies a name, mostly by its last word.
 #[must_use]
 pub fn classify(name: &str) -> NameKind {
     let trimmed = name.trim_end_matches(|character: char| !character.is_ascii_alphabetic());
@@ -73,7 +73,8 @@ pub fn is_user(name: &str) -> bool {
     ends_with(name, &USER_ENDINGS)
 }
 
-/// Such a field may equal a weak password, like `postgres`, without being a copy of it.
+/// Whether the field holds a user name or an address. Its value may equal a weak password, like `postgres`, without being a copy
+/// of it.
 #[must_use]
 pub fn is_user_or_address(name: &str) -> bool {
     is_user(name) || ends_with(name, &ADDRESS_ENDINGS)

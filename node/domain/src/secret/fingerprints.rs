@@ -39,9 +39,9 @@ pub enum ValueKind {
 pub struct CredentialDetails {
     /// What it looks like.
     pub kind: ValueKind,
-    /// Of all its bytes.
+    /// The fingerprint of the entire value.
     pub whole: Fingerprint,
-    /// Invariant: distinct, and not empty. A value without recognizable credentials is its own.
+    /// Invariant: distinct, and not empty. A value without recognizable credentials is treated as one credential.
     pub credentials: Box<[Fingerprint]>,
     /// How many of the first `credentials` are the primary ones, such as a password beside a string that only looks random.
     pub primary: u8,
@@ -58,7 +58,7 @@ pub struct Origin {
     pub source: (SecretId, u64),
     /// When each primary credential was first stored.
     pub created: Vec<Stamp>,
-    /// Since when readers of this secret have been getting it without interruption.
+    /// Since when this secret has held the credential without interruption.
     pub in_use_since: Stamp,
     /// Whether Holdfast can generate a successor.
     pub generated: GeneratedFor,
@@ -67,11 +67,12 @@ pub struct Origin {
 /// For which secret Holdfast generated a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GeneratedFor {
-    /// It did not.
+    /// The value was not generated.
     No,
-    /// For this one.
+    /// For this secret.
     Here,
-    /// For another one. The copy may be meant to stay equal, so it is rotated only when it is named.
+    /// For another secret. The copy may be meant to stay equal to its source, so it is rotated only on a request that explicitly
+    /// names it.
     Elsewhere,
 }
 
@@ -115,7 +116,7 @@ impl Fingerprints {
         self.details().and_then(|details| all.get(..usize::from(details.primary))).unwrap_or(all)
     }
 
-    /// The same with another origin. An unparsed value cannot have one.
+    /// Replaces the origin. An unparsed value cannot have one.
     #[must_use]
     pub fn with_origin(self, origin: Option<Origin>) -> Fingerprints {
         if self.origin() == origin.as_ref() {

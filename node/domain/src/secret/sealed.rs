@@ -1,4 +1,4 @@
-//! A sealed value as the domain sees it: bytes it cannot open, and a reference that binds a version to exactly these bytes.
+//! An encrypted value as the domain sees it: opaque bytes, and a reference that binds a version to exactly these bytes.
 
 use super::SecretType;
 pub use super::fingerprints::Fingerprints;
@@ -6,12 +6,12 @@ use crate::ids::{Revision, RuleName};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The sealed bytes of one value. They travel in the log and rest in the environment's store, not in the journal.
+/// The encrypted bytes of one value. They are replicated in the log and stored in the environment's store, not in the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payload {
     /// The data key, wrapped by the environment's key.
     pub wrapped_key: Bytes,
-    /// The value, sealed by the data key.
+    /// The value, encrypted with the data key.
     pub ciphertext: Bytes,
 }
 
@@ -22,7 +22,7 @@ pub struct SealRef {
     pub key_version: u32,
     /// Random id to which the ciphertext and the wrapped key are bound.
     pub value_id: [u8; 16],
-    /// BLAKE3 over key version, value id, wrapped key and ciphertext: no other bytes fit this version.
+    /// BLAKE3 over key version, value id, wrapped key and ciphertext, which binds the version to these bytes.
     pub digest: [u8; 32],
     /// Size of the plaintext in bytes.
     pub size_bytes: u32,
@@ -30,36 +30,36 @@ pub struct SealRef {
     pub structured: bool,
 }
 
-/// A sealed value on its way into the state.
+/// An encrypted value in a command or event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
-    /// What is kept.
+    /// The reference that the state stores.
     pub seal: SealRef,
     /// The bytes; absent in a journal leaf.
     pub payload: Option<Payload>,
-    /// What finds the same value or credential in other versions.
+    /// Fingerprints that detect the same value or credential in other versions.
     pub reuse: Fingerprints,
-    /// What the node that had the plaintext found; only on the way to the leader.
+    /// The value rule check by the node that had the plaintext. Present only on the way to the leader.
     pub checked: Option<Box<RuleCheck>>,
 }
 
-/// A value held against the rules for values, by the node that took it.
+/// The result of checking a value against the value rules, on the node that received it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuleCheck {
-    /// The record that changed a rule last, as that node knew it.
+    /// The revision of the last rule change known to that node.
     pub rules: Revision,
     /// The type that the secret has with this version.
     pub kind: SecretType,
-    /// The first rule that the value breaks, and what it wants.
+    /// The first rule that the value violates, and its requirement.
     pub broken: Option<(RuleName, String)>,
 }
 
-/// A value that stands already, held against the rules for where it is about to stand or what it is about to be.
+/// The result of checking a stored value against the rules for its new path or type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredValueCheck {
     /// The id that the value was sealed under: it must still be the newest.
     pub value_id: [u8; 16],
-    /// What was found.
+    /// The result.
     pub checked: RuleCheck,
 }
 
@@ -84,7 +84,7 @@ impl Sealed {
         }
     }
 
-    /// Whether the payload is there and is the one that the reference names.
+    /// Whether the payload is present and matches the reference's digest.
     #[must_use]
     pub fn is_intact(&self) -> bool {
         self.payload
@@ -92,7 +92,7 @@ impl Sealed {
             .is_some_and(|payload| payload.digest(self.seal.key_version, &self.seal.value_id) == self.seal.digest)
     }
 
-    /// Bytes of the payload.
+    /// The size of the payload in bytes.
     #[must_use]
     pub fn payload_bytes(&self) -> usize {
         self.payload.as_ref().map_or(0, |payload| payload.wrapped_key.len() + payload.ciphertext.len())

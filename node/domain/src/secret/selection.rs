@@ -1,22 +1,22 @@
-//! Which versions of a secret a request means.
+//! Version selectors and write preconditions.
 
 use serde::{Deserialize, Serialize};
 
-/// What must be true of a path for a write to count.
+/// The precondition of a conditional write (check-and-set).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Expectation {
-    /// It holds no live secret.
+    /// The path has no live secret.
     Absent,
-    /// Its newest version is this.
+    /// The newest version has this number.
     Version(u64),
 }
 
-/// Which versions.
+/// The versions that a request applies to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Selection {
     /// The newest.
     Newest,
-    /// These.
+    /// The versions with these numbers.
     These(Vec<u64>),
     /// All of them.
     All,

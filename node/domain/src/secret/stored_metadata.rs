@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Deref;
 
-/// An [`About`] that takes one word while it is the default. It is read, printed and encoded as an `About`.
+/// A [`SecretMetadata`] that takes one word while it is the default. It is read, printed and encoded like the inner type.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct StoredMetadata(
     /// Invariant: never the default.
@@ -24,7 +24,6 @@ static DEFAULT: SecretMetadata = SecretMetadata {
 };
 
 impl StoredMetadata {
-    /// Folds a change in.
     pub(crate) fn apply(&mut self, change: &MetadataPatch) {
         if !change.is_empty() {
             let mut metadata = self.0.take().map_or_else(SecretMetadata::default, |metadata| *metadata);

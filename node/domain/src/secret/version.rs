@@ -12,33 +12,33 @@ pub struct Version {
     pub number: u64,
     /// Live, deleted or destroyed.
     pub state: VersionState,
-    /// When it was made.
+    /// When it was created.
     pub created: Stamp,
-    /// Who made it.
+    /// Who created it.
     pub created_by: PrincipalName,
-    /// When it ends, or when its type wants it rotated: `Secret::end_of` and `Secret::due_of` tell which.
+    /// When it expires, or when its type makes it due for rotation. `Secret::expires_at` and `Secret::due_at` tell these apart.
     pub expires: OptionalStamp,
-    /// Which bytes it is.
+    /// The reference to its encrypted value.
     pub seal: SealRef,
-    /// What finds the same value or credential in other versions.
+    /// Fingerprints that detect the same value or credential in other versions.
     pub reuse: Fingerprints,
-    /// The record that made it.
+    /// The record that created it.
     pub index: Revision,
 }
 
 /// Whether a version can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VersionState {
-    /// It can.
+    /// Readable.
     Live,
-    /// Hidden; can be brought back.
+    /// Soft-deleted; can be undeleted.
     Deleted,
     /// Its bytes and key are gone.
     Destroyed,
 }
 
 impl VersionState {
-    /// The word people read.
+    /// The state's user-facing name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -75,7 +75,7 @@ impl From<OptionalStamp> for Option<Stamp> {
 }
 
 impl Version {
-    /// The credentials in it. Without fingerprints, its random id stands for them.
+    /// The fingerprints of its credentials. A version without fingerprints uses its random value id instead.
     #[must_use]
     pub fn credentials(&self) -> &[Fingerprint] {
         if self.reuse == Fingerprints::None { std::slice::from_ref(&self.seal.value_id) } else { self.reuse.credentials() }
@@ -93,7 +93,7 @@ impl Version {
         self.reuse.origin().and_then(|origin| origin.created.iter().copied().min()).unwrap_or(self.created)
     }
 
-    /// What automatic rotations count from. If they counted from the age of the value, they would undo a rollback at once.
+    /// The start of the automatic rotation interval. Using the age of the value instead would undo a rollback at once.
     #[must_use]
     pub fn in_use_since(&self) -> Stamp {
         self.reuse.origin().map_or(self.created, |origin| origin.in_use_since)

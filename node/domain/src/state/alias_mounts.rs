@@ -22,7 +22,7 @@ pub struct AliasMount {
 }
 
 impl AliasMount {
-    /// The text by which aliases name it.
+    /// The accessor by which aliases refer to it.
     #[must_use]
     pub fn accessor(&self) -> String {
         accessor(&self.kind, &format!("auth/{}/", self.path))

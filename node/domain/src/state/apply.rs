@@ -1,4 +1,5 @@
-//! Folding: what each event changes. Nothing here may refuse; an event that does not fit is a bug, and the node stops.
+//! Applies (folds) events to the state. Nothing here may reject a request: an event that cannot be applied is a bug, and stops
+//! the node.
 
 use super::{EnvironmentMetadata, PathTombstone, Receipt, State};
 use crate::areas::AreaEvent;
@@ -20,13 +21,13 @@ use crate::secret::{Secret, StoredMetadata, Version, VersionState};
 use crate::token::Token;
 use std::sync::Arc;
 
-/// A record that does not fit the state: replicas have diverged, or the code has a bug. Never a user's doing.
+/// A record cannot be applied, because replicas have diverged or the code has a bug. Users cannot cause this.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("record {} does not fit the state: {what}", .at.0)]
 pub struct ApplyError {
     /// The record.
     pub at: Revision,
-    /// Which of its claims is not so.
+    /// The precondition that failed.
     pub what: &'static str,
 }
 
@@ -44,10 +45,10 @@ pub(super) mod row {
 }
 
 impl State {
-    /// Folds a batch whose ground is this state; returns `false`, and changes nothing, when its ground has moved.
+    /// Applies a batch. Returns `false`, and changes nothing, if it is based on another revision.
     ///
     /// # Errors
-    /// When a record does not fit: the caller must stop the node.
+    /// If a record cannot be applied. The caller must stop the node.
     pub fn apply_batch(&mut self, batch: &Batch) -> Result<bool, ApplyError> {
         if batch.based_on != self.revision {
             return Ok(false);
@@ -56,10 +57,10 @@ impl State {
         Ok(true)
     }
 
-    /// Folds one decision: each of its events is the next record.
+    /// Applies one decision. Each of its events becomes the next record.
     ///
     /// # Errors
-    /// When a record does not fit: the caller must stop the node.
+    /// If a record cannot be applied. The caller must stop the node.
     pub fn apply(&mut self, decision: &Decision) -> Result<(), ApplyError> {
         for (offset, event) in decision.events.iter().enumerate() {
             let stamp = Stamp(decision.stamp.0 + offset as u64);
@@ -315,7 +316,7 @@ impl State {
                 summand: RowHash::default(),
             };
             secret.about.apply(metadata);
-            // Its summand is not kept: many secrets never change, and one version is quickly hashed again.
+            // Its digest contribution is not cached: many secrets never change, and one version is cheap to hash again.
             self.digest.add(row::SECRET, &(environment, &secret));
             self.keys.uses.update(environment, &Vec::new(), &tally(&secret));
             self.reuse.add(environment, &secret);
@@ -384,7 +385,7 @@ impl State {
 
     fn fold_moved(&mut self, event: &Event, stamp: Stamp) -> Result<(), &'static str> {
         let (environment, from, to) = match event {
-            // Before paths remembered anything.
+            // The legacy event, which leaves no tombstone.
             Event::SecretMoved { environment, from, to, .. } => {
                 return self.fold_move(environment, from, to, stamp).map(drop);
             }
@@ -401,7 +402,7 @@ impl State {
         Ok(())
     }
 
-    /// Changes what does not change with every write of an environment.
+    /// Updates the metadata of an environment, and the digest.
     pub(crate) fn update_environment(
         &mut self,
         environment: &EnvironmentName,
@@ -426,7 +427,7 @@ impl State {
         self.digest.subtract_cached(row::SECRET, &(environment, old), &old.summand);
         self.mount_index.note_change(environment, path);
         let mut secret = old.clone();
-        // A replay continues after a record that fits only in part, and keeps that part.
+        // A replay continues after a record that applies only in part, and keeps that part.
         let outcome = change(&mut secret);
         secret.summand = self.digest.add_cached(row::SECRET, &(environment, &secret));
         self.keys.uses.update(environment, &tally(old), &tally(&secret));
@@ -437,11 +438,11 @@ impl State {
         outcome
     }
 
-    /// The versions that an event made, changed or looked at, with the expiry of new ones: what a receipt answers a second asking
-    /// with. `self` is the state after the event.
+    /// The versions that an event created, changed or checked, with the expiry of new ones. A receipt returns them when the
+    /// request is retried. `self` is the state after the event.
     fn receipt_versions(&self, event: &Event) -> Vec<(u64, Option<Stamp>)> {
         match event {
-            // The record of a promotion says it once more, in the order of its items and with those that were the same already.
+            // `PromotionApplied` lists these again, in item order and including unchanged items.
             Event::SecretVersionAdded { cause: Cause::Promotion { .. }, .. } => Vec::new(),
             Event::Guard(GuardEvent::PromotionApplied { versions, .. }) => {
                 versions.iter().map(|version| (*version, None)).collect()
@@ -462,7 +463,7 @@ impl State {
             Event::Keys(KeysEvent::EnvironmentKeyAdded { version, .. } | KeysEvent::SystemKeyAdded { version, .. }) => {
                 vec![(u64::from(*version), None)]
             }
-            // The check of a transaction, which no other item of it changes.
+            // A transaction's check of a secret that none of its other items changes.
             Event::Observed { operation: Operation::SecretTransact, environment: Some(environment), subject } => {
                 vec![(self.newest(environment, subject), None)]
             }
@@ -470,13 +471,13 @@ impl State {
         }
     }
 
-    /// Number of the newest version of what stands there, 0 where nothing does.
+    /// The newest version number at a path, or 0 if there is no secret.
     fn newest(&self, environment: &EnvironmentName, path: &str) -> u64 {
         let secret = self.environments.get(environment).and_then(|env| env.secrets.get(path));
         secret.map_or(0, |secret| secret.newest)
     }
 
-    /// The digest computed from all rows: what the carried one must equal.
+    /// Recomputes the digest from all rows. The incrementally maintained one must equal it.
     #[must_use]
     pub fn recomputed_digest(&self) -> Digest {
         let mut digest = Digest::default();

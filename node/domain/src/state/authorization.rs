@@ -1,4 +1,4 @@
-//! Who may do what: the rules of a token, asked on the state.
+//! Authorization: evaluates a token's policies against the state.
 
 use super::acl::{Extent, Target};
 use super::{ListFilter, Permit, State};
@@ -13,10 +13,10 @@ use std::sync::Arc;
 const NATIVE_ONLY: &str = "a Vault policy cannot manage native policies, logins that have them, or another namespace";
 
 impl State {
-    /// Asks the token's rules whether it may use `capability` on `subject`.
+    /// Checks that the token may use `capability` on `subject`.
     ///
     /// # Errors
-    /// When no rule allows it or one denies it; the refusal says which.
+    /// If no rule allows it or one denies it; the error says which.
     pub fn authorize<T: AsRef<str>>(
         &self,
         access: &AccessContext<'_>,
@@ -28,11 +28,11 @@ impl State {
         self.permit(&verdict, access, capability, environment, subject)
     }
 
-    /// Asks the token's rules whether it may list anything at all under `prefix`; what is there makes no difference.
-    /// What it is shown is another question: [`State::sight`].
+    /// Checks that the token may list something under `prefix`, regardless of what exists there. [`State::list_filter`] decides
+    /// which paths it sees.
     ///
     /// # Errors
-    /// When no rule could allow anything there or one denies all of it; the refusal says which.
+    /// If no rule could allow anything there or one denies all of it; the error says which.
     pub fn authorize_listing(
         &self,
         access: &AccessContext<'_>,
@@ -42,10 +42,10 @@ impl State {
         self.authorize_under(access, Capability::List, environment, prefix)
     }
 
-    /// Asks the token's rules whether it may use `capability` on anything at all under `prefix`, whatever stands there.
+    /// Checks that the token may use `capability` on some path under `prefix`, regardless of what exists there.
     ///
     /// # Errors
-    /// When no rule could allow anything there or one denies all of it; the refusal says which.
+    /// If no rule could allow anything there or one denies all of it; the error says which.
     pub fn authorize_under(
         &self,
         access: &AccessContext<'_>,
@@ -57,10 +57,10 @@ impl State {
         self.permit(&verdict, access, capability, Some(environment), prefix)
     }
 
-    /// Asks the token's rules whether it may use `capability` on everything that stands under `prefix`, or ever will.
+    /// Checks that the token may use `capability` on every present and future path under `prefix`.
     ///
     /// # Errors
-    /// When no rule allows all of it, or one denies any of it at any time; the refusal says which.
+    /// If no rule allows all of it, or one denies any of it at any time; the error says which.
     pub fn authorize_all_under(
         &self,
         access: &AccessContext<'_>,
@@ -77,7 +77,7 @@ impl State {
         self.permit(&verdict, access, capability, Some(environment), prefix.to_owned())
     }
 
-    /// Which rule decides about `capability` on `subject`. Where two rights are needed it is the one that is missing.
+    /// Evaluates `capability` on `subject`. If two permissions are needed and one is missing, returns the verdict for that one.
     #[must_use]
     pub fn evaluate(
         &self,
@@ -91,8 +91,8 @@ impl State {
         })
     }
 
-    /// Whether [`State::judge`] would allow the token this at some hour and from some place: conditions, and the constraints of Vault
-    /// policies, are assumed to be in its favour.
+    /// Whether [`State::evaluate`] could allow this at some time and from some address: conditions, and the constraints of Vault
+    /// policies, are assumed to be in the token's favour.
     #[must_use]
     pub fn token_could(
         &self,
@@ -106,8 +106,8 @@ impl State {
             .is_allowed()
     }
 
-    /// As [`State::judge`], where `applies` says whether a denying or an allowing rule with such conditions applies. The constraints of
-    /// Vault policies count as satisfied.
+    /// Like [`State::evaluate`], but `applies` decides whether a deny or allow rule with given conditions applies. The
+    /// constraints of Vault policies are assumed to be satisfied.
     #[must_use]
     pub fn evaluate_assuming(
         &self,
@@ -120,13 +120,13 @@ impl State {
         })
     }
 
-    /// Asks `one` about the target, and about the second permission that it may need.
+    /// Runs `check` on the target, and on the extra permission that it may need.
     fn evaluate_required(&self, target: Target<'_>, check: impl Fn(Target<'_>) -> Verdict) -> Verdict {
         let ((capability, environment, subject), verdict) = (target, check(target));
         let extra = environment.filter(|_| verdict.is_allowed()).and_then(|env| self.extra_permission(capability, env, subject));
         let Some(extra) = extra else { return verdict };
         let check_extra = |second: &Capability| match (second, &extra.environment) {
-            // In an environment, only administrators of connections need this right besides.
+            // Within an environment, only the administrator secrets of connections need this extra permission.
             (Capability::Governance, Some(env)) => {
                 connection_verdict(&extra.subject, |subject| check((*second, Some(env), subject)))
             }
@@ -136,20 +136,20 @@ impl State {
         second.unwrap_or(verdict)
     }
 
-    /// The second right that it takes to use `capability` on `subject`, if there is one.
+    /// The additional permission needed to use `capability` on `subject`, if any.
     fn extra_permission(&self, capability: Capability, environment: &EnvironmentName, subject: &str) -> Option<ExtraPermission> {
         extra_permission(capability, environment, subject, |path| self.custom_metadata(environment, path))
     }
 
-    /// The custom metadata of the secret at this path, unless it is deleted. Settings that only Vault has are kept there.
+    /// The custom metadata of the secret at this path, unless it is deleted. Vault-only settings are stored there.
     pub(crate) fn custom_metadata(&self, environment: &EnvironmentName, path: &str) -> Option<&BTreeMap<String, String>> {
         let secret = self.environment(environment).ok()?.secrets.get(path)?;
         secret.live()?;
         Some(&secret.about.custom)
     }
 
-    /// Which rule decides whether the token governs a connection. A rule may name the connection itself, or its path below [`CONNECTIONS`]; a
-    /// denial by either counts.
+    /// Evaluates `governance` on a connection. A rule may name the connection itself, or its path below [`CONNECTIONS`]; a denial
+    /// of either wins.
     #[must_use]
     pub fn evaluate_connection(&self, access: &AccessContext<'_>, environment: &EnvironmentName, name: &str) -> Verdict {
         connection_verdict(name, |subject| self.evaluate_one(access, Capability::Governance, Some(environment), subject))
@@ -209,13 +209,13 @@ impl State {
         access.is_out_of_scope(Some(environment)) || matches!(verdict, Verdict::Denied(_))
     }
 
-    /// Which rule decides whether anything may be listed under `prefix`.
+    /// Evaluates whether anything may be listed under `prefix`.
     #[must_use]
     pub fn evaluate_listing(&self, access: &AccessContext<'_>, environment: &EnvironmentName, prefix: &str) -> Verdict {
         self.evaluate_under(access, Capability::List, environment, prefix)
     }
 
-    /// Which rule decides whether `capability` can be used on anything at all under `prefix`.
+    /// Evaluates whether `capability` may be used on some path under `prefix`.
     pub(crate) fn evaluate_under(
         &self,
         access: &AccessContext<'_>,
@@ -228,13 +228,13 @@ impl State {
         })
     }
 
-    /// Which paths of `environment` the token may list.
+    /// Returns a filter for the paths of `environment` that the token may list.
     #[must_use]
     pub fn list_filter<'a>(&self, access: &AccessContext<'a>, environment: &EnvironmentName) -> ListFilter<'a> {
         ListFilter::new(self, *access, environment.clone())
     }
 
-    /// The verdict, with every rule that is about the request and why it does or does not count.
+    /// Returns the verdict, with every rule that matches the request and why it does or does not apply.
     #[must_use]
     pub fn explain(
         &self,
@@ -253,7 +253,7 @@ impl State {
         Explanation::new(verdict, with_roles, access, (capability, environment, subject))
     }
 
-    /// Whether the role gives the policy.
+    /// Whether the role includes the policy.
     #[must_use]
     pub fn role_has_policy(&self, role: &RoleName, policy: &PolicyName) -> bool {
         self.roles.get(role).is_some_and(|role| role.policies.contains(policy))
@@ -264,7 +264,7 @@ impl State {
         self.policy(policy).is_some_and(PolicyView::has_denials)
     }
 
-    /// The rules of a token, made ready to be asked.
+    /// Returns the token's compiled rules, which are cached.
     #[must_use]
     pub fn grants_of(&self, token: &Token) -> Arc<Grants> {
         let entity = self.entity_of(token).map(|(entry, _)| (entry.id.0, self.areas.entities.generation.clone()));

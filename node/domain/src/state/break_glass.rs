@@ -1,4 +1,5 @@
-//! Where a break-glass request stands. That follows from the time and the state, so access never waits for a background task to end it.
+//! The status of a break-glass request. It is derived from the time and the state, so ending access never waits for a background
+//! task.
 
 use super::State;
 use crate::areas::break_glass::{AccessRequest, Closure, ClosureKind, Incident, RequestKind, Status};
@@ -6,7 +7,7 @@ use crate::ids::{Accessor, Stamp};
 use std::sync::Arc;
 
 impl State {
-    /// Where a request stands at `now`.
+    /// The status of a request at `now`.
     #[must_use]
     pub fn break_glass_status(&self, incident: &Incident, now: Stamp) -> Status {
         match self.break_glass_closure(incident, now) {
@@ -39,7 +40,8 @@ impl State {
         Some(Closure { ending, at, by: None, reason: reason.to_owned() })
     }
 
-    /// When the review of a grant is due; `None` if it needs none, or not yet. A root token may never end, so its time runs from the start.
+    /// When the review of a grant is due; `None` if it needs none, or not yet. A root token may never expire, so its period
+    /// starts with the request.
     #[must_use]
     pub fn break_glass_review_due(&self, incident: &Incident, now: Stamp) -> Option<Stamp> {
         incident.token()?;
@@ -73,7 +75,7 @@ impl State {
         self.restricting_grant(credential).is_some_and(|incident| self.break_glass_closure(incident, now).is_some())
     }
 
-    /// Why a request no longer means what its approvers saw.
+    /// Why a request no longer matches what its approvers saw.
     fn invalidation_reason(&self, request: &AccessRequest) -> Option<&'static str> {
         if request.kind == RequestKind::Root {
             return None;

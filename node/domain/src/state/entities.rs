@@ -16,14 +16,14 @@ impl State {
         self.check_feature(ACL_LEVEL, what)
     }
 
-    /// The entity that a token belongs to: that of the login from which it came. A token that was made by another one has no entity, unless its
-    /// maker has named an alias for it.
+    /// The entity of the login that issued the token. A token created by another token has none, unless its creator named an
+    /// entity alias.
     #[must_use]
     pub fn entity_of(&self, token: &Token) -> Option<EntryAndBody<'_, Entity>> {
         self.areas.entities.entity_for(self.holder_of(token)?)
     }
 
-    /// The name by which a token belongs to an entity, if an entity has this name.
+    /// The principal by which the token's entity is looked up.
     pub(crate) fn holder_of<'a>(&'a self, token: &'a Token) -> Option<&'a PrincipalName> {
         if token.login.is_auth_method() {
             return Some(&token.principal);
@@ -31,7 +31,7 @@ impl State {
         self.identity.token_attributes(&token.accessor)?.holder.as_ref()
     }
 
-    /// The policies that count for a token besides its own: those of its entity, and of all groups that this is in.
+    /// The policies that a token inherits from its entity and the entity's groups, excluding its own.
     #[must_use]
     pub fn policies_by_entity(&self, token: &Token) -> Vec<PolicyName> {
         let inherited = self.entity_of(token).map(|(entry, _)| self.areas.entities.policies_of(entry.id));

@@ -26,7 +26,7 @@ impl State {
         self.environments.insert(name, environment).map_or(Ok(()), |_| Err("its environment exists already"))
     }
 
-    /// All its versions are destroyed, so the indexes of key uses and reused values have no entry for it.
+    /// Removes an environment. All its secret versions are already destroyed, so the key use and reuse indexes need no update.
     pub(super) fn drop_environment(&mut self, name: &EnvironmentName, now: Stamp) -> Result<(), &'static str> {
         let deleted = self.environments.remove(name).ok_or("its environment does not exist")?;
         self.mount_index.default_environment.invalidate();

@@ -1,6 +1,6 @@
-//! Recent changes that were refused or had nothing to do, so that a delayed attempt of one is never applied.
+//! Stores the outcomes of recent write requests that were refused or changed nothing, so that a delayed retry is never applied.
 //!
-//! They are kept apart from the receipts of applied changes, which a flood of refusals must not evict.
+//! They are separate from the receipts of applied changes, so that a flood of refusals cannot evict those.
 
 use super::State;
 use crate::batch::Decision;

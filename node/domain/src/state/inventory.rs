@@ -1,4 +1,4 @@
-//! What a person holds and has set up.
+//! The offboarding inventory: what a person holds and has set up.
 
 use super::{Duplicate, State};
 use crate::areas::break_glass::{Requester, profile_path};
@@ -12,7 +12,7 @@ use crate::token::Token;
 use std::collections::BTreeSet;
 
 impl State {
-    /// The person with this principal. If nobody logs in under it, it may be the name of an entity.
+    /// Resolves the person to offboard from a principal or, if no login has that name, from an entity name.
     #[must_use]
     pub fn leaver(&self, name: &PrincipalName) -> Leaver {
         let entities = &self.areas.entities;
@@ -29,10 +29,10 @@ impl State {
         ItemKind::ALL.iter().flat_map(|kind| self.items_of_kind(person, *kind)).collect()
     }
 
-    /// Checks the permission to see and change an item. It is that of the item's own commands, but a sealed environment is no obstacle.
+    /// Checks the permission to see and change an item. It is the one that the item's own commands need, but seals are ignored.
     ///
     /// # Errors
-    /// The denial.
+    /// If permission is denied.
     pub fn authorize_item(&self, access: &AccessContext<'_>, item: &Item) -> Result<(), Rejection> {
         use ItemKind as K;
         let capability = match (item.id.kind, &item.id.environment) {

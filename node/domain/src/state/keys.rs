@@ -1,4 +1,4 @@
-//! Folding: what each event about keys changes.
+//! Applies key management events to the state.
 
 use super::State;
 use crate::ids::EnvironmentName;

@@ -1,4 +1,4 @@
-//! What a listing may show.
+//! Filters listings by the caller's permissions.
 
 use super::State;
 use crate::ids::EnvironmentName;
@@ -6,10 +6,10 @@ use crate::policy::vault_settings::{MACHINES, ROLE_IDS, VAULT_ENV, role_id_subje
 use crate::policy::{AccessContext, Capability, Grants};
 use std::sync::Arc;
 
-/// With more rules than this, judging some paths one by one is quicker than looking for what decides about all of them.
+/// Above this many rules, evaluating paths one by one is faster than searching for a rule that covers them all.
 const RULES_SCANNED_MAX: usize = 256;
 
-/// What one token may list in one environment: its rules, picked once for many paths.
+/// Decides what one token may list in one environment. Its rules are resolved once for many paths.
 #[derive(Clone, Debug)]
 pub struct ListFilter<'a> {
     grants: Arc<Grants>,
@@ -26,8 +26,8 @@ impl<'a> ListFilter<'a> {
         ListFilter { grants, access, environment, state }
     }
 
-    /// Whether every path that begins with `prefix` may be listed, so that none has to be judged by itself. This looks at all rules. With very many
-    /// rules it is `false` without a look, and the caller judges each path.
+    /// Whether every path that begins with `prefix` may be listed, so that per-path checks can be skipped. This scans all rules.
+    /// With too many native rules it returns `false` at once, and the caller checks each path.
     #[must_use]
     pub fn allows_all(&self, prefix: &str) -> bool {
         if let Some(state) = &self.state {
@@ -43,7 +43,7 @@ impl<'a> ListFilter<'a> {
             && !self.may_show_role_ids(prefix)
     }
 
-    /// Whether this very path may be listed.
+    /// Whether this path may be listed.
     #[must_use]
     pub fn allows(&self, path: &str) -> bool {
         let environment = Some(&self.environment);

@@ -1,4 +1,4 @@
-//! Builds a state from its pieces. The maps of secrets are built at the end and in key order, which avoids most cache misses.
+//! Builds a state from snapshot rows. The maps of secrets are built at the end and in key order, which avoids most cache misses.
 
 use super::{LoadStateError, State, StateRow};
 use crate::guard::ReuseIndex;
@@ -8,7 +8,7 @@ use crate::secret::Secret;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A state that is being read from [`State::pieces`].
+/// A state that is being read from [`State::rows`].
 #[derive(Debug)]
 pub struct StateLoader {
     state: State,
@@ -16,18 +16,18 @@ pub struct StateLoader {
 }
 
 impl StateLoader {
-    /// Starts with the first piece.
+    /// Starts with the first row.
     ///
     /// # Errors
-    /// When the piece is not a head.
+    /// If it is not the header.
     pub fn start(row: StateRow) -> Result<StateLoader, LoadStateError> {
         Ok(StateLoader { state: State::from_header(row)?, secrets: BTreeMap::new() })
     }
 
-    /// Takes in one more piece.
+    /// Loads the next row.
     ///
     /// # Errors
-    /// When the piece cannot stand here.
+    /// If the row is out of order.
     pub fn load_row(&mut self, row: StateRow) -> Result<(), LoadStateError> {
         let StateRow::Secret(name, secret) = row else { return self.state.load_row(row) };
         if !self.state.environments.contains_key(&name) {
@@ -38,7 +38,7 @@ impl StateLoader {
         Ok(())
     }
 
-    /// The state of all pieces so far. Its [digest](State::check_digest) shows whether they were complete.
+    /// Returns the loaded state. Its [digest](State::check_digest) shows whether the rows were complete.
     #[must_use]
     pub fn finish(self) -> State {
         let StateLoader { mut state, secrets } = self;

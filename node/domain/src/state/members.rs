@@ -1,4 +1,4 @@
-//! Folding: who belongs to the cluster.
+//! Applies cluster membership events to the state.
 
 use super::State;
 use crate::limits::READ_NODES_MAX;
@@ -9,14 +9,14 @@ use crate::rejection::Rejection;
 
 impl State {
     pub(crate) fn fold_members(&mut self, event: &MembersEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
-        // There are a handful of rows: all of them out, and in again.
+        // There are few rows, so all are removed from the digest and added again.
         self.members.subtract_rows(&mut self.digest);
         let folded = self.members.fold(event, ctx);
         self.members.add_rows(&mut self.digest);
         folded
     }
 
-    /// A timeline that starts from a snapshot has members of its own, some under numbers that others had before.
+    /// A cluster restored from a snapshot has its own members, which may reuse earlier node ids.
     pub(crate) fn forget_members(&mut self) {
         self.members.subtract_rows(&mut self.digest);
         self.members = MembersState { level: self.members.level, ..MembersState::default() };
@@ -38,7 +38,7 @@ impl State {
         self.members.add_rows(&mut self.digest);
     }
 
-    /// Makes sure that a node may become a member under this number.
+    /// Checks that a node may join under this id.
     pub(crate) fn check_node_id(&self, node: u64) -> Result<(), Rejection> {
         if READ_NODE_IDS.contains(&node) {
             return self.check_read_node(node);

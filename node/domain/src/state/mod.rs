@@ -1,4 +1,5 @@
-//! The state: what all records so far amount to. A persistent structure, so that a head, a view and a snapshot are O(1) clones.
+//! The replicated state, folded from all records. It is a persistent data structure, so a head, a view and a snapshot are O(1)
+//! clones.
 
 pub mod acl;
 mod alias_mounts;
@@ -69,7 +70,7 @@ use imbl::{HashMap, OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Everything that the records so far amount to, without the sealed values themselves.
+/// The result of applying all records so far. It does not contain the encrypted values.
 #[derive(Clone, Debug)]
 pub struct State {
     pub(crate) cluster: ClusterId,
@@ -79,21 +80,21 @@ pub struct State {
     pub(crate) environments: OrdMap<EnvironmentName, Environment>,
     pub(crate) tokens: HashMap<TokenHash, Arc<Token>>,
     pub(crate) accessors: OrdMap<Accessor, TokenHash>,
-    /// Invariant: the tokens that end, each with its end; follows from `tokens`.
+    /// Invariant: all tokens that expire, by expiry. Derived from `tokens`.
     pub(crate) token_expiries: OrdSet<(Stamp, Accessor)>,
-    /// Invariant: the tokens that each token made and that end with it; follows from `tokens`.
+    /// Invariant: the children of each token, which are revoked with it. Derived from `tokens`.
     pub(crate) token_children: HashMap<Accessor, OrdSet<Accessor>>,
-    /// Invariant: the tokens that came of logins, by principal, and no principal without any; follows from `tokens`.
+    /// Invariant: login tokens by principal, without empty sets. Derived from `tokens`.
     pub(crate) logins: OrdMap<PrincipalName, OrdSet<Accessor>>,
     /// Invariant: as `logins`, for all other tokens.
     pub(crate) issued: OrdMap<PrincipalName, OrdSet<Accessor>>,
     pub(crate) policies: OrdMap<PolicyName, Arc<Policy>>,
     pub(crate) roles: OrdMap<RoleName, Arc<Role>>,
-    /// The record that changed a policy or role last: which rules were in force.
+    /// The revision of the last change to a policy or role, which identifies the rules in force.
     pub(crate) policies_changed: Revision,
-    /// Rules made ready to be asked. Follows from `policies` and `roles`: whoever changes them puts an empty one here.
+    /// Cache of compiled rules. It must be reset whenever `policies` or `roles` change.
     pub(crate) grants_cache: GrantsCache,
-    /// Follows from `environments`.
+    /// Derived from `environments`.
     pub(crate) mount_index: MountIndex,
     pub(crate) keys: KeysState,
     pub(crate) identity: IdentityState,
@@ -102,7 +103,7 @@ pub struct State {
     pub(crate) members: MembersState,
     pub(crate) areas: Areas,
     pub(crate) rotation: RotationState,
-    /// Follows from the secrets.
+    /// Derived from the secrets.
     pub(crate) reuse: ReuseIndex,
     pub(crate) receipts: Receipts,
     pub(crate) final_answers: FinalAnswers,
@@ -112,23 +113,23 @@ pub struct State {
 /// One environment and its secrets.
 #[derive(Clone, Debug)]
 pub struct Environment {
-    /// What does not change with every write.
+    /// Its name, id and keys, which rarely change.
     pub metadata: Arc<EnvironmentMetadata>,
     /// By path, in order.
     pub secrets: Secrets,
-    /// Paths that a secret moved away from, and where its versions had come to by then: numbers at a path never go back, so that
-    /// who expects one there never meets another secret under it. Invariant: none of them is a path of `secrets`.
+    /// Paths that a secret was moved away from, with its newest version at that time. Version numbers at a path never decrease,
+    /// so a conditional write cannot match a different secret. Invariant: disjoint from the paths of `secrets`.
     pub vacated: OrdMap<SecretPath, PathTombstone>,
     /// Paths whose newest versions a restore has lost, until they are written again.
     pub reserved: OrdMap<SecretPath, PathTombstone>,
-    /// Invariant: follows from `secrets`.
+    /// Invariant: derived from `secrets`.
     by_id: CompactTree<SecretId, Arc<Secret>>,
 }
 
-/// What stood at a path before it was moved away.
+/// Records what a path held before a move or a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PathTombstone {
-    /// Which secret.
+    /// The secret that was there.
     pub secret: SecretId,
     /// Its newest version then.
     pub newest: u64,
@@ -146,25 +147,24 @@ impl Environment {
         }
     }
 
-    /// Secrets of which something has changed since `before`, with those that are new here and those that have left their path. It costs
-    /// what has changed, not what is there.
+    /// Secrets that were changed, added or moved away since `before`. The cost is proportional to the changes.
     pub fn changed_since<'a>(&'a self, before: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
         self.secrets.changed_since(&before.secrets)
     }
 
-    /// The secret with this id, wherever it stands.
+    /// Looks up a secret by id.
     #[must_use]
     pub fn secret_by_id(&self, id: SecretId) -> Option<&Arc<Secret>> {
         self.by_id.get(&id)
     }
 
-    /// A secret stands at its path from now on; where it stood before, it has been taken away.
+    /// Inserts or replaces a secret. After a move, the caller must have removed it from its old path.
     pub(crate) fn insert(&mut self, secret: Arc<Secret>) {
         self.by_id.insert(secret.clone());
         self.secrets.insert(secret);
     }
 
-    /// The number of the first version of a secret that is made here.
+    /// The first version number of a secret that is created at this path.
     #[must_use]
     pub fn first_version(&self, path: &SecretPath) -> u64 {
         self.tombstones_at(path).map(|earlier| earlier.newest).max().unwrap_or(0) + 1
@@ -176,13 +176,13 @@ impl Environment {
         self.first_version(path).max(self.secrets.get(path).map_or(0, |secret| secret.newest + 1))
     }
 
-    /// What a move or a restore has taken away from this path.
+    /// The tombstones that a move or a restore has left at this path.
     pub fn tombstones_at(&self, path: &SecretPath) -> impl Iterator<Item = &PathTombstone> {
         self.vacated.get(path).into_iter().chain(self.reserved.get(path))
     }
 }
 
-/// What an environment is.
+/// The identity and keys of an environment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnvironmentMetadata {
     /// Its name.
@@ -191,7 +191,7 @@ pub struct EnvironmentMetadata {
     pub id: EnvironmentId,
     /// Free text.
     pub description: String,
-    /// When it was made.
+    /// When it was created.
     pub created: Stamp,
     /// Its key versions, each wrapped by the root key, ascending.
     pub keys: Vec<(u32, Bytes)>,
@@ -205,12 +205,12 @@ impl EnvironmentMetadata {
     }
 }
 
-/// That someone may do something somewhere: acting code takes the subject from here.
+/// Proof of a successful authorization. The code that acts takes its subject from here.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Permit<T> {
-    /// Who.
+    /// The authorized principal.
     pub principal: PrincipalName,
-    /// On what.
+    /// The authorized subject, such as a path.
     pub subject: T,
 }
 
@@ -261,7 +261,7 @@ impl State {
         &self.areas
     }
 
-    /// Whether the cluster has been founded: its first policy is there.
+    /// Whether the cluster is initialized, which creates its first policy.
     #[must_use]
     pub fn is_initialized(&self) -> bool {
         !self.policies.is_empty()
@@ -301,13 +301,13 @@ impl State {
         self.environments.values().filter(|env| self.keys.sealed(&env.metadata.name).is_none())
     }
 
-    /// How many secrets there are in all environments; hidden ones count.
+    /// The number of secrets in all environments, including deleted ones.
     #[must_use]
     pub fn secret_count(&self) -> u64 {
         self.environments.values().map(|environment| environment.secrets.len() as u64).sum()
     }
 
-    /// How many tokens are remembered, whether they still count or not.
+    /// The number of stored tokens, valid or not.
     #[must_use]
     pub fn token_count(&self) -> usize {
         self.tokens.len()
@@ -321,14 +321,14 @@ impl State {
         self.environments.get(name).ok_or_else(|| Rejection::not_found("environment", name))
     }
 
-    /// This version, if it is remembered and was not destroyed: then its bytes must be somewhere.
+    /// Returns the version if it is retained and not destroyed, in which case its payload must be stored.
     #[must_use]
     pub fn stored_version(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> Option<&Version> {
         let found = self.environments.get(environment)?.secret_by_id(secret)?.version(version)?;
         (found.state != VersionState::Destroyed).then_some(found)
     }
 
-    /// Whether the bytes of this version must be somewhere.
+    /// Whether the payload of this version must be stored.
     #[must_use]
     pub fn holds_value(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> bool {
         self.stored_version(environment, secret, version).is_some()
@@ -345,7 +345,7 @@ impl State {
         self.roles.get(name).map(|role| &**role)
     }
 
-    /// The record that changed a policy or role last: it names the rules in force.
+    /// The revision of the last change to a policy or role, which identifies the rules in force.
     #[must_use]
     pub fn policies_changed(&self) -> Revision {
         self.policies_changed
@@ -363,7 +363,7 @@ impl State {
         &self.identity
     }
 
-    /// Alerts, promotions, rules for values.
+    /// Alerts, promotions and value rules.
     #[must_use]
     pub fn guard(&self) -> &GuardState {
         &self.guard
@@ -375,13 +375,13 @@ impl State {
         &self.recovery
     }
 
-    /// Who belongs to the cluster, and what all of them understand.
+    /// Cluster membership and the feature level.
     #[must_use]
     pub fn members(&self) -> &MembersState {
         &self.members
     }
 
-    /// Secrets that change by themselves.
+    /// Secret rotation.
     #[must_use]
     pub fn rotation(&self) -> &RotationState {
         &self.rotation
@@ -404,7 +404,7 @@ impl State {
         self.reuse.candidates(fingerprint).filter(move |(id, env)| self.has_fingerprint(env, *id, fingerprint))
     }
 
-    /// The same in one environment.
+    /// Like `secrets_with`, within one environment.
     pub(crate) fn secrets_within(&self, fingerprint: [u8; 16], own: &EnvironmentName) -> impl Iterator<Item = SecretId> {
         let candidates = self.reuse.candidates(fingerprint);
         candidates.filter(move |(id, env)| *env == own && self.has_fingerprint(env, *id, fingerprint)).map(|(id, _)| id)
@@ -441,7 +441,7 @@ impl Environment {
     /// The secret at this path.
     ///
     /// # Errors
-    /// When none ever stood there, or it was moved away.
+    /// If there never was one, or it was moved away.
     pub fn secret(&self, path: &SecretPath) -> Result<&Arc<Secret>, Rejection> {
         self.secrets.get(path).ok_or_else(|| Rejection::not_found("secret", path))
     }

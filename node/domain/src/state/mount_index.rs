@@ -55,7 +55,7 @@ impl State {
         self.mount_index.auth_by_name.get(index).matching(identity).map(String::as_str)
     }
 
-    /// The same for the mounts that have a JWT, Kubernetes or LDAP configuration, enabled or not.
+    /// Like `auth_mounts_naming`, for the mounts that have a JWT, Kubernetes or LDAP configuration, enabled or not.
     pub fn configured_mounts_naming<'a>(&'a self, identity: &str) -> impl Iterator<Item = &'a str> + use<'a> {
         let index = || {
             let entries = self.live_settings(EXTERNAL_AUTH).into_iter();
@@ -64,7 +64,7 @@ impl State {
         self.mount_index.config_by_name.get(index).matching(identity).map(String::as_str)
     }
 
-    /// The entries of the roles of auth mounts that an issuer with this name can be, by path.
+    /// The auth role entries that may correspond to an issuer with this name, ordered by path.
     #[must_use]
     pub fn role_entries_of(&self, identity: &str) -> Vec<&Secret> {
         let index = self.mount_index.roles_by_identity.get(|| {
@@ -101,7 +101,7 @@ impl State {
         self.vault_setting(index.get(mount)?.as_str())
     }
 
-    /// The enabled ones of [`State::mount_entries_above`].
+    /// Like [`State::mount_entries_above`], but only enabled mounts.
     pub(super) fn mounts_above(&self, engine: &str, name: &str) -> Vec<(&str, &Settings)> {
         let mut found = self.mount_entries_above(engine, name);
         found.retain(|(_, settings)| !settings.contains_key(UNMOUNTED));

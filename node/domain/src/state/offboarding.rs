@@ -1,4 +1,4 @@
-//! What ends when a person is disabled, deleted or offboarded. It follows from the record, so it holds for every API.
+//! What is revoked when a person is disabled, deleted or offboarded. It is derived from the record, so it holds for every API.
 
 use super::State;
 use crate::areas::AreaEvent;
@@ -23,8 +23,8 @@ impl State {
         matches!(self.identity.login_source(principal), Some(LoginSource::User(user)) if user.disabled)
     }
 
-    /// Since when credentials in this name belong to its login; `None` without a login. Older ones are left alone, or anyone who may create
-    /// users could end the tokens of a service by taking its name.
+    /// Since when credentials in this name belong to its login; `None` without a login. Older ones are left alone, or anyone who
+    /// may create users could revoke the tokens of a service by taking its name.
     pub(crate) fn login_exists_since(&self, principal: &PrincipalName) -> Option<Stamp> {
         Some(match self.identity.login_source(principal)? {
             LoginSource::User(user) => user.created,
@@ -86,7 +86,8 @@ impl State {
         Ok(())
     }
 
-    /// The tokens of a disabled entity are only refused, as in Vault. Its wrappings are used without a token, so they have to go.
+    /// Revokes the wrapping tokens of a disabled entity. Its ordinary tokens are refused but not revoked, as in Vault. That is
+    /// not enough for wrapping tokens, because unwrapping needs no authentication.
     fn follow_entity_change(&mut self, change: &Change, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         self.areas.offboarding.set_alias_stale(change.id(), false, &mut self.digest);
         let Change::Put(entry) = change else { return Ok(()) };
@@ -98,7 +99,8 @@ impl State {
         Ok(())
     }
 
-    /// A provider may still know a leaver whose disabled entity is removed. They remain a leaver until an entity of theirs is enabled.
+    /// Tracks offboarded people whose disabled entity is removed, because their identity provider may let them log in again. They
+    /// remain leavers until they have an enabled entity.
     fn track_readmissions(&mut self, changes: &[Change], ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         let before = &self.areas.entities;
         if ctx.level < APPROVALS_LEVEL || !before.has_disabled() {
@@ -127,7 +129,8 @@ impl State {
         self.revoke_wrappings_by(principal, ctx)
     }
 
-    /// A wrapping names only the principal that created it. It ends too if that principal had no login and no token but these.
+    /// Revokes the principal's tokens created at or after `since`, with their descendants. Wrapping tokens record only the
+    /// creating principal, so unused ones are revoked for each affected principal that is left without a login or a valid token.
     fn revoke_tokens_named(
         &mut self,
         principal: &PrincipalName,
@@ -138,7 +141,7 @@ impl State {
         let accessors: Vec<Accessor> = named.map(|token| token.accessor).collect();
         let mut gone = self.descendant_principals(accessors.clone());
         for accessor in accessors {
-            // It may have ended with its parent.
+            // It may have been revoked with its parent.
             if self.accessors.contains_key(&accessor) {
                 self.revoke_token(&accessor)?;
             }
@@ -155,7 +158,7 @@ impl State {
         self.revoke_unused_wrappings(|wrapped| wrapped.created_by == *principal && wrapped.created >= since, ctx)
     }
 
-    /// Those that were unwrapped stay, so that a second use still raises its alert.
+    /// Revokes the matching wrapping tokens. Already unwrapped ones are kept, so that a second unwrap still raises an alert.
     fn revoke_unused_wrappings(
         &mut self,
         is_match: impl Fn(&Wrapped) -> bool,

@@ -11,7 +11,7 @@ use crate::rotation::{RotationEvent, Target};
 use crate::secret::SecretType;
 
 impl State {
-    /// The name of an object's owner, which is empty if it is unknown, and whether they are still there.
+    /// The name of an object's owner, which is empty if it is unknown, and the owner's status.
     #[must_use]
     pub fn owner_of(&self, item: &ItemId) -> (String, OwnerState) {
         let Some(ownership) = self.ownership(item) else { return (String::new(), OwnerState::Unknown) };
@@ -28,7 +28,8 @@ impl State {
         ItemKind::OWNED.into_iter().flat_map(|kind| self.objects_of_kind(kind))
     }
 
-    /// Connections and schedules of earlier releases name their last writer, who counts as their owner.
+    /// The owner and last editor of an object. For connections and schedules from earlier releases, the last writer is treated as
+    /// the owner.
     pub(super) fn ownership(&self, item: &ItemId) -> Option<Ownership> {
         if let Some(recorded) = self.areas.offboarding.ownership(item) {
             return Some(recorded.clone());

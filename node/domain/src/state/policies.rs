@@ -28,7 +28,7 @@ impl State {
         policies.iter().chain(from_roles).filter_map(|name| self.policy(name))
     }
 
-    /// As [`State::token_could`], for the token that a login of `who` with these grants would get.
+    /// As [`State::token_could`], for the token that a login of `principal` with these grants would get.
     pub(crate) fn login_could(
         &self,
         (principal, grants): (&PrincipalName, &Grants),
@@ -40,7 +40,7 @@ impl State {
             .is_some_and(|token| !self.is_disabled(&token) && self.token_could(&token, capability, environment, subject))
     }
 
-    /// The token that a login with these grants would get, for questions about it. Without a principal it has no entity.
+    /// The token that a login with these grants would get, for policy evaluation. Without a principal it has no entity.
     #[must_use]
     pub fn login_token(&self, principal: Option<&PrincipalName>, grants: &Grants) -> Option<Token> {
         let mut token = synthetic_token(grants.policies.clone(), grants.roles.clone(), self.stamp).ok()?;

@@ -1,4 +1,4 @@
-//! Whom protective measures restrict. They never lock out break-glass, or the last administrator.
+//! Enforces protective measures. They never lock out break-glass, or the last administrator.
 
 use super::State;
 use crate::areas::protection::{Action, Measure, Restriction, measure_path};
@@ -46,7 +46,7 @@ impl State {
         }
     }
 
-    /// Whether this principal can lift measures, and no other can who is not suspended.
+    /// Whether this principal can lift measures, and every other principal who can is suspended.
     pub(crate) fn is_last_administrator(&self, principal: &PrincipalName, now: Stamp) -> bool {
         !self.has_other_administrator(principal, now) && self.administrators(now).any(|name| name == *principal)
     }
@@ -66,7 +66,7 @@ impl State {
         self.administrators(now).any(|name| name != *principal && is_free(&name))
     }
 
-    /// The users and the holders of valid tokens who can lift measures. This may look at every token, so it is asked only in rare cases.
+    /// The users and the holders of valid tokens who can lift measures. This may scan every token, so it is called rarely.
     fn administrators(&self, now: Stamp) -> impl Iterator<Item = PrincipalName> + '_ {
         let users = self.identity.users().filter(|user| !user.disabled).filter_map(|user| {
             let name = user_principal(&user.name);

@@ -1,4 +1,4 @@
-//! What recent request ids led to, so that a request asked twice is done once.
+//! The outcomes of recent requests by request id, which make retries idempotent.
 
 use crate::ids::{PrincipalName, RequestId, Revision, Stamp};
 use crate::limits;
@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// What one request id led to.
+/// The outcome of one request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
     /// The request id.
     pub request: RequestId,
-    /// Who asked.
+    /// The caller.
     pub actor: PrincipalName,
     /// Keyed hash of the request's content.
     pub fingerprint: u64,
     /// Its last record.
     pub index: Revision,
-    /// When.
+    /// The time of its last record.
     pub stamp: Stamp,
-    /// The versions that it made or changed, in order, each with its expiry.
+    /// The versions that it created or changed, in order, each with its expiry.
     pub versions: ReceiptVersions,
 }
 
@@ -54,15 +54,15 @@ impl From<ReceiptVersions> for Vec<VersionExpiry> {
 pub struct Receipts {
     /// Oldest first.
     order: Vector<(RequestId, Arc<Receipt>)>,
-    /// How many there were before the oldest.
+    /// The number of evicted receipts.
     evicted: usize,
-    /// For each request id, how many receipts there were before its newest one. Only a head has this map, because it costs time at each change: every
-    /// node remembers receipts, but only the leader looks them up.
+    /// The position of each request id's newest receipt, counting evicted ones. Only a head has this index, because it slows
+    /// every change: all nodes store receipts, but only the leader looks them up.
     index: Option<Arc<HashMap<RequestId, usize>>>,
 }
 
 impl Receipts {
-    /// What this request id led to.
+    /// Returns the newest receipt for a request id.
     #[must_use]
     pub fn find(&self, request: &RequestId) -> Option<&Receipt> {
         let found = match &self.index {
@@ -72,7 +72,7 @@ impl Receipts {
         found.map(|(_, receipt)| &**receipt)
     }
 
-    /// The same receipts, to be looked up often.
+    /// Builds the lookup index.
     pub(crate) fn with_index(self) -> Receipts {
         let index = self.order.iter().map(|(request, _)| *request).zip(self.evicted..).collect();
         Receipts { index: Some(Arc::new(index)), ..self }
@@ -83,7 +83,7 @@ impl Receipts {
         (self.index, self.evicted) = (same.index.take(), same.evicted);
     }
 
-    /// Remembers a receipt and forgets those beyond the bounds.
+    /// Adds a receipt, and evicts those beyond the count and age limits.
     pub(crate) fn remember(&mut self, receipt: Receipt) {
         let (now, request) = (receipt.stamp, receipt.request);
         if let Some(index) = &mut self.index {

@@ -1,4 +1,4 @@
-//! Folding: where a new timeline starts, and what ends there.
+//! Applies recovery events: the start of a new timeline, and what a restore revokes or pauses.
 
 use super::apply::row;
 use super::{PathTombstone, State};
@@ -13,7 +13,7 @@ impl State {
             _ => None,
         };
         if let Some((epoch, after)) = new_timeline {
-            // The snapshot that a timeline starts from carries its epoch already; epochs between belong to timelines that were left.
+            // The snapshot that starts a timeline already has its epoch. Skipped epochs belong to abandoned timelines.
             if epoch < self.epoch {
                 return Err("its epoch was before");
             }
@@ -53,7 +53,7 @@ impl State {
         transit_keys.iter().try_for_each(|(key, newest)| self.areas.transit.reserve(environment, key, *newest, &mut self.digest))
     }
 
-    /// Whoever holds a token or a wrapping from before a restore may be whom it was restored because of.
+    /// Revokes all tokens and wrappings, because the attacker who made the restore necessary may hold one.
     fn revoke_all_tokens(&mut self) -> Result<(), &'static str> {
         while let Some(accessor) = self.accessors.keys().next().copied() {
             self.revoke_token(&accessor)?;
@@ -61,7 +61,7 @@ impl State {
         self.identity.clear_wrappings(&mut self.digest)
     }
 
-    /// The same state as the beginning of a later timeline. Its first record says where that came from.
+    /// Copies the state as the start of a later timeline, whose first record will name its origin.
     #[must_use]
     pub fn in_epoch(&self, epoch: u32) -> State {
         State { epoch, ..self.clone() }

@@ -17,7 +17,7 @@ impl State {
         stamp: Stamp,
         actor: Option<&PrincipalName>,
     ) -> Result<(), ApplyError> {
-        // Its numbers may continue those of a secret that was left out.
+        // The version numbers may continue those of an earlier secret at this path, whose records were not replayed.
         if let Event::SecretVersionAdded { environment, path, secret, version, .. } = event
             && let Some(env) = self.environments.get_mut(environment).filter(|env| !env.secrets.contains_key(path))
         {

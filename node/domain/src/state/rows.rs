@@ -1,4 +1,4 @@
-//! The state as a stream of bounded pieces, for snapshots, and back.
+//! Converts the state to and from a stream of bounded rows, for snapshots.
 
 use super::{Environment, EnvironmentMetadata, FinalAnswer, PathTombstone, Receipt, State};
 use crate::areas::AreaRow;
@@ -16,11 +16,11 @@ use crate::token::Token;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One piece of a state.
+/// One row of a state snapshot.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum StateRow {
-    /// Always the first.
+    /// The header, which is always the first row.
     Head {
         cluster: ClusterId,
         epoch: u32,
@@ -40,35 +40,35 @@ pub enum StateRow {
     Keys(KeysRow),
     Identity(IdentityRow),
     Guard(GuardRow),
-    /// Comes after its environment.
+    /// A path that a secret was moved away from. Comes after its environment.
     Left(EnvironmentName, SecretPath, PathTombstone),
     Recovery(RecoveryRow),
     Members(MembersRow),
     Rotation(RotationRow),
-    /// Every area that came later.
+    /// A row of one of the feature areas in `crate::areas`.
     Area(Box<AreaRow>),
-    /// Comes after its environment.
+    /// A path whose newest version numbers were lost in a restore. Comes after its environment.
     Reserved(EnvironmentName, SecretPath, PathTombstone),
     /// Oldest first.
     FinalAnswer(Box<FinalAnswer>),
 }
 
-/// Why pieces do not make a state.
+/// Why rows could not be loaded as a state.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoadStateError {
-    /// The first piece is not a head.
+    /// The first row is not the header.
     #[error("the stored state has no header")]
     NoHeader,
-    /// A piece stands where it cannot.
+    /// A row is out of order.
     #[error("the rows of the stored state are out of order")]
     OutOfOrder,
-    /// The rows do not add up to the digest in the head.
+    /// The rows do not match the digest in the header.
     #[error("the stored state does not match its checksum")]
     Digest,
 }
 
 impl State {
-    /// All pieces, the head first. Lazy: holds one piece at a time.
+    /// Iterates lazily over all rows, starting with the header.
     pub fn rows(&self) -> impl Iterator<Item = StateRow> + '_ {
         let head = StateRow::Head {
             cluster: self.cluster,
@@ -106,10 +106,10 @@ impl State {
             .chain(self.final_answers.iter().map(|answer| StateRow::FinalAnswer(Box::new(answer.clone()))))
     }
 
-    /// The state that starts with this piece.
+    /// Creates a state from its header row.
     ///
     /// # Errors
-    /// When the piece is not a head.
+    /// If the row is not the header.
     pub fn from_header(row: StateRow) -> Result<State, LoadStateError> {
         let StateRow::Head { cluster, epoch, revision, stamp, digest, policies_changed } = row else {
             return Err(LoadStateError::NoHeader);
@@ -117,10 +117,10 @@ impl State {
         Ok(State { epoch, revision, stamp, digest, policies_changed, ..State::empty(cluster) })
     }
 
-    /// Takes in one more piece.
+    /// Loads the next row.
     ///
     /// # Errors
-    /// When the piece cannot stand here.
+    /// If the row is out of order.
     pub fn load_row(&mut self, row: StateRow) -> Result<(), LoadStateError> {
         match row {
             StateRow::Head { .. } => return Err(LoadStateError::OutOfOrder),
@@ -165,10 +165,10 @@ impl State {
         Ok(())
     }
 
-    /// Computes the digest of all rows anew and compares it with the one that was carried along.
+    /// Recomputes the digest of all rows and compares it with the incrementally maintained one.
     ///
     /// # Errors
-    /// When they differ.
+    /// If they differ.
     pub fn check_digest(&self) -> Result<(), LoadStateError> {
         if self.recomputed_digest() == self.digest { Ok(()) } else { Err(LoadStateError::Digest) }
     }

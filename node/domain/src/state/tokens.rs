@@ -1,4 +1,4 @@
-//! Live tokens: found by hash, by accessor, by end, by the token that made them, and by whose login they came of.
+//! The token store, indexed by hash, accessor, expiry, parent and principal.
 
 use super::{State, row};
 use crate::ids::{Accessor, PrincipalName, Stamp, TokenHash};
@@ -28,23 +28,23 @@ impl State {
         self.tokens.get(self.accessors.get(accessor)?).map(|token| &**token)
     }
 
-    /// The tokens that have ended at `now` and are still remembered, those first that ended first.
+    /// The stored tokens that have expired by `now`, in order of expiry.
     pub fn expired_tokens(&self, now: Stamp) -> impl Iterator<Item = &Token> {
         let expired = self.token_expiries.iter().take_while(move |(expiry, _)| *expiry <= now);
         expired.filter_map(|(_, accessor)| self.token_by_accessor(accessor))
     }
 
-    /// The token with this hash, whether it still counts or not.
+    /// The token with this hash, valid or not.
     #[must_use]
     pub fn token(&self, credential: &TokenHash) -> Option<&Arc<Token>> {
         self.tokens.get(credential)
     }
 
-    /// The valid token with this hash, shown from `address`.
+    /// Authenticates a token that is presented from `address`.
     ///
     /// # Errors
-    /// When there is none, it has ended at `now`, its entity is disabled, or it does not count from there: in the same words, so that whoever
-    /// has stolen a token does not learn where it would count.
+    /// If it is unknown, expired, disabled or bound to other networks. The error is always the same, so that a thief does not
+    /// learn where a stolen token would work.
     pub fn authenticate(
         &self,
         credential: Option<&TokenHash>,
@@ -55,12 +55,12 @@ impl State {
         if token.is_usable(address, now) && !self.is_disabled(token) { Ok(token) } else { Err(Rejection::NotAuthenticated) }
     }
 
-    /// Whether a token is valid at `now`, whatever address it is shown from: it has not ended, and its entity is not disabled.
+    /// Whether a token is neither expired nor disabled at `now`. Ignores network bindings.
     pub(crate) fn is_active_at(&self, token: &Token, now: Stamp) -> bool {
         token.is_valid_at(now) && !self.is_disabled(token)
     }
 
-    /// The token with this hash, where its last use was a moment ago: what goes with the answer to that is no further use.
+    /// Returns the token if it has just spent its last use. Work that belongs to that response is not a further use.
     pub(crate) fn just_spent_token(
         &self,
         credential: Option<&TokenHash>,
@@ -74,26 +74,26 @@ impl State {
         })
     }
 
-    /// The token itself and those that made it, each before the one that made it.
+    /// The token and its ancestors, nearest first.
     pub fn lineage<'a>(&'a self, token: &'a Token) -> impl Iterator<Item = &'a Token> {
         std::iter::successors(Some(token), |token| self.token_by_accessor(token.terms.parent.as_ref()?))
     }
 
-    /// How many tokens this one has made that live and end with it.
+    /// The number of the token's direct children.
     #[must_use]
     pub fn children_count(&self, accessor: &Accessor) -> usize {
         self.token_children.get(accessor).map_or(0, OrdSet::len)
     }
 
-    /// Whether at least `most` tokens that came of logins of this principal count at `now`.
+    /// Whether the principal has at least `limit` unexpired login tokens at `now`.
     pub(crate) fn has_logins(&self, principal: &PrincipalName, limit: usize, now: Stamp) -> bool {
-        // Every login asks this: they are looked at one by one only where there are enough of them.
+        // Every login calls this, so the tokens are scanned only if there are enough of them.
         let Some(accessors) = self.logins.get(principal).filter(|accessors| accessors.len() >= limit) else { return false };
         let is_valid = |accessor: &&Accessor| self.token_by_accessor(accessor).is_some_and(|token| token.is_valid_at(now));
         accessors.iter().filter(is_valid).count() >= limit
     }
 
-    /// Takes in a token; returns the one that it takes the place of.
+    /// Inserts and indexes a token. Returns the one that it replaces.
     pub(crate) fn insert_token(&mut self, token: Arc<Token>) -> Option<Arc<Token>> {
         self.accessors.insert(token.accessor, token.hash);
         self.token_expiries.extend(token.expires.map(|expiry| (expiry, token.accessor)));
@@ -105,7 +105,7 @@ impl State {
         self.tokens.insert(token.hash, token)
     }
 
-    /// Lets go of a token; the tokens that it made are left to the caller.
+    /// Removes a token from the indexes. The caller must deal with its children.
     fn remove_token(&mut self, accessor: &Accessor) -> Option<Arc<Token>> {
         let token = self.tokens.remove(&self.accessors.remove(accessor)?)?;
         if let Some(expiry) = token.expires {
@@ -129,7 +129,7 @@ impl State {
         Some(token)
     }
 
-    /// Ends a token, the tokens that it made, and those that they made.
+    /// Revokes a token and all its descendants.
     pub(crate) fn revoke_token(&mut self, accessor: &Accessor) -> Result<(), &'static str> {
         if !self.accessors.contains_key(accessor) {
             return Err("its token does not exist");
@@ -144,7 +144,7 @@ impl State {
         Ok(())
     }
 
-    /// Ends a token, but not the tokens that it made. These get a note of who led to them.
+    /// Revokes a token and orphans its children. Their attributes record the principals that they derive from.
     pub(super) fn revoke_and_orphan(&mut self, accessor: &Accessor) -> Result<(), &'static str> {
         let token = self.token_by_accessor(accessor).ok_or("its token does not exist")?;
         let creators: BTreeSet<PrincipalName> = self.lineage_principals(token).into_iter().cloned().collect();
@@ -155,7 +155,7 @@ impl State {
         self.revoke_token(accessor)
     }
 
-    /// Everybody who is named on a token and on those that led to it: their principals, who made them, and whom their notes name.
+    /// All principals named on a token and its ancestors: owners, creators, and those in their attributes.
     pub(crate) fn lineage_principals<'a>(&'a self, token: &'a Token) -> Vec<&'a PrincipalName> {
         let names = self.lineage(token).flat_map(|token| {
             let attributes = self.identity.token_attributes(&token.accessor);
@@ -165,16 +165,16 @@ impl State {
         names.collect()
     }
 
-    /// Ends every token that came of a login of `principal`, with all that they made; one that ends in `/` stands for all below it.
+    /// Revokes all login tokens of `principal`, with their descendants. A name that ends in `/` matches every principal below it.
     pub(super) fn revoke_logins(&mut self, principal: &PrincipalName) -> Result<(), &'static str> {
         let names =
             self.logins.range::<_, PrincipalName>(principal.clone()..).take_while(|(name, _)| matches_principal(name, principal));
         let accessors = names.flat_map(|(_, accessors)| accessors.iter().copied());
-        // A login makes a token without a parent, so none of these ends with another.
+        // Login tokens have no parent, so revoking one never removes another.
         accessors.collect::<Vec<_>>().iter().try_for_each(|accessor| self.revoke_token(accessor))
     }
 
-    /// Changes a token in its place.
+    /// Updates a token, its indexes and the digest.
     pub(super) fn change_token(&mut self, accessor: &Accessor, change: impl FnOnce(&mut Token)) -> Result<(), &'static str> {
         let old = self.remove_token(accessor).ok_or("its token does not exist")?;
         let mut token = Token::clone(&old);
@@ -185,10 +185,10 @@ impl State {
         Ok(())
     }
 
-    /// Counts one use of a token; the last one ends it.
+    /// Records one use of a token. The last use expires it.
     pub(super) fn use_token(&mut self, accessor: &Accessor, left: u32, now: Stamp) -> Result<(), &'static str> {
         if !self.accessors.contains_key(accessor) {
-            // What was asked with it has ended it.
+            // The request itself revoked the token.
             return Ok(());
         }
         self.change_token(accessor, |token| {

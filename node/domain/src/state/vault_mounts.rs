@@ -114,7 +114,7 @@ impl AuthMountLimits<'_> {
         explicit.into_iter().chain(mount_max).min().map(|ms| created.plus_ms(ms))
     }
 
-    /// A type that the mount fixes wins over that of the role, and that of the role over the default of the mount.
+    /// A token type that the mount enforces overrides the role's, which overrides the mount's default.
     pub(crate) fn is_batch(&self) -> bool {
         let [mount, role] = [self.mount, self.role].map(|settings| Some(settings?.get(AuthMount::TOKEN_TYPE)?.as_str()));
         matches!(
@@ -155,7 +155,7 @@ impl State {
     pub(crate) fn token_limits(&self, token: &Token) -> AuthMountLimits<'_> {
         let principal = token.principal.as_str();
         let name = match token.login {
-            // Without a latest expiry, it was exempt when it was created.
+            // A token without `expires_latest` was exempt from these limits when it was created.
             Login::Token if token.terms.expires_latest.is_some() => return self.token_store_limits(),
             Login::Jwt if self.areas.pipelines.run_of_token(&token.accessor).is_some() => return AuthMountLimits::default(),
             Login::Password => principal,
@@ -221,7 +221,7 @@ impl State {
         self.mount_settings(environment, engine, path).map(MountTtls::from_settings).unwrap_or_default()
     }
 
-    /// All settings of that mount.
+    /// All settings of the mount of `engine` that contains `path`.
     #[must_use]
     pub fn mount_settings(&self, environment: &EnvironmentName, engine: &str, path: &str) -> Option<&Settings> {
         let mounts = if environment.as_str() == VAULT_ENV { self.mounts_above(engine, path) } else { Vec::new() };

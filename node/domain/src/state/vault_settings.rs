@@ -1,4 +1,4 @@
-//! What follows from the settings that are stored for Vault's API: sealed mounts and exposed role ids.
+//! Checks based on the Vault API's stored settings: sealed mounts and exposed role ids.
 
 use super::State;
 use crate::identity::Machine;

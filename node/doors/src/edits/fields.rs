@@ -66,7 +66,7 @@ pub(super) fn flatten(message: &DynamicMessage) -> BTreeMap<String, Field> {
     all
 }
 
-/// One value of the field `name`. Values that mean the same have the same text.
+/// Formats one value of the field `name`. Equivalent values produce the same text.
 pub(super) fn text(name: &str, value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -87,7 +87,7 @@ pub(super) fn text(name: &str, value: &Value) -> String {
     }
 }
 
-/// As the command line takes them.
+/// Formats conditions in command-line syntax.
 fn conditions_text(v1::Conditions { addresses, hours, mfa, token_age_ms_max }: v1::Conditions) -> String {
     let mut words = Vec::from_iter(mfa.then(|| "mfa".to_owned()));
     words.extend(addresses.iter().map(|network| format!("address={network}")));

@@ -5,7 +5,7 @@ use node_domain::policy::Capability;
 use node_domain::quantity;
 use node_services::request::Transition;
 
-/// Further leases are only counted, like those that the caller may not list.
+/// Maximum number of leases that a report names. Further leases, and those that the caller may not list, are only counted.
 const NAMED_MAX: usize = 10;
 
 pub(super) fn risk(transition: &Transition) -> Option<String> {

@@ -8,7 +8,7 @@ use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessag
 use proto::v1;
 use std::collections::BTreeSet;
 
-/// Values in all updates of one request.
+/// Maximum total number of values in the updates of one request.
 const VALUES_MAX: usize = 4096;
 
 /// Why one update cannot be made. No variant quotes a value that could be a credential.
@@ -32,7 +32,7 @@ enum UpdateError {
     NotClearable,
 }
 
-/// `request` has only the object's key.
+/// Fills `request`, which initially has only the object's key, from the stored settings and `updates`.
 pub(super) fn merge(
     schema: &Schema,
     stored: &DynamicMessage,
@@ -67,7 +67,7 @@ fn apply(schema: &Schema, body: &mut DynamicMessage, update: &v1::FieldUpdate) -
         return Err(UpdateError::Key);
     }
     change(body, &update.field, update)?;
-    // The method would take the empty field for an omitted one.
+    // The method would treat the empty field as omitted.
     if schema.is_partial && !body.has_field_by_name(top_field(update)) { Err(UpdateError::NotClearable) } else { Ok(()) }
 }
 
@@ -145,7 +145,7 @@ fn change_list(items: &mut Vec<Value>, field: &FieldDescriptor, action: &str, va
     Ok(())
 }
 
-/// What makes two items of a list the same item.
+/// Returns the key by which list items are compared: the item's name if it has one, otherwise its text.
 fn identity(item: &Value) -> String {
     let name = item.as_message().and_then(|message| message.get_field_by_name("name"));
     fields::text("", name.as_deref().unwrap_or(item))
@@ -166,7 +166,7 @@ fn parse(field: &FieldDescriptor, text: &str) -> Result<Value, UpdateError> {
     }
 }
 
-/// Nobody can read a stored credential, so nobody may send it to a new address either.
+/// Refuses to send a stored credential to a new address, because that would be a way to read it.
 fn check_credentials(
     schema: &Schema,
     stored: &DynamicMessage,

@@ -29,10 +29,10 @@ use tonic::metadata::MetadataValue;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-/// How often an update is merged. In each round, one of the competing writes succeeds.
+/// Maximum number of merge attempts per update. In each round, one of the competing writes succeeds.
 const MERGES_MAX: usize = 32;
 
-/// Adds the service to the services that it calls.
+/// Adds the `Edits` service to `routes`, which holds the services that it calls.
 pub fn with_edits(routes: Routes, services: &Arc<ServiceContext>, catalog: ObjectCatalog) -> Routes {
     let service =
         EditsService { in_process: InProcess::new(routes.clone(), Some(services.clone())), services: services.clone(), catalog };
@@ -69,10 +69,11 @@ impl Edits for EditsService {
         let requester = requester.with_request_hash(&[&request.encode_to_vec()]);
         let (object, read, write) = find_updatable(&request.kind)?;
         let (schema, mut key) = (Schema::for_kind(object.kind), ObjectKey(request.key));
-        // The read checks the permission before anything is said about the object, and brings this node up to date.
+        // The read checks the permission before anything about the object is revealed, and brings this node up to date.
         let reader = requester.clone().with_request_id(uuid::Uuid::new_v4());
         let (found, _) = read.unary(reader, schema.request(&read.method, &key)).await.map_err(|mut status| {
-            // The read has another id, so it cannot tell whether an earlier attempt was applied.
+            // The read has a different request id from the update, so its failure does not prove that no earlier attempt of the
+            // update was applied.
             status.metadata_mut().remove(proto::FINAL_METADATA);
             status
         })?;
@@ -91,7 +92,7 @@ impl Edits for EditsService {
             let edit = self.edit(object, key.clone(), request.options.clone(), Some(view), &request.updates);
             let response = match merged {
                 Ok(()) => write.unary(requester.clone().with_edit(edit.clone()), message).await,
-                // The method records the refusal.
+                // Call the write method anyway, so that it records the refusal in the journal.
                 Err(rejection) => {
                     write.unary(requester.clone().with_rejection(rejection), schema.request(&write.method, &key)).await
                 }
@@ -108,7 +109,7 @@ impl Edits for EditsService {
 impl EditsService {
     fn receive<T>(&self, request: Request<T>) -> Result<(Requester, T), Status> {
         let (metadata, extensions, message) = request.into_parts();
-        // Its message has lost all but its names, and so its options too.
+        // An oversized message has been stripped down to its names, so its options are lost.
         if let Some(oversized) = extensions.get::<Oversized>() {
             return Err(crate::limits::grpc::refusal(oversized.clone()));
         }
@@ -144,7 +145,7 @@ fn find_call(method: &str) -> Result<Rpc, Status> {
     descriptors::method(method).map(Rpc::new).ok_or_else(|| Status::internal(format!("the contract has no method {method}")))
 }
 
-/// A kind, with the methods that read and write it.
+/// Looks up an updatable object kind, with the methods that read and write it.
 fn find_updatable(word: &str) -> Result<(&'static ObjectMethods, Rpc, Rpc), Status> {
     let all = || OBJECTS.iter().filter_map(|object| Some((object, object.read_and_write?)));
     let (object, (read, write)) = all().find(|(object, _)| object.word == word).ok_or_else(|| {
@@ -170,7 +171,8 @@ fn take_report(edit: &Edit) -> Result<v1::EditReport, Status> {
     Ok(*report)
 }
 
-/// An update does not return the method's response, so the warnings in its fields go with the others.
+/// Combines the warnings from the response's metadata with those in its fields, because an update does not return the response
+/// itself.
 fn all_warnings((response, mut warnings): RpcResponse) -> Vec<String> {
     let listed = response.get_field_by_name("warnings");
     let listed = listed.as_deref().and_then(prost_reflect::Value::as_list).unwrap_or_default();

@@ -45,7 +45,8 @@ pub(super) fn describe(
     // Revoking a token is meant to revoke its leases.
     let lease_risk = if schema.changes_access && object.kind != ObjectKind::Token { leases::risk(transition) } else { None };
     if !report.risks.is_empty() || lease_risk.is_some() {
-        // Without the identities and leases, because they come and go while the user decides.
+        // The confirmation hash excludes the affected identities and leases, because they may change while the user reviews the
+        // report.
         let confirmed = format!("{:?}", (&report.kind, &report.name, &report.changes, &report.risks));
         report.confirmation = blake3::hash(confirmed.as_bytes()).to_hex()[..16].to_owned();
     }
@@ -121,7 +122,7 @@ fn is_weakened(how: Weakened, (old, new): (&Field, &Field)) -> bool {
     }
 }
 
-/// Whether `one` admits something that `other` does not. An empty list admits everything.
+/// Whether `list` allows something that `other` does not. An empty list allows everything.
 fn allows_more(list: &[String], other: &[String]) -> bool {
     let covers = |wide: &String, item: &String| match (wide.parse::<IpNet>(), item.parse::<IpNet>()) {
         (Ok(wide), Ok(item)) => wide.contains(&item),

@@ -1,11 +1,11 @@
-//! What the contract does not say about the fields of each kind: which identify it, which restrict something, and which are credentials.
+//! Field metadata that the protobuf schema lacks: which fields of each object kind are keys, restrictions or credentials.
 
 use node_domain::Rejection;
 use node_services::api::objects::ObjectKey;
 use prost_reflect::{DynamicMessage, MethodDescriptor, ReflectMessage, Value};
 use proto::edits::ObjectKind;
 
-/// The change by which a field restricts less.
+/// The kind of change that makes a field less restrictive.
 #[derive(Clone, Copy)]
 pub(super) enum Weakened {
     /// It becomes empty or false. For a map, it loses an entry.
@@ -14,7 +14,7 @@ pub(super) enum Weakened {
     Set,
     /// It is cleared, or admits something that it did not: another name, pattern or network.
     Widened,
-    /// The reverse, for a field that selects what is protected.
+    /// The reverse of `Widened`, for a field that selects what is protected.
     Narrowed,
     /// A list loses an item.
     Shrunk,
@@ -34,12 +34,12 @@ pub(super) struct Schema {
     pub(super) key: Fields,
     /// The field of the write request that contains the object, if it is not the request itself.
     body: &'static str,
-    /// Whether the write request keeps what it omits.
+    /// Whether fields that the write request omits keep their stored values.
     pub(super) is_partial: bool,
     pub(super) changes_access: bool,
-    /// Whether deleting it removes a protection.
+    /// Whether deleting the object removes a protection.
     pub(super) is_safeguard: bool,
-    /// Their values are never shown.
+    /// Fields that hold credentials. Their values are never shown.
     pub(super) credentials: Fields,
     /// Where the credentials are sent. Only the origin of a URL is shown.
     pub(super) destinations: Fields,
@@ -123,7 +123,7 @@ impl Schema {
         }
     }
 
-    /// Such as `production:orders-db`.
+    /// Returns the object's display name, such as `production:orders-db`.
     pub(super) fn name(&self, key: &ObjectKey) -> String {
         self.key.iter().map(|field| key.get(field)).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(":")
     }

@@ -1,4 +1,4 @@
-//! Bodies of requests, read whole, within limits of size and time.
+//! Reads whole request bodies, within size and time limits.
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::StatusCode;
@@ -11,12 +11,12 @@ use std::time::Duration;
 use tonic::Status;
 
 pub(crate) const BYTES_MAX: usize = crate::limits::BODY_BYTES_MAX;
-/// What is set aside for the body of an answer at first: to grow, it is copied, and its old place is cleared.
+/// Initial capacity of a response buffer. Growing it costs a copy, and zeroing the old allocation.
 pub(crate) const RESPONSE_CAPACITY: usize = 2048;
 /// How long the body of a request may take to arrive.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What a door refuses by itself: nobody else has seen the request.
+/// An error response: a gRPC status with the HTTP status code to send.
 #[derive(Debug)]
 pub(crate) struct HttpError {
     pub(crate) status: Status,
@@ -24,7 +24,7 @@ pub(crate) struct HttpError {
 }
 
 impl HttpError {
-    /// The request makes no sense.
+    /// A 400 response for a malformed request.
     pub(crate) fn invalid(why: impl Into<String>) -> HttpError {
         HttpError { status: Status::invalid_argument(why), code: StatusCode::BAD_REQUEST }
     }
@@ -48,10 +48,10 @@ impl IntoResponse for HttpError {
     }
 }
 
-/// Reads a body to its end.
+/// Reads a whole body.
 ///
 /// # Errors
-/// When it is too large, comes too slowly, or breaks off.
+/// If it is too large, arrives too slowly, or is truncated.
 pub(crate) async fn read(body: Body) -> Result<Bytes, HttpError> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
@@ -66,7 +66,7 @@ pub(crate) async fn read(body: Body) -> Result<Bytes, HttpError> {
     }
 }
 
-/// What stopped it: whoever stands before this door, or a limit here, or the other side.
+/// Classifies a read error: a status from an outer layer, the size limit, or a body that the client cut off.
 fn read_error(error: &(dyn Error + 'static)) -> HttpError {
     let mut next = Some(error);
     while let Some(cause) = next {

@@ -1,4 +1,4 @@
-//! Plain HTTP on the port for clients: the REST API, health, and problems in words for what nobody serves.
+//! Plain HTTP on the client port: the REST API, health, metrics, and error responses for unknown endpoints.
 
 pub(crate) mod body;
 pub(crate) mod rest;
@@ -24,13 +24,13 @@ use std::time::Duration;
 use tonic::codegen::Service;
 use tonic::{Code, Request, Status};
 
-/// How long a look at the numbers waits for its record.
+/// How long a metrics request waits for its audit record.
 const RECORD_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How a look ends that says nothing of whoever looks.
+/// Status codes that indicate an outage or overload, and say nothing about the caller's permissions.
 const TRANSIENT_CODES: [Code; 4] = [Code::Unavailable, Code::DeadlineExceeded, Code::Cancelled, Code::ResourceExhausted];
 
-/// All addresses of plain HTTP, with what is done for each request to them.
+/// All plain HTTP routes, with the processing that every request goes through.
 #[derive(Clone)]
 pub struct HttpService {
     routes: Router,
@@ -38,7 +38,7 @@ pub struct HttpService {
     services: Option<Arc<ServiceContext>>,
 }
 
-/// What a running node answers, with what other doors add.
+/// Builds the HTTP service of a running node. `extra_routes` are those of other APIs.
 pub fn running_service(
     in_process: InProcess,
     health: HealthState,
@@ -53,7 +53,7 @@ pub fn running_service(
     HttpService::new(routes, Some(services))
 }
 
-/// What a node answers that is not unsealed, with what other doors add.
+/// Builds the HTTP service of a node that is not unsealed. `extra_routes` are those of other APIs.
 pub fn sealed_service(in_process: InProcess, health: HealthState, extra_routes: Router) -> HttpService {
     if let Some(reason) = health.fenced().map(str::to_owned) {
         let refuse = move || std::future::ready(problem(&Status::unavailable(reason.clone())));
@@ -69,13 +69,14 @@ pub fn sealed_service(in_process: InProcess, health: HealthState, extra_routes: 
 
 impl HttpService {
     fn new(routes: Router, services: Option<Arc<ServiceContext>>) -> HttpService {
-        // With a state, the handlers become services now and not for each request.
+        // `with_state` converts the handlers to services once, instead of on each request.
         HttpService { routes: routes.method_not_allowed_fallback(wrong_method).with_state(()), services }
     }
 
-    /// A request is answered when it has come to its end: a client that still sends may take an early answer for a broken connection.
+    /// Reads the whole body before responding: a client that is still sending may mistake an early response for a broken
+    /// connection.
     pub(super) async fn serve(mut self, request: axum::extract::Request<tonic::body::Body>) -> Response<tonic::body::Body> {
-        // Later versions have other means to close a connection.
+        // HTTP/2 and later do not use `Connection: close`.
         let can_close = request.version() < Version::HTTP_2;
         let (head, incoming) = request.into_parts();
         let mut response = match body::read(Body::new(incoming)).await {
@@ -90,13 +91,13 @@ impl HttpService {
         response.map(tonic::body::Body::new)
     }
 
-    /// A node that is sealed or unsealed starts anew, and requests on old connections would get no answer.
+    /// Sealing or unsealing restarts the node's server, and requests on old connections would get no response.
     fn should_close_connection(&self) -> bool {
         self.services.as_ref().is_none_or(|services| services.gate.is_closed())
     }
 }
 
-/// The URL is not repeated: a value with slashes in the place of a name leads here.
+/// Does not echo the URL: a secret value with slashes, passed by mistake as a name, is routed here.
 async fn not_found() -> Response<tonic::body::Body> {
     problem(&Status::not_found("this URL is not an endpoint of this API: /api/openapi.json lists them"))
 }
@@ -106,8 +107,8 @@ async fn wrong_method(method: Method) -> Response<tonic::body::Body> {
     node_core::status::problem_with(&status, StatusCode::METHOD_NOT_ALLOWED)
 }
 
-/// Numbers for whoever may see the cluster. They are wanted most where nobody can record who looks, or too much is asked: then this node
-/// judges alone.
+/// Serves metrics to callers who may read the cluster status. Metrics matter most during an outage or overload, when the request
+/// cannot be recorded, so in that case this node checks the permission locally.
 async fn metrics(requester: Requester, services: Arc<ServiceContext>, health: HealthState) -> Result<Response, HttpError> {
     let mut request = Request::new(v1::StatusRequest {});
     request.set_timeout(RECORD_TIMEOUT);
@@ -123,13 +124,13 @@ async fn metrics(requester: Requester, services: Arc<ServiceContext>, health: He
 
 fn count_request(status: StatusCode) {
     match status {
-        // A label that is known beforehand is neither copied nor hashed.
+        // A static label is neither copied nor hashed.
         StatusCode::OK => ::metrics::counter!("holdfast_http_requests_total", "code" => "200").increment(1),
         other => ::metrics::counter!("holdfast_http_requests_total", "code" => other.as_str().to_owned()).increment(1),
     }
 }
 
-/// No answer is kept by a cache, or taken for something else than it is.
+/// Disables MIME sniffing, and caching unless the handler has set `Cache-Control`.
 fn add_security_headers(headers: &mut HeaderMap) {
     headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));

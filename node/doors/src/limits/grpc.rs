@@ -17,7 +17,8 @@ use tonic::{Code, Status};
 
 /// What precedes a message: whether it is compressed, and its length.
 const PREFIX_BYTES: usize = 5;
-/// Methods that act without a record, because they serve a sealed node. They are not called with a reduced message.
+/// Methods that write no audit record, because they serve a sealed node. An oversized request for one is refused without calling
+/// it.
 const UNRECORDED: [&str; 3] = ["/holdfast.v1.Seal/Init", "/holdfast.v1.Seal/Adopt", "/holdfast.v1.Seal/Unseal"];
 
 /// The limits of each method that takes one message, by its path.
@@ -30,7 +31,8 @@ static SCHEMAS: LazyLock<HashMap<String, Schema>> = LazyLock::new(|| {
         .collect()
 });
 
-/// Calls a service. If the message exceeds a limit, the service gets only its names, and records the refusal.
+/// Calls a service. A message that exceeds a limit is first reduced to its names (the fields that identify its target, such as
+/// `environment` and `path`), so that the service can record the refusal without decoding the rest.
 pub(crate) async fn serve(mut routes: Routes, request: Request<Body>) -> Response<Body> {
     let request = match check_request(request).await {
         Ok(request) => request,
@@ -38,7 +40,7 @@ pub(crate) async fn serve(mut routes: Routes, request: Request<Body>) -> Respons
     };
     let oversized = request.extensions().get::<Oversized>().cloned();
     let Ok(response) = routes.call(request).await;
-    // A handler that needs no record answers the reduced message, which is not what was asked.
+    // A handler that needs no record would respond to the reduced message, which is not what the client sent.
     let takes_precedence =
         |status: Status| matches!(status.code(), Code::Unauthenticated | Code::Unavailable | Code::ResourceExhausted);
     match oversized {
@@ -81,8 +83,8 @@ async fn check_request(request: Request<Body>) -> Result<Request<Body>, Status> 
     Ok(Request::from_parts(parts, Body::new(Full::new(frame))))
 }
 
-/// Reads a body to its end, and returns its first message with the prefix. Of a message that is too large it returns only the prefix,
-/// by which the service refuses it.
+/// Reads a body to its end, and returns its first message with the length prefix. If the prefix announces an oversized message,
+/// returns the prefix alone at once, which makes the service refuse the call.
 async fn first_message(mut body: Body) -> Result<Bytes, Status> {
     let mut frame = Vec::new();
     // The prefix, and then the whole frame.

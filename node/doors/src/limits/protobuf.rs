@@ -10,9 +10,9 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 const FIELDS_MAX: usize = 200_000;
 /// How often a singular field may occur. Protobuf merges the occurrences, which multiplies the limits of the lists inside.
 const OCCURRENCES_MAX: usize = 2;
-/// Deeper messages are limited as strings are. This ends the construction if the contract gets a recursive message.
+/// Deeper messages are limited like strings. This stops the recursion if the API ever gets a recursive message.
 const DEPTH_MAX: usize = 8;
-/// Fields that say what a request is about, and how many fields are searched for them.
+/// Fields that identify a request's target. Only the first `NAMES_SEARCHED` fields of a message are searched for them.
 const NAMES: [&str; 8] = ["authority", "environment", "from", "name", "path", "prefix", "principal", "role"];
 const NAMES_SEARCHED: usize = 64;
 
@@ -38,7 +38,8 @@ impl Schema {
         Schema::nested(message, None, 0)
     }
 
-    /// `map` is the field whose entry the message is.
+    /// Builds the schema of a nested message. If the message is a map entry, `map` is the map field, whose name and byte limit
+    /// apply.
     fn nested(message: &MessageDescriptor, map: Option<&FieldDescriptor>, depth: usize) -> Schema {
         let mut fields = Vec::new();
         for field in message.fields() {
@@ -60,7 +61,7 @@ impl Schema {
     }
 
     /// # Errors
-    /// What exceeds its limit, as the end of a sentence.
+    /// If a limit is exceeded. The message is a clause for the end of a sentence.
     pub(super) fn check(&self, message: &[u8]) -> Result<(), String> {
         self.check_within(message, &mut 0)
     }
@@ -111,7 +112,8 @@ impl Schema {
     }
 }
 
-/// Takes the next field: its number, and its bytes if it is length-delimited. The fields of a group count as those around it.
+/// Reads the next field: its number, and its bytes if it is length-delimited. A group's fields are treated as fields of the
+/// enclosing message.
 fn next_field<'a>(message: &mut &'a [u8]) -> Option<(usize, Option<&'a [u8]>)> {
     let tag = varint(message)?;
     let length = match tag % 8 {

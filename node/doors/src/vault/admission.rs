@@ -11,13 +11,13 @@ use axum::extract::Request;
 use node_domain::limits::{GROUP_MEMBERS_MAX, TOKEN_POLICIES_MAX};
 use node_services::request::json_limits::{Excess, JsonLimits};
 
-/// A body within these limits is cheap to parse, whoever sends it and wherever it goes.
+/// A body within these limits is cheap to parse, so it is accepted from any client on any path.
 const SMALL: JsonLimits = JsonLimits { bytes: 64 << 10, values: 1024, objects: 256, ..SETTINGS };
 /// Data to hash, which every token may send.
 const HASH_INPUT: JsonLimits = JsonLimits { bytes: body::BYTES_MAX, ..SMALL };
 
 impl Vault {
-    /// The same request, if its body may be parsed.
+    /// Returns the request unchanged if its body may be parsed.
     pub(super) async fn admit(&self, request: Request) -> Result<Request, Refusal> {
         let (parts, bytes) = request.into_parts();
         let bytes = body::read(bytes).await.map_err(|error| Refusal::new(error.code, vec![error.status.message().to_owned()]))?;
@@ -54,7 +54,8 @@ impl Vault {
         check(max, bytes).map_err(|excess| Refusal::invalid(limits::refusal(max, excess).to_string()))
     }
 
-    /// Only a caller who may write to the path gets the limits of values and batches.
+    /// Returns the body limits for a path of a mount. The larger limits for secret values and transit batches require write
+    /// permission on the path.
     async fn limits_for_mount(&self, call: &Call, mount: &Mount, rest: &str) -> Result<&'static JsonLimits, Refusal> {
         let large_limits = match mount.engine() {
             None => &VALUE,
@@ -100,7 +101,8 @@ fn check(max: &JsonLimits, bytes: &[u8]) -> Result<(), Excess> {
 
 /// Refuses a list that is too long before any work is done for its items. A string with commas is a list, too.
 pub(super) fn check_list(name: &str, list: Option<&serde_json::Value>) -> Result<(), Refusal> {
-    // A policy that is named before it exists gets a placeholder, which a later refusal would leave behind.
+    // Check policy lists early: each unknown policy name creates an empty placeholder policy, which would remain if the request
+    // were refused later.
     let max = if name.ends_with("policies") { TOKEN_POLICIES_MAX } else { GROUP_MEMBERS_MAX };
     let is_too_long = match list {
         Some(serde_json::Value::String(text)) => text.trim_end_matches(',').split(',').nth(max).is_some(),

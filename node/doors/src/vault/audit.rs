@@ -21,7 +21,7 @@ use node_services::request::Caller;
 use proto::v1;
 
 impl Vault {
-    /// Makes sure that the journal has the refusal. A caller without a valid token is told only that.
+    /// Ensures that the refusal is in the journal. A caller without a valid token gets only an authentication error.
     pub(super) async fn audit_refusal(&self, call: &Call, mut refusal: Refusal) -> Refusal {
         let mut target = RequestSummary::new(self, call);
         if let Some(denial) = refusal.denial.take() {
@@ -74,12 +74,13 @@ impl Vault {
         drop(self.record(call, target, rejection).await);
     }
 
-    /// Refuses a caller without a valid token, and records what was asked.
+    /// Refuses a caller without a valid token, and records the request.
     pub(super) async fn refuse_unauthenticated(&self, call: &Call) -> Result<(), Refusal> {
         if !self.is_unauthenticated(call) {
             return Ok(());
         }
-        // The leader records this reason only if it knows a token that has not reached this node.
+        // The leader normally records an authentication failure. It uses this rejection only if the token is valid but not yet
+        // replicated to this node.
         self.record(
             call,
             RequestSummary::new(self, call),
@@ -88,8 +89,8 @@ impl Vault {
         .await
     }
 
-    /// Refuses a caller who has none of these capabilities, each on its path. No environment is the system. An allowed caller costs no
-    /// record, and is checked again by the service that does the work.
+    /// Refuses a caller who has none of these `(capability, path)` pairs. An empty environment means the system scope. An allowed
+    /// caller causes no record, and is checked again by the service that does the work.
     pub(super) async fn authorize_any(&self, call: &Call, environment: &str, needed: &[(&str, &str)]) -> Result<(), Refusal> {
         self.refuse_unauthenticated(call).await?;
         let denial = || {
@@ -115,7 +116,7 @@ impl Vault {
         Err(Refused::from(rejection).into())
     }
 
-    /// Why this node's state does not give the caller a capability.
+    /// Returns the denial if this node's state does not give the caller the capability.
     fn local_denial(&self, call: &Call, capability: &str, environment: &str, path: &str) -> Option<Denial> {
         let ((credential, address), view) = (call.token_and_ip(), self.services.view());
         let now = view.state.stamp().max(call.now);
@@ -134,7 +135,7 @@ impl Vault {
         }
     }
 
-    /// The permission may have been granted a moment ago, through another node.
+    /// Catches up with the leader, because a permission may have just been granted through another node.
     pub(super) async fn catch_up(&self, call: &Call) {
         let (caller, _) = self.services.receive(call.requester().direct_call(v1::LookupSelfRequest {}), Operation::CatchUp);
         if caller.check_admitted().is_ok() {
@@ -152,7 +153,8 @@ impl Vault {
         }
         let scope = match target.environment.as_str() {
             "" => "the system".to_owned(),
-            // Not the bare name: a mistyped mount is checked there, and must not raise the alert for crossing into another environment.
+            // Avoid the bare environment name: requests to a mistyped mount are authorized against this environment, and must not
+            // raise the alert for cross-environment access.
             VAULT_ENV => format!("the environment {VAULT_ENV}"),
             name => name.to_owned(),
         };
@@ -187,7 +189,7 @@ impl Refusal {
 }
 
 impl Denial {
-    /// The lack of a permission that no single rule stands for. The record names the path of the request.
+    /// A denial of the request as a whole, not by a single rule. The record names the request's path.
     pub(super) fn for_request(capability: &str, why: impl Into<String>) -> Denial {
         Denial { capability: capability.to_owned(), environment: String::new(), subject: String::new(), why: why.into() }
     }

@@ -1,6 +1,8 @@
-//! Describes a request for the token's Vault policies, and has the leader refuse it before anything else is done.
+//! Builds the ACL request against which a token's Vault policies are evaluated. If this node would deny it, the leader decides
+//! before any handler runs.
 //!
-//! The decision is the domain's ([`node_domain::state::acl`]). The description travels with each command that the request leads to.
+//! The evaluation itself is in [`node_domain::state::acl`]. The ACL request is attached to every command that the API request
+//! submits.
 
 use super::call::{Call, Verb};
 use super::mounts::{DATABASE, Mount, PKI, TRANSIT};
@@ -57,10 +59,11 @@ const OWN_TOKEN_PATHS: [&str; 7] = [
     "sys/wrapping/*",
 ];
 
-/// Paths that no policy decides about, besides those that need no token. Key shares or the paths' own rules protect them.
+/// Paths that are exempt from policy checks, in addition to unauthenticated paths. They are protected by key shares or by checks
+/// in their handlers.
 const WITHOUT_POLICY: [&str; 4] = ["sys/generate-root/*", "sys/internal/ui/mounts", "sys/internal/ui/mounts/*", "sys/rekey/*"];
 
-/// Paths of the system that stay in the namespace of their request.
+/// System paths whose effect is confined to the request's namespace.
 const NAMESPACED_PATHS: [&str; 21] = [
     "auth/token/roles*",
     "identity/entity*",
@@ -85,10 +88,10 @@ const NAMESPACED_PATHS: [&str; 21] = [
     "sys/internal/*",
 ];
 
-/// Where clients without a namespace find what a namespace has: `auth/staging/approle` is `auth/approle` in `staging`.
+/// Prefixes under which the root namespace reaches a namespace's objects: `auth/staging/approle` is `auth/approle` in `staging`.
 const PREFIXED: [&str; 5] = ["auth/", "sys/auth/", "sys/mounts/", "sys/policies/acl/", "sys/policy/"];
 
-/// A segment after one of these is a name in which case makes no difference.
+/// The segment after one of these is a case-insensitive name.
 const NAME_MARKERS: [&str; 5] = ["/acl/", "/policy/", "/name/", "/groups/", "/users/"];
 
 fn matches_any(patterns: &[&str], path: &str) -> bool {
@@ -96,8 +99,8 @@ fn matches_any(patterns: &[&str], path: &str) -> bool {
 }
 
 impl Vault {
-    /// Attaches the description to the request of a token with Vault policies. If this node would refuse it, the result is the request as it
-    /// was sent, for [`Vault::appeal`].
+    /// Attaches the ACL request if the token has Vault policies. If this node would deny it, returns a copy of the original
+    /// request for [`Vault::authorize_on_leader`].
     pub(super) fn attach_acl(&self, call: &mut Call) -> Option<Call> {
         self.drop_final_slash(call);
         let (request, decision) = self.evaluate_acl(call)?;
@@ -105,7 +108,8 @@ impl Vault {
         matches!(decision, AclDecision::Refused(_)).then(|| call.with_namespace(call.namespace.clone()))
     }
 
-    /// Handlers ignore a final slash, and with it `role/ci/*` would match the role itself. It matters only in lists and in names of secrets.
+    /// Removes a trailing slash before ACL evaluation. Handlers ignore it, so `role/ci/` would otherwise let the pattern
+    /// `role/ci/*` reach the role `ci` itself. The slash is kept in list requests and secret names, where it is significant.
     fn drop_final_slash(&self, call: &mut Call) {
         if call.verb == Verb::List || !call.path.ends_with('/') || self.token_with_acl(call).is_none() {
             return;
@@ -119,7 +123,8 @@ impl Vault {
         }
     }
 
-    /// As `attach_acl`, for a request whose body is not parsed yet. It only decides how large the body may be.
+    /// Like `attach_acl`, for a request whose body is not parsed yet: parameter constraints are assumed to hold. Used only to
+    /// choose the body size limit.
     pub(super) fn assume_acl(&self, call: &mut Call) {
         let (Some(token), view) = (self.token_with_acl(call), self.services.view()) else { return };
         let Some(mut request) = self.acl_request(call) else { return };
@@ -127,7 +132,8 @@ impl Vault {
         call.set_acl(request);
     }
 
-    /// Has the leader decide, and record its refusal. This node's policies may be out of date. `call` is `sent` with its whole path.
+    /// Has the leader decide and record any denial, because this node's policies may be stale. `call` is `original` with its
+    /// namespace resolved into the path.
     pub(super) async fn authorize_on_leader(&self, original: &Call, call: &mut Call) -> Result<(), Refusal> {
         if self.could_depend_on_existence(original) {
             self.catch_up(call).await;
@@ -154,7 +160,7 @@ impl Vault {
         }
     }
 
-    /// Whether Vault policies allow the request, and whether with `sudo`.
+    /// Returns `None` unless Vault policies allow the request, and otherwise whether they grant `sudo`.
     pub(super) fn acl_sudo(&self, call: &Call) -> Option<bool> {
         let (token, view) = (self.token_with_acl(call)?, self.services.view());
         let delegation = view.state.delegation(&call.access(&token, call.now));
@@ -177,7 +183,7 @@ impl Vault {
         (view.state.has_acl(token) && !view.state.has_root(token)).then(|| token.clone())
     }
 
-    /// The description, with the constraints that the parameters satisfy, and what this node makes of it.
+    /// Builds the ACL request, with the constraints that the parameters satisfy, and evaluates it against this node's state.
     fn evaluate_acl(&self, call: &Call) -> Option<(AclRequest, AclDecision)> {
         let (token, view) = (self.token_with_acl(call)?, self.services.view());
         let mut request = self.acl_request(call)?;
@@ -192,7 +198,7 @@ impl Vault {
         Some((request, decision))
     }
 
-    /// Whether the request would be allowed if its target existed, or if it did not.
+    /// Whether a `create` request would be allowed as an `update`, if its target existed.
     fn could_depend_on_existence(&self, call: &Call) -> bool {
         let (Some(token), Some(request), view) = (self.token_with_acl(call), call.acl(), self.services.view()) else {
             return false;
@@ -202,7 +208,7 @@ impl Vault {
             && view.state.acl(&token, &other).is_some_and(|acl| acl.capabilities(&other.paths).has(AclCapability::Update))
     }
 
-    /// `None` if no policy decides about the request.
+    /// Builds the ACL request. Returns `None` if the request is not subject to policies.
     fn acl_request(&self, call: &Call) -> Option<AclRequest> {
         let (mut request, resolved) = self.locate(call);
         let mounted = self.mount_of(&resolved, &resolved.path);
@@ -231,7 +237,7 @@ impl Vault {
         Some(request)
     }
 
-    /// The paths, the namespace and the scope of a request, and the request with its whole path.
+    /// Returns an ACL request with the call's paths, namespace and scope, and the call with its namespace resolved into the path.
     pub(super) fn locate(&self, call: &Call) -> (AclRequest, Call) {
         let mut resolved = call.with_body(Map::new());
         self.qualify_path(&mut resolved);
@@ -285,7 +291,7 @@ impl Vault {
         (request, resolved)
     }
 
-    /// For a path with a namespace in the middle, the path of the same request in that namespace.
+    /// Moves a namespace from the middle of a path to its front: `auth/staging/approle` becomes `staging/auth/approle`.
     fn namespaced_path(&self, path: &str) -> Option<String> {
         PREFIXED.iter().find_map(|start| {
             let (name, rest) = path.strip_prefix(start)?.split_once('/').filter(|(name, _)| self.has_environment(name))?;
@@ -347,7 +353,7 @@ impl Vault {
 }
 
 impl Call {
-    /// Who asks, for the decisions that this node makes ahead of the leader.
+    /// Returns the access context for the checks that this node makes ahead of the leader.
     pub(super) fn access<'a>(&'a self, token: &'a Token, now: Stamp) -> AccessContext<'a> {
         AccessContext {
             token,
@@ -366,12 +372,12 @@ impl Call {
     }
 }
 
-/// Whether a path is one of the server's, and not of a secrets engine.
+/// Whether a path belongs to a system backend, as opposed to a mounted secrets engine.
 fn is_system_path(path: &str) -> bool {
     matches!(path.split('/').next(), Some("auth" | "cubbyhole" | "identity" | "sys"))
 }
 
-/// Whether a request for a path of the server affects only its namespace. Others, such as `sys/audit`, need a policy of the cluster.
+/// Whether a request for a system path affects only its namespace. Others, such as `sys/audit`, need a cluster-wide policy.
 fn is_namespace_local(call: &Call) -> bool {
     let is_lease_path = matches_any(&["sys/leases/*", "sys/renew*", "sys/revoke*"], &call.path);
     // Lists of leases include the tokens of the whole cluster.

@@ -1,4 +1,4 @@
-//! A request of a client of Vault, read whole.
+//! A parsed Vault API request, with typed accessors for its parameters.
 
 use super::fields::FieldUsage;
 use super::reply::Refusal;
@@ -18,7 +18,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use zeroize::Zeroizing;
 
-/// What is to be done. Where Vault takes POST it takes PUT, too.
+/// The request's operation. As in Vault, POST and PUT are equivalent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verb {
     Read,
@@ -29,7 +29,7 @@ pub(super) enum Verb {
 }
 
 impl Verb {
-    /// What a method of HTTP asks for. Clients that cannot send LIST send GET and say in the query that they want a list.
+    /// Maps an HTTP method to an operation. Clients that cannot send LIST use GET with `?list=true`.
     fn from_method(method: &str, is_listing: bool) -> Option<Verb> {
         match method {
             "GET" if is_listing => Some(Verb::List),
@@ -43,24 +43,24 @@ impl Verb {
     }
 }
 
-/// The request.
+/// A Vault API request.
 pub(super) struct Call {
     pub(super) verb: Verb,
-    /// Whether the client asks for a list of all depths. Invariant: then the verb is `List`.
+    /// Whether this is a recursive list. If so, the verb is `List`.
     pub(super) is_scan: bool,
-    /// The environment that the client names.
+    /// The request's namespace, which names an environment.
     pub(super) namespace: Option<String>,
-    /// What follows `/v1/`.
+    /// The path after `/v1/`.
     pub(super) path: String,
     pub(super) body: Map<String, Value>,
     pub(super) is_merge_patch: bool,
-    /// How long the answer can be unwrapped, if the client wants it wrapped.
+    /// The response wrapping TTL, if the client requests wrapping.
     pub(super) wrap_ms: Option<u64>,
-    /// The token that was shown, as text.
+    /// The client's token, or an empty string.
     pub(super) token: Zeroizing<String>,
-    /// When it came in, in log time.
+    /// The arrival time, in log time.
     pub(super) now: Stamp,
-    /// The same moment on the clock.
+    /// The arrival time on the wall clock.
     pub(super) clock: ClockTime,
     pub(super) query: BTreeMap<String, String>,
     /// Which fields were used. `None` for stored settings that are read like a request.
@@ -88,7 +88,7 @@ impl Call {
         }
         let has_content_type = |kind: &str| content_type.is_some_and(|value| value.starts_with(kind));
         let bytes = match body::read(bytes).await {
-            // A snapshot is no JSON and may be too large. Its sender is told how to restore instead.
+            // A snapshot is not JSON and may be too large. Its handler explains how to restore instead.
             _ if path.starts_with("sys/storage/raft/snapshot") => Bytes::new(),
             bytes => bytes.map_err(|error| Refusal::new(error.code, vec![error.status.message().to_owned()]))?,
         };
@@ -114,8 +114,8 @@ impl Call {
         })
     }
 
-    /// Whoever asks, for one of the calls that this request leads to. Each has an id of its own: clients of Vault send none, and proxies
-    /// send one with many requests.
+    /// Returns the requester for one service call, with a new request id: Vault clients send none, and proxies reuse one for many
+    /// requests.
     pub(super) fn requester(&self) -> Requester {
         self.requester.clone().with_request_id(uuid::Uuid::new_v4())
     }
@@ -129,22 +129,23 @@ impl Call {
         self.requester.vault = Some(Arc::new(request));
     }
 
-    /// The token that the caller shows, as its hash, and the address that he comes from.
+    /// Returns the hash of the caller's token, and the client's IP address.
     pub(super) fn token_and_ip(&self) -> (Option<TokenHash>, Option<IpAddr>) {
         self.requester.token_and_ip()
     }
 
-    /// The time after the request was handled, given that of the newest applied record. A renewal counts from then, not from its arrival.
+    /// Returns the time at which the request was handled, given the newest applied record's. A renewed TTL starts then, not at
+    /// arrival.
     pub(super) fn handled_at(&self, applied: Stamp) -> Stamp {
         applied.max(self.now)
     }
 
-    /// Whether the client asks for a description of the path (`?help=1`), not for what is there.
+    /// Whether the client requests the path's help text (`?help=1`).
     pub(super) fn is_help(&self) -> bool {
         self.verb == Verb::Read && self.query.get("help").is_some_and(|word| parse_bool(word) == Some(true))
     }
 
-    /// The same request, with these fields alone.
+    /// Returns a copy with this body, and without the query or usage tracking.
     pub(super) fn with_body(&self, body: Map<String, Value>) -> Call {
         Call {
             verb: self.verb,
@@ -163,7 +164,7 @@ impl Call {
         }
     }
 
-    /// A path or name in the request's namespace, as it is without one.
+    /// Prefixes a path or name with the request's namespace, if it has one.
     pub(super) fn qualify(&self, name: &str) -> String {
         self.namespace.as_ref().map_or_else(|| name.to_owned(), |namespace| format!("{namespace}/{name}"))
     }
@@ -173,18 +174,18 @@ impl Call {
         Call { namespace, ..self.rewritten(self.body.clone()) }
     }
 
-    /// A parameter, from the body or the address.
+    /// Returns a parameter from the body or the query, and marks it as used.
     pub(super) fn field(&self, name: &str) -> Option<Value> {
         self.peek(name).inspect(|_| self.mark_read(name))
     }
 
-    /// As `field`, without counting as a use of it.
+    /// Like `field`, without marking the parameter as used.
     pub(super) fn peek(&self, name: &str) -> Option<Value> {
         let in_body = self.body.get(name).filter(|value| !value.is_null()).cloned();
         in_body.or_else(|| self.query.get(name).cloned().map(Value::String))
     }
 
-    /// A text. Numbers are taken for one, as Vault does.
+    /// Returns a string parameter. As in Vault, numbers and booleans are converted.
     pub(super) fn text(&self, name: &str) -> Result<Option<String>, Refusal> {
         match self.field(name) {
             None => Ok(None),
@@ -195,12 +196,12 @@ impl Call {
         }
     }
 
-    /// As `text`, where an empty text counts as none.
+    /// Like `text`, but treats an empty string as absent.
     pub(super) fn nonempty_text(&self, name: &str) -> Result<Option<String>, Refusal> {
         Ok(self.text(name)?.filter(|text| !text.is_empty()))
     }
 
-    /// Texts: a list, or one text with commas.
+    /// Returns a list parameter, sent as an array or a comma-separated string.
     pub(super) fn texts(&self, name: &str) -> Result<Option<Vec<String>>, Refusal> {
         let listed = self.field(name);
         super::admission::check_list(name, listed.as_ref())?;
@@ -218,7 +219,7 @@ impl Call {
         Ok(Some(words.collect()))
     }
 
-    /// A JSON object. A text in its place is refused, as Vault does: nothing could be found in it by name.
+    /// Returns an object parameter. As in Vault, a string is refused.
     pub(super) fn object(&self, name: &str) -> Result<Option<&Map<String, Value>>, Refusal> {
         match self.raw(name) {
             None | Some(Value::Null) => Ok(None),
@@ -227,7 +228,7 @@ impl Call {
         }
     }
 
-    /// Texts by name: a JSON object, or a string with one in it.
+    /// Returns a map of strings, sent as a JSON object or as a string that contains one.
     pub(super) fn text_map(&self, name: &str) -> Result<BTreeMap<String, String>, Refusal> {
         let parsed = match self.field(name) {
             Some(Value::String(text)) if !text.is_empty() => serde_json::from_str(&text).unwrap_or(Value::Bool(false)),
@@ -250,7 +251,7 @@ impl Call {
         }
     }
 
-    /// Whether a flag is on. It is off where the client does not send it.
+    /// Returns a boolean parameter that defaults to false.
     pub(super) fn is_on(&self, name: &str) -> Result<bool, Refusal> {
         Ok(self.flag(name)?.unwrap_or(false))
     }
@@ -259,17 +260,17 @@ impl Call {
         self.nonempty_text(name)?.map(|text| text.parse().map_err(|_| type_error(name, "a number"))).transpose()
     }
 
-    /// A number for a field of 32 bits. Instead of a larger number, the largest that fits is taken.
+    /// Like `number`, saturating at `u32::MAX`.
     pub(super) fn number_u32(&self, name: &str) -> Result<Option<u32>, Refusal> {
         Ok(self.number(name)?.map(|number| u32::try_from(number).unwrap_or(u32::MAX)))
     }
 
-    /// A duration, in milliseconds.
+    /// Returns a duration parameter in milliseconds, which may be negative.
     pub(super) fn signed_duration_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
         self.nonempty_text(name)?.map(|text| times::parse_ms(&text).ok_or_else(|| type_error(name, "a duration"))).transpose()
     }
 
-    /// As `duration_ms`, for fields in which a negative duration makes no sense.
+    /// Returns a duration parameter in milliseconds, refusing negative values.
     pub(super) fn duration_ms(&self, name: &str) -> Result<Option<u64>, Refusal> {
         let ms = self.signed_duration_ms(name)?;
         ms.map(|ms| u64::try_from(ms).map_err(|_| type_error(name, "a duration of 0 or more"))).transpose()
@@ -280,7 +281,7 @@ fn type_error(name: &str, expected: &str) -> Refusal {
     Refusal::invalid(format!("Field validation failed: error converting input for field {name:?}: expected {expected}"))
 }
 
-/// The fields that a body names: as JSON, or as a form.
+/// Parses a JSON or form-encoded body.
 fn parse_body(bytes: &[u8], is_form: bool) -> Result<Map<String, Value>, Refusal> {
     if bytes.iter().all(u8::is_ascii_whitespace) {
         return Ok(Map::new());
@@ -288,7 +289,7 @@ fn parse_body(bytes: &[u8], is_form: bool) -> Result<Map<String, Value>, Refusal
     if is_form && is_not_json(bytes) {
         return Ok(parse_form(bytes));
     }
-    // What is in it may be secret: the error says where, not what.
+    // The body may be secret, so the error gives only the position.
     let fields: Option<Map<String, Value>> = serde_json::from_slice(bytes).map_err(|error| {
         Refusal::invalid(format!("failed to decode JSON input: line {}, column {}", error.line(), error.column()))
     })?;
@@ -301,7 +302,7 @@ fn is_not_json(bytes: &[u8]) -> bool {
     !bytes.trim_ascii_start().starts_with(b"{") && bytes.trim_ascii() != b"null"
 }
 
-/// The fields of a form, as `curl -d name=text` sends it. One that is there more than once is a list.
+/// Parses a form, as `curl -d name=text` sends it. A repeated field becomes a list.
 fn parse_form(bytes: &[u8]) -> Map<String, Value> {
     let mut fields = Map::new();
     for (name, text) in url::form_urlencoded::parse(bytes).into_owned() {
@@ -318,7 +319,7 @@ fn parse_form(bytes: &[u8]) -> Map<String, Value> {
     fields
 }
 
-/// Yes or no, in each of the ways in which clients write it.
+/// Parses a boolean in any of the spellings that Go accepts.
 fn parse_bool(word: &str) -> Option<bool> {
     match word {
         "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
@@ -331,7 +332,7 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name).and_then(|value| value.to_str().ok()).filter(|text| !text.is_empty())
 }
 
-/// A header that changes what a request does: one that cannot be read is refused, not left out.
+/// Reads a header that changes a request's meaning. An unreadable or repeated one is refused, not ignored.
 fn single_header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Refusal> {
     let mut all = headers.get_all(name).iter();
     let first = all.next().map(|value| value.to_str()).transpose();
@@ -350,7 +351,7 @@ fn parse_wrap_ttl(text: &str) -> Result<Option<u64>, Refusal> {
 
 #[cfg(test)]
 impl Call {
-    /// A request to write this.
+    /// Builds a write request with this body.
     pub(super) async fn test_write(body: Value) -> Call {
         let request = Request::post("/v1/any/path").body(body.to_string().into()).unwrap();
         Call::read(&InProcess::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await.unwrap()

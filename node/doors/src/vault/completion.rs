@@ -13,7 +13,8 @@ use tokio::sync::Semaphore;
 #[derive(Clone)]
 pub(super) struct Completion {
     slots: Arc<Semaphore>,
-    /// Behind a closed gate no further command would be accepted, and a node that stops must not wait for these tasks.
+    /// Closing the gate cancels the background tasks: no further command would be accepted, and a stopping node must not wait for
+    /// them.
     gate: Gate,
 }
 

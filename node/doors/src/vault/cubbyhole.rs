@@ -1,4 +1,4 @@
-//! `cubbyhole/`: what the holder of a token keeps under it. It goes with the token.
+//! `cubbyhole/`: private storage of a token, which is deleted with the token.
 
 use super::Vault;
 use super::call::{Call, Verb};
@@ -22,7 +22,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
     }
     let path = SecretPath::parse(&to_holdfast(path)).map_err(|error| Refusal::invalid(error.to_string()))?;
     match call.verb {
-        // Older clients unwrap answers this way: they show the wrapping token as their own.
+        // Older clients unwrap responses this way, authenticating with the wrapping token.
         Verb::Read if path.as_str() == "response" && vault.is_unauthenticated(call) => {
             sys::wrapping::cubbyhole_response(vault, call).await
         }
@@ -45,7 +45,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
     }
 }
 
-/// The names that stand in a folder, each folder in it once.
+/// Returns the direct children of a folder, each subfolder once.
 fn list_folder(paths: &[String], folder: &str) -> Vec<String> {
     let vault_paths: Vec<String> = paths.iter().map(|path| to_vault(path)).collect();
     entries(vault_paths.iter().map(String::as_str), &to_vault(folder))

@@ -1,7 +1,7 @@
 //! Tracks which fields of a request its handler has read, and warns about the others.
 //!
-//! Every accessor of [`Call`] marks the field that it returns, so a handler gets this without doing anything. A field that restricts
-//! access must not end up here: its handler enforces it, or [refuses](Call::refuse_any) it before anything is changed.
+//! The parameter accessors of [`Call`] mark each field that they return, so handlers need no extra code. A warning is not enough
+//! for a field that restricts access: its handler must enforce it, or [refuse](Call::refuse_any) it before anything is changed.
 
 mod defaults;
 mod differences;
@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// A warning names at most so many fields, and so many bytes of each name.
+/// Limits on the number of fields that a warning names, and on the length of each name.
 const NAMES_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 64;
 
@@ -37,16 +37,17 @@ impl Call {
         self.usage = Some(Arc::default());
     }
 
-    /// The same request with another body that stands for the client's. What is read from it counts as used, unlike
-    /// with [`Call::with_body`].
+    /// Copies the request with a body that replaces the client's. Fields read from it are marked as used, unlike with
+    /// [`Call::with_body`].
     pub(super) fn rewritten(&self, body: Map<String, Value>) -> Call {
         let mut call = self.with_body(body);
         (call.query, call.usage) = (self.query.clone(), self.usage.clone());
         call
     }
 
-    /// The request to the path of one setting, such as `users/ana/password`. A Vault policy that allows this path does not allow the other
-    /// settings, so they are left out. Native rules always cover the whole user or role.
+    /// Restricts the request to the fields in `names`, for the endpoint of a single setting such as `users/ana/password`. A Vault
+    /// policy that allows this path must not allow changing other settings. Tokens without Vault policies are not restricted,
+    /// because native rules cover the whole user or role.
     pub(super) fn limited_to(&self, names: &[&str]) -> Call {
         let mut call = self.rewritten(self.body.clone());
         if self.acl().is_some() {
@@ -61,7 +62,7 @@ impl Call {
         self.body.get(name).inspect(|_| self.mark_read(name))
     }
 
-    /// The body, where all of it is the user's data.
+    /// Returns the body and marks all of it as used, for endpoints where it is the user's data.
     pub(super) fn whole_body(&self) -> &Map<String, Value> {
         self.with_usage(|usage| usage.is_body_read = true);
         &self.body
@@ -122,7 +123,7 @@ impl Call {
     }
 }
 
-/// All warnings about a request that led to `answer`.
+/// Returns all warnings for a request and its reply.
 pub(super) fn warnings(call: &Call, reply: &Reply) -> Vec<String> {
     let mut warnings = if call.body.is_empty() { Vec::new() } else { differences::warnings(call, reply) };
     let usage = call.with_usage(std::mem::take).unwrap_or_default();
@@ -133,14 +134,14 @@ pub(super) fn warnings(call: &Call, reply: &Reply) -> Vec<String> {
     let ignored = in_body.chain(in_query).chain(&usage.nested).take(NAMES_MAX);
     let ignored: Vec<&str> = ignored.map(|name| truncate_name(name)).collect();
     if !ignored.is_empty() {
-        // Clients of OpenBao know these words.
+        // OpenBao's clients match on this message.
         warnings.push(format!("Endpoint ignored these unrecognized parameters: [{}]", ignored.join(" ")));
     }
     warnings.extend(usage.warnings);
     warnings
 }
 
-/// The answer with these warnings. Files and plain text have no place for them, and status pages answer probes.
+/// Adds warnings to a response. Files and plain text cannot carry them, and status pages are meant for probes.
 pub(super) fn attach(call: &Call, reply: Reply, warnings: Vec<String>) -> Reply {
     match reply {
         reply if warnings.is_empty() => reply,

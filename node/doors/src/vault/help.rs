@@ -1,4 +1,4 @@
-//! What is at a path, for whoever asks `?help=1`: the command `path-help` of Vault's clients.
+//! Path help for `?help=1`, which `vault path-help` sends.
 
 use super::call::Call;
 use super::mounts::{DATABASE as DATABASE_ENGINE, PKI, SSH, TRANSIT};
@@ -7,7 +7,7 @@ use super::{Vault, auth};
 use axum::http::StatusCode;
 use serde_json::json;
 
-/// Where all of it is described.
+/// Appended to every help text.
 const MANUAL: &str = "The page \"Clients of Vault and OpenBao\" of the manual (use/vault.md) says what each path does here.";
 
 const SYSTEM: &str =

@@ -27,17 +27,17 @@ pub(super) fn from_public_key(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
     }
 }
 
-/// The JSON Web Key of the 32 bytes that are an Ed25519 key.
+/// Converts a raw 32-byte Ed25519 public key to a JSON Web Key.
 pub(super) fn from_ed25519(key: &[u8]) -> Value {
     json!({ "kty": "OKP", "crv": "Ed25519", "x": base64url(key) })
 }
 
-/// Bytes in Base64 for URLs, as keys and signed tokens have them.
+/// Encodes bytes as unpadded Base64url, as in JWKs and JWTs.
 pub(super) fn base64url(bytes: impl AsRef<[u8]>) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// A number, without leading zero bytes.
+/// Encodes a big-endian integer without leading zero bytes.
 fn encode_uint(bytes: &[u8]) -> String {
     base64url(&bytes[bytes.iter().take_while(|byte| **byte == 0).count()..])
 }

@@ -1,11 +1,11 @@
-//! The API of Vault and OpenBao under `/v1`, for their clients as they are.
+//! The Vault and OpenBao API under `/v1`, for unmodified clients.
 //!
-//! It translates, and never decides: what a client asks for becomes calls of the node's own services, in the caller's name. What is read from
-//! the state beside them says how to translate, or belongs to what a service has just answered.
+//! It translates each request into calls to the node's own services, which decide it with the caller's permissions. State that it
+//! reads directly guides the translation, or completes a service's response.
 //!
 //! - A mount is a view of an environment, or of a folder of the environment `vault` ([`mounts`]).
-//! - Vault policies decide on the request's own path ([`authorization`]).
-//! - What only Vault's clients know of is kept as secrets of the environment `vault` ([`shelf`]).
+//! - Vault policies are evaluated against the request's own path ([`authorization`]).
+//! - Vault-only settings are stored as secrets of the environment `vault` ([`settings_store`]).
 
 mod admission;
 mod audit;
@@ -73,11 +73,11 @@ pub fn patterns_in_policy(text: &str) -> Option<usize> {
     node_services::vault_policy::parse(text).ok().map(|rules| legacy_policies::from_rules(&rules).len())
 }
 
-/// How long a request waits for a cluster that is being founded, and how often it looks.
+/// How long a request waits for the cluster to finish bootstrapping.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// The parts of the node that requests are answered with.
+/// Shared state of the Vault API handlers.
 #[derive(Clone)]
 pub struct Vault {
     in_process: InProcess,
@@ -87,11 +87,12 @@ pub struct Vault {
     completion: Completion,
     counters: Arc<quotas::Counters>,
     parsed_quotas: Arc<quotas::QuotaCache>,
-    /// Held while this node reads, translates and writes a policy, so that no other request to it changes the policy meanwhile.
+    /// Held while this node reads, translates and writes a policy, so that concurrent requests on this node cannot change the
+    /// policy in between.
     policy_lock: Arc<Mutex<()>>,
-    /// Since when the node is unsealed.
+    /// When the node was unsealed.
     unsealed_at: Instant,
-    /// Whether callers without a token may begin to change the seal, or to make a root token.
+    /// Whether unauthenticated clients may start a rekey or the generation of a root token.
     allows_unauthenticated_rekey: bool,
 }
 
@@ -152,7 +153,7 @@ impl Vault {
         let times = self.services.authn.clock.times(&self.services.view().state);
         let mut call = Call::read(&self.in_process, request, times).await?;
         if let Err(refusal) = self.resolve_namespace(&mut call) {
-            // Strangers do not learn which environments there are.
+            // Unauthenticated clients must not learn which environments exist.
             return Err(self.audit_refusal(&call, refusal).await);
         }
         if matches!(call.verb, Verb::Read | Verb::List) || self.is_unauthenticated(&call) || self.is_public(&call.path) {
@@ -193,7 +194,7 @@ impl Vault {
         Ok(fields::attach(&call, reply, warnings))
     }
 
-    /// A node that was unsealed a moment ago may not know yet that its cluster is founded, nor the first token.
+    /// A node that was just unsealed may not yet have applied the cluster's bootstrap, which creates the first token.
     async fn await_bootstrap(&self) {
         let deadline = Instant::now() + BOOTSTRAP_TIMEOUT;
         while !self.services.view().state.is_initialized() && Instant::now() < deadline {
@@ -201,7 +202,8 @@ impl Vault {
         }
     }
 
-    /// Each part is boxed: a request then takes the memory of its own part only, and the compiler looks at each part once.
+    /// Each handler's future is boxed, so that a request uses only its own handler's memory, and the compiler analyzes each
+    /// handler once.
     async fn route(&self, call: &Call) -> Result<Reply, Refusal> {
         sys::wrapping::check_ttl(call)?;
         kv::check_scan(self, call)?;
@@ -212,14 +214,14 @@ impl Vault {
             ("sys", rest) => sys::route(self, call, rest).boxed().await,
             ("auth", rest) => auth::route(self, call, rest).boxed().await,
             ("cubbyhole", rest) => cubbyhole::route(self, call, rest).boxed().await,
-            // Somebody may have secrets under that name.
+            // A user's mount with the same name takes precedence.
             ("database", rest) if self.mount_of(call, &call.path).is_none() => database::route(self, call, rest).boxed().await,
             ("identity", rest) if self.mount_of(call, &call.path).is_none() => identity::route(self, call, rest).boxed().await,
             _ => self.route_mount(call).await,
         }
     }
 
-    /// Answers a request below a mount. Each engine knows its own paths.
+    /// Dispatches a request to the secrets engine of its mount.
     async fn route_mount(&self, call: &Call) -> Result<Reply, Refusal> {
         let (mount, rest) = self.resolve_mount(call).await?;
         match mount.engine() {
@@ -231,7 +233,7 @@ impl Vault {
         }
     }
 
-    /// What this door asks of the node itself, in the name of whoever has the token.
+    /// Builds a direct call to the node's services, authenticated with `token`.
     fn direct_call<T>(&self, call: &Call, token: &str, message: T) -> request::Call<T> {
         let (_, address) = call.token_and_ip();
         let credential = (!token.is_empty()).then(|| self.services.barrier.token_hash(token.trim()));
@@ -240,7 +242,7 @@ impl Vault {
             .with_vault_request(acl)
     }
 
-    /// Refuses whoever may not do this, before anything is done that leads to it. No environment is the system.
+    /// Checks that the caller has a capability, before any preparatory work is done. An empty environment means the system scope.
     fn authorize(
         &self,
         call: &Call,
@@ -264,8 +266,8 @@ impl Vault {
         }
     }
 
-    /// Refuses callers to whom policies deny all of these rights, each on its path. In Vault a policy denies paths, and the service that is asked
-    /// may know the same thing by another path.
+    /// Refuses the caller if deny rules cover all of these `(capability, path)` pairs. Vault policies deny by path, and the
+    /// service that handles the request may know the same object under another path.
     async fn check_not_denied(&self, call: &Call, environment: &str, permissions: &[(&str, String)]) -> Result<(), Refusal> {
         match permissions.first() {
             Some((capability, path)) if self.is_denied(call, environment, permissions) => {
@@ -288,7 +290,7 @@ impl Vault {
         })
     }
 
-    /// As `check_not_denied`, for all that could be done at a path of a mount.
+    /// Like `check_not_denied`, for every operation on a path of a mount.
     async fn check_path(&self, call: &Call, mount: &Mount, rest: &str) -> Result<(), Refusal> {
         let permissions = legacy_policies::permissions(mount, rest.trim_end_matches('/')).into_iter();
         let permissions =
@@ -296,8 +298,8 @@ impl Vault {
         self.check_not_denied(call, &mount.location.environment, &permissions.collect::<Vec<_>>()).await
     }
 
-    /// Whether the caller could use this capability on something below a path, as far as this node knows. It says which service to ask, and
-    /// never what is answered.
+    /// Whether this node's state gives the caller the capability on anything under `prefix`. Use it only to choose which service
+    /// to call, never to authorize a response.
     fn is_allowed_under(&self, call: &Call, capability: Capability, environment: &str, prefix: &str) -> bool {
         let ((credential, address), view) = (call.token_and_ip(), self.services.view());
         let (now, env) = (view.state.stamp(), EnvironmentName::parse(environment));
@@ -307,12 +309,12 @@ impl Vault {
         })
     }
 
-    /// Refuses a request until every node runs a release that can read its record.
+    /// Like `check_level`, for the feature level that introduced entities.
     fn check_entities_level(&self, what: &str) -> Result<(), Refusal> {
         self.check_level(ENTITIES_LEVEL, what)
     }
 
-    /// The same, for what needs this feature level.
+    /// Refuses a request until the cluster has this feature level, so that every node can read its record.
     fn check_level(&self, needed: u32, what: &str) -> Result<(), Refusal> {
         if self.services.view().state.members().level() >= needed {
             return Ok(());
@@ -320,15 +322,16 @@ impl Vault {
         Err(Refusal::invalid(format!("{what} once every node of the cluster runs this release")).recorded())
     }
 
-    /// The policy that a client means by this name. Upper and lower case are the same in Vault, and not in Holdfast: a policy with
-    /// capitals was written by other means.
+    /// Lowercases a policy name, as Vault does, unless a non-empty policy has exactly this name. Holdfast's names are
+    /// case-sensitive, so another API may have created one with capitals.
     fn resolve_policy_name(&self, policy: &str) -> String {
         let view = self.services.view();
         let exists = |name: PolicyName| view.state.policy(&name).is_some_and(|policy| !policy.is_empty());
         if PolicyName::parse(policy).is_ok_and(exists) { policy.to_owned() } else { policy.to_lowercase() }
     }
 
-    /// In Vault a policy may be named before it is written. One that allows nothing takes its place until then, where the caller may write it.
+    /// Vault lets clients refer to a policy before it exists. Creates an empty placeholder for such a policy, if the caller may
+    /// write it.
     async fn ensure_policy(&self, call: &Call, name: &str) -> Result<(), Refusal> {
         let Ok(name) = PolicyName::parse(name) else { return Ok(()) };
         if self.services.view().state.policy(&name).is_some() {
@@ -341,18 +344,18 @@ impl Vault {
         let (caller, message) = self.services.receive_change(request, Operation::PolicyPut);
         let result = self.services.submit(&caller, &message, Ok(Command::AwaitPolicy { name })).await;
         match result {
-            // That there is none is for whoever wants to give it to hear.
+            // Ignore a denial: the request that grants the policy reports that it is missing.
             Err(refused) if refused.code() != Code::PermissionDenied => Err(refused.into()),
             _ => Ok(()),
         }
     }
 
-    /// The caller's token. Afterwards the journal says that he was here.
+    /// Authenticates the caller, with a record in the journal, and returns their token.
     fn authenticate(&self, call: &Call) -> impl Future<Output = Result<v1::Token, Refusal>> + Send {
         async move {
             self.refuse_unauthenticated(call).boxed().await?;
             if self.token_without_default(call).is_some() {
-                // This token may not look itself up. It may list environments, as every token, and that puts the caller on record.
+                // This token may not look itself up. Every token may list environments, which also creates an audit record.
                 client!(call.requester(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
                 if let Some(token) = self.token_without_default(call) {
                     return Ok(token);
@@ -362,7 +365,8 @@ impl Vault {
         }
     }
 
-    /// The caller's token as this node knows it, if it was made without the default policy: such a token may not look itself up.
+    /// Returns the caller's token from local state if it was created without the default policy. Such a token may not look itself
+    /// up.
     fn token_without_default(&self, call: &Call) -> Option<v1::Token> {
         let (credential, _) = call.token_and_ip();
         let view = self.services.view();
@@ -371,7 +375,7 @@ impl Vault {
         attributes.is_bare.then(|| convert::token_to_proto(&view.state, token))
     }
 
-    /// The caller's token, which looks itself up. Where this is its last use and so its end, clients are shown when it would have ended.
+    /// Looks up the caller's own token. If this consumes its last use, reports the original expiry time.
     async fn lookup_self(&self, call: &Call) -> Result<v1::Token, Refusal> {
         let (credential, _) = call.token_and_ip();
         let view = self.services.view();
@@ -384,10 +388,10 @@ impl Vault {
         Ok(found)
     }
 
-    /// A namespace may stand before the path, too: `production/secret/data/db`.
+    /// Resolves the request's namespace, which may also be a path prefix: `production/secret/data/db`.
     fn resolve_namespace(&self, call: &mut Call) -> Result<(), Refusal> {
         self.resolve_nested(call);
-        // To strangers every name is that of an environment, or they would learn which there are.
+        // For unauthenticated clients, treat any name as a namespace, so that they cannot learn which environments exist.
         if let Some((first, rest)) = call.path.split_once('/')
             && call.namespace.is_none()
             && self.is_public(rest)
@@ -405,7 +409,7 @@ impl Vault {
         {
             (call.namespace, call.path) = (Some(first.to_owned()), rest.to_owned());
         }
-        // A namespace that exists has the name of its environment by now.
+        // An existing namespace has been resolved to its environment's name by now.
         if call.namespace.as_ref().is_some_and(|name| name.split('/').any(|part| EnvironmentName::parse(part).is_err())) {
             call.namespace = Some(PLACEHOLDER.to_owned());
         }
@@ -418,7 +422,7 @@ impl Vault {
         }
     }
 
-    /// Whether a path is answered without a token: a namespace makes no difference there.
+    /// Whether a path is served without a token. Its namespace need not exist.
     fn is_public(&self, path: &str) -> bool {
         let public = ["health", "seal-status", "init", "unseal", "leader", "wrapping/lookup", "wrapping/unwrap"];
         self.is_login_path(path)
@@ -426,7 +430,7 @@ impl Vault {
             || path.strip_prefix("identity/").is_some_and(identity::is_public)
     }
 
-    /// Whether callers without a token use this path: to log in here, or to let somebody log in to a host by SSH.
+    /// Whether this is a login path, or an unauthenticated SSH path that hosts use for their logins.
     fn is_login_path(&self, path: &str) -> bool {
         auth::is_login(self, path) || ssh::is_public(self, path)
     }

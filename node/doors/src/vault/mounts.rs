@@ -1,5 +1,6 @@
-//! Mounts are views. `secret/` is an environment: the one that the client names as its namespace, or else a default. Without a namespace
-//! every environment is a mount of its own name, too. Other mounts are folders of the environment `vault`, also those of a namespace.
+//! The mount table. Mounts are views: `secret/` maps to the environment that the client names as its namespace, or to a default
+//! one. Without a namespace, every environment is also mounted under its own name. All other mounts, including a namespace's, are
+//! folders of the environment `vault`.
 
 use super::Vault;
 use super::call::Call;
@@ -15,27 +16,27 @@ use std::collections::BTreeMap;
 
 pub(super) use node_domain::policy::vault_settings::{DATABASE, KV_ENDPOINTS, PKI, SSH, TRANSIT, accessor};
 
-/// The kind under which mounts are kept.
+/// The kind of the entries that store mounts.
 pub(super) const MOUNT_KIND: &str = "mounts";
 
-/// The kind under which the settings of built-in mounts are kept. The domain reads their TTLs there.
+/// The kind of the entries that store the settings of built-in mounts. The domain reads their TTLs there.
 pub(super) const BUILT_IN_KIND: &str = "built-in-mounts";
 
-/// How often a change of settings is tried while other requests change them too.
+/// Limit on attempts when settings change concurrently.
 const ATTEMPTS_MAX: usize = 16;
 
-/// Engines that each namespace has a mount of, at the path of their name, and what they have. Databases are not among them: in a namespace,
-/// `database/` is no mount but a path of its own.
+/// Engines that every namespace has mounted under their name, with descriptions. `database/` is not listed, because in a
+/// namespace it is a special path rather than a mount.
 const BUILT_IN_ENGINES: [(&str, &str); 3] = [
     (TRANSIT, "keys that encrypt and sign"),
     (SSH, "authorities that sign keys for SSH"),
     (PKI, "the certificate authority pki"),
 ];
 
-/// How long Vault lets a lease last where nobody says: 32 days.
+/// Vault's default lease TTL: 32 days.
 pub(super) const LEASE_SECONDS: u64 = 32 * 24 * 60 * 60;
 
-/// Where the secrets of a mount stand.
+/// Where a mount's data is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Location {
     pub(super) environment: String,
@@ -43,10 +44,10 @@ pub(super) struct Location {
     pub(super) folder: String,
 }
 
-/// One mount.
+/// A mounted secrets engine.
 #[derive(Clone, Debug)]
 pub(super) struct Mount {
-    /// `secret/`.
+    /// The mount path with a trailing slash, such as `secret/`.
     pub(super) path: String,
     pub(super) location: Location,
     /// KV version 2.
@@ -55,15 +56,15 @@ pub(super) struct Mount {
 }
 
 impl Mount {
-    /// All secrets of an environment.
+    /// A KV mount that exposes all secrets of an environment.
     pub(super) fn for_environment(path: &str, environment: &str) -> Mount {
         let description = format!("secrets of the environment {environment}");
         let location = Location { environment: environment.to_owned(), folder: String::new() };
         Mount { path: path.to_owned(), location, is_versioned: true, entry: [("description".to_owned(), description)].into() }
     }
 
-    /// A mount that somebody has made, by its entry. `None` if it is off, or names a folder that no mount gets. Whoever wrote such a folder by another
-    /// API could lead policies about his mount to other secrets, and delete these together with the mount.
+    /// Parses a user-created mount. Returns `None` if it is disabled or its folder is not valid for a mount. By writing such a
+    /// folder through another API, a user could point the mount's policies at other secrets, and delete them with the mount.
     fn from_entry(path: String, entry: Entry) -> Option<Mount> {
         let folder = entry.get(FOLDER).filter(|_| !entry.contains_key(UNMOUNTED)).cloned()?;
         let root = entry.get("type").and_then(|kind| engine(kind)).unwrap_or("kv");
@@ -73,7 +74,8 @@ impl Mount {
         Some(Mount { path, location: Location { environment: VAULT_ENV.to_owned(), folder }, is_versioned, entry })
     }
 
-    /// Whether two mounts that somebody has made hold the same. They do while one is moved, and where somebody has written so by another API.
+    /// Whether two user-created mounts share storage. This happens during a remount, or if an entry was written through another
+    /// API.
     pub(super) fn overlaps(&self, other: &Mount) -> bool {
         let (left, right) = (&self.location.folder, &other.location.folder);
         if !self.is_user_created()
@@ -85,7 +87,7 @@ impl Mount {
             return false;
         }
         let is_nested = |left: &str, right: &str| left.starts_with(right) || right.starts_with(left);
-        // Names of databases have a dot where their mount has a slash.
+        // Database name prefixes have a dot where the mount path has a slash.
         if self.engine() == Some(DATABASE) {
             is_nested(&self.name_prefix(), &other.name_prefix())
         } else {
@@ -93,18 +95,18 @@ impl Mount {
         }
     }
 
-    /// The mount by which clients see what an engine has in an environment.
+    /// The built-in mount of an engine in an environment.
     fn for_engine((kind, contents): (&str, &str), environment: &str) -> Mount {
         let description = format!("{contents} in the environment {environment}");
         let entry = [("type".to_owned(), kind.to_owned()), ("description".to_owned(), description)].into();
         let path = format!("{kind}/");
-        // A mount of certificates is one authority.
+        // A PKI mount is a single CA.
         let folder = if kind == PKI { format!("{path}{path}") } else { path.clone() };
         let location = Location { environment: environment.to_owned(), folder };
         Mount { path, location, is_versioned: false, entry }
     }
 
-    /// What an environment has, by paths that begin with it as their namespace.
+    /// The built-in mounts of an environment, with its name as a namespace prefix on their paths.
     pub(super) fn for_namespace(environment: &str) -> Vec<Mount> {
         let mut all = vec![Mount::for_environment("secret/", environment)];
         all.extend(BUILT_IN_ENGINES.map(|engine| Mount::for_engine(engine, environment)));
@@ -115,17 +117,17 @@ impl Mount {
         all
     }
 
-    /// The engine of the mount. `None` for a mount of secrets.
+    /// The mount's engine, or `None` for KV.
     pub(super) fn engine(&self) -> Option<&'static str> {
         engine(self.entry.get("type")?)
     }
 
-    /// The folder of this mount among all that its engine has in the environment. Empty, or ends in `/`.
+    /// The mount's folder relative to its engine's folder. Empty, or ends in `/`.
     pub(super) fn engine_folder(&self) -> &str {
         self.engine().and_then(|kind| self.location.folder.strip_prefix(kind)?.strip_prefix('/')).unwrap_or_default()
     }
 
-    /// What the names of connections and roles in this mount of databases begin with. Empty for the databases of an environment.
+    /// The prefix of connection and role names in this database mount. Empty for the built-in one.
     pub(super) fn name_prefix(&self) -> String {
         match self.engine_folder().trim_end_matches('/') {
             "" => String::new(),
@@ -133,12 +135,12 @@ impl Mount {
         }
     }
 
-    /// The databases of an environment.
+    /// The built-in database mount of an environment.
     pub(super) fn for_databases(environment: &str) -> Mount {
         Mount::for_engine((DATABASE, "databases"), environment)
     }
 
-    /// Whether somebody has made the mount. Then its secrets are deleted together with it.
+    /// Whether a user created the mount. If so, its secrets are deleted with it.
     pub(super) fn is_user_created(&self) -> bool {
         self.location.environment == VAULT_ENV
     }
@@ -148,7 +150,7 @@ impl Mount {
         format!("{}/{}", self.location.environment, self.path.trim_end_matches('/'))
     }
 
-    /// Whether it has settings. A mount that shows an environment under its name has none.
+    /// Whether the mount can have settings. The mount that exposes an environment under its own name cannot.
     pub(super) fn is_tunable(&self) -> bool {
         self.is_user_created() || self.engine().is_some() || self.path == "secret/"
     }
@@ -157,7 +159,7 @@ impl Mount {
         number(&self.entry, name)
     }
 
-    /// As `sys/mounts` tells it.
+    /// Formats the mount for `sys/mounts`.
     pub(super) fn to_json(&self) -> Value {
         if let Some(kind) = self.engine() {
             return describe_mount(kind, &self.path, &self.entry);
@@ -179,13 +181,13 @@ impl Mount {
     }
 }
 
-/// The engine that has this name in Vault. `None` for the one that holds secrets, and for unknown names.
+/// Looks up an engine by its Vault type. Returns `None` for KV and unknown types.
 pub(super) fn engine(kind: &str) -> Option<&'static str> {
     ENGINES.into_iter().find(|known| *known == kind)
 }
 
-/// Settings of mounts that have no effect in Holdfast. They are kept because some clients compare them with what they wrote.
-/// These are lists, kept as JSON.
+/// List settings of mounts that have no effect in Holdfast. They are stored as JSON and returned on reads, because some clients
+/// compare them with what they wrote.
 pub(super) const ECHOED_LISTS: [&str; 5] = [
     "allowed_managed_keys",
     "allowed_response_headers",
@@ -201,7 +203,7 @@ pub(super) const OPTIONS: &str = "options";
 pub(super) const GENERIC: &str = "generic";
 pub(super) const VISIBILITY: &str = "listing_visibility";
 
-/// Adds the lists and the visibility that somebody wrote to the settings that clients are shown.
+/// Adds the stored lists, `listing_visibility` and `force_no_cache` to the settings in a response.
 pub(super) fn add_echoed(settings: &mut Value, entry: &Entry) {
     for name in ECHOED_LISTS {
         if let Some(list) = entry.get(name).and_then(|json| serde_json::from_str(json).ok()) {
@@ -218,7 +220,7 @@ pub(super) fn options(entry: &Entry) -> Map<String, Value> {
     entry.get(OPTIONS).and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
 }
 
-/// What clients are shown of a mount, whether it has secrets or is a way to log in.
+/// Formats the fields that secrets engine mounts and auth mounts have in common.
 pub(super) fn describe_mount(kind: &str, path: &str, entry: &Entry) -> Value {
     let id = mount_id(kind, path);
     let mut bytes = [0; 16];
@@ -246,12 +248,12 @@ pub(super) fn describe_mount(kind: &str, path: &str, entry: &Entry) -> Value {
 }
 
 impl Vault {
-    /// Every mount of secrets that the caller's namespace has, by path.
+    /// Returns every secrets engine mount of the caller's namespace, by path.
     pub(super) fn mounts(&self, call: &Call) -> BTreeMap<String, Mount> {
         self.mounts_containing(call, None)
     }
 
-    /// The same, but with a path only the mounts that contain it.
+    /// Like `mounts`, but if `path` is given, returns only the mounts that contain it.
     fn mounts_containing(&self, call: &Call, path: Option<&str>) -> BTreeMap<String, Mount> {
         // The path of a built-in mount has one segment.
         let first = path.and_then(|path| path.split('/').next());
@@ -277,7 +279,8 @@ impl Vault {
             Some(first) => [first].into_iter().filter(|name| *name != VAULT_ENV && self.has_environment(name)).collect(),
             None => environments(&view.state).collect(),
         };
-        // An environment called `secret` has no mount of its name: `secret/` would change its meaning when that environment is made.
+        // An environment called `secret` is not mounted under its name, because creating it would change the meaning of
+        // `secret/`.
         for name in names.into_iter().filter(|name| *name != "secret" && !self.is_deleted_namespace(name)) {
             let path = format!("{name}/");
             mounts.insert(path.clone(), Mount::for_environment(&path, name));
@@ -293,7 +296,8 @@ impl Vault {
         mounts
     }
 
-    /// `database/`, unless something is mounted over it. [`Vault::mounts`] leaves it out, because other mounts may be below it.
+    /// Returns the built-in `database/` mount, unless another mount has that path. [`Vault::mounts`] omits it, because other
+    /// mounts may be nested below it.
     pub(super) fn built_in_databases(&self, call: &Call) -> Option<Mount> {
         let environment =
             self.environment_of(call).filter(|name| name != VAULT_ENV && self.mount_of(call, DATABASE).is_none())?;
@@ -314,7 +318,8 @@ impl Vault {
     /// The newest settings of a mount that this node knows, and their version.
     pub(super) fn settings_of(&self, call: &Call, mount: &Mount) -> (Entry, u64) {
         let (kind, name) = entry_of(call, mount);
-        // In this order, a concurrent change makes the version too old, not the settings.
+        // Read the version first. After a concurrent change it is then stale, so a check-and-set fails instead of writing back
+        // old settings.
         let version = self.last_used_version(kind, &name);
         (self.entry(kind, &name).unwrap_or_else(|| mount.entry.clone()), version)
     }
@@ -349,7 +354,8 @@ impl Vault {
         Err(Refusal::invalid(format!("other requests keep changing the settings of {}: try again", mount.path)))
     }
 
-    /// The environment that a request is about: its namespace, the only one in which its token counts, or the default for all.
+    /// Returns the environment of a request: its namespace, else the only one that its token is bound to, else the cluster's
+    /// default.
     pub(super) fn environment_of(&self, call: &Call) -> Option<String> {
         if call.namespace.is_some() {
             return call.namespace.clone();
@@ -357,7 +363,7 @@ impl Vault {
         let view = self.services.view();
         let token = view.state.token(&self.services.barrier.token_hash(&call.token));
         let bound = token.map(|token| token.terms.environments.as_slice()).unwrap_or_default();
-        // A token of a namespace may count here, too, for what somebody has mounted there.
+        // A namespace's token may also be bound to `vault`, for the namespace's user-created mounts.
         let mut candidates = bound.iter().filter(|name| bound.len() == 1 || name.as_str() != VAULT_ENV);
         if let (Some(only), None) = (candidates.next(), candidates.next()) {
             return Some(only.to_string());
@@ -380,7 +386,8 @@ impl Vault {
         if let Some(found) = self.mount_of(call, &call.path) {
             return Ok(found);
         }
-        // The mount may be new. This node knows it as soon as it knows the record of this request.
+        // The mount may have just been created through another node. Authenticating commits an audit record, which brings this
+        // node's state up to date.
         self.authenticate(call).await?;
         match self.mount_of(call, &call.path) {
             Some(found) => Ok(found),
@@ -388,7 +395,7 @@ impl Vault {
         }
     }
 
-    /// Why a path leads nowhere. Only callers who may list mounts are told. All others get the refusal of any path.
+    /// The error for a path without a mount. Only callers who may list mounts learn that; all others get an ordinary denial.
     async fn no_mount_error(&self, call: &Call) -> Refusal {
         match self.authorize(call, "list", VAULT_ENV, &format!("{MOUNT_KIND}/{}", to_holdfast(&call.path))).await {
             Ok(()) => Refusal::no_handler(&call.path).recorded(),
@@ -406,7 +413,7 @@ fn entry_of(call: &Call, mount: &Mount) -> (&'static str, String) {
     }
 }
 
-/// The names of all environments but [`HOME`], which clients see by its mounts alone.
+/// The names of all environments except [`VAULT_ENV`], which clients see only through its mounts.
 fn environments(state: &State) -> impl Iterator<Item = &str> {
     state.environments().map(|environment| environment.metadata.name.as_str()).filter(|name| *name != VAULT_ENV)
 }

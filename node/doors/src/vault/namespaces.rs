@@ -1,5 +1,5 @@
-//! What a namespace has of its own: mounts, ways to log in with their roles, and policies. All of it is kept in one place for the whole cluster,
-//! under paths and names that begin with that of the namespace. Whoever names the namespace leaves this out.
+//! Resolves namespaces. A namespace's mounts, auth methods, roles and policies are stored cluster-wide, under paths and names
+//! prefixed with the namespace. Requests that name the namespace omit this prefix.
 
 use super::call::{Call, Verb};
 use super::mounts::MOUNT_KIND;
@@ -45,8 +45,8 @@ impl Vault {
         Some(environment_name(path)).filter(|name| self.has_namespace(name) && self.namespace_path(name) == path)
     }
 
-    /// Gives a request the environment of a namespace whose path is not its name. That path may be in the header, before the request's
-    /// path, or partly in each.
+    /// Resolves a namespace whose path differs from its environment's name, and updates the request. The namespace path may be in
+    /// the header, a prefix of the request path, or split between them.
     pub(super) fn resolve_nested(&self, call: &mut Call) {
         call.path = call.path.trim_start_matches('/').to_owned();
         let mut path = call.namespace.clone();
@@ -65,7 +65,8 @@ impl Vault {
         }
     }
 
-    /// Collapses repeated slashes. Vault redirects to that path. Secrets that an earlier release has stored with them keep their paths.
+    /// Collapses repeated slashes, as Vault does with a redirect. The path is left unchanged if an earlier release stored secrets
+    /// under it.
     pub(super) fn clean_path(&self, call: &mut Call) {
         if !call.path.contains("//") || self.has_secrets_at(call) {
             return;
@@ -85,7 +86,7 @@ impl Vault {
         env.secrets.contains_key(path.as_str()) || is_folder()
     }
 
-    /// Gives a request the whole path of what its namespace has of its own: then it needs no namespace.
+    /// Rewrites a request for a namespace's own mount or auth method to the fully qualified path, without a namespace.
     pub(super) fn qualify_path(&self, call: &mut Call) {
         let Some(namespace) = call.namespace.clone() else { return };
         // An entry without a folder is no mount.
@@ -117,7 +118,8 @@ impl Vault {
         }
     }
 
-    /// Gives policies of the namespace their whole names. Roles (`can_wait`) name only these, also before they are written.
+    /// Qualifies the request's policy names with the namespace. For roles (`is_role`), this applies even to policies that do not
+    /// exist yet.
     fn qualify_policies(&self, call: &mut Call, namespace: &str, is_role: bool) {
         for field in POLICY_FIELDS {
             let Ok(Some(names)) = call.texts(field) else { continue };
@@ -135,10 +137,10 @@ impl Vault {
         }
     }
 
-    /// Refuses a role or user of a namespace by a policy that only the whole cluster has, if that denies something. It does not count there: the role
-    /// would wait for one of the namespace, and be denied nothing.
+    /// Rejects a namespace's role or user that names a policy which exists only cluster-wide and contains denials. That policy
+    /// would not apply: the role would reference a missing namespace policy, and be denied nothing.
     pub(super) async fn check_policy_names(&self, call: &Call, namespace: &str) -> Result<(), Refusal> {
-        // About a token, or a way to log in of the whole cluster: these do not wait.
+        // The request is for a token or a cluster-wide auth method, neither of which references missing namespace policies.
         if call.namespace.is_some() {
             return Ok(());
         }
@@ -146,7 +148,7 @@ impl Vault {
         let names = POLICY_FIELDS.into_iter().filter_map(|field| call.texts(field).ok().flatten()).flatten();
         let missing: Vec<String> =
             names.filter(|qualified| qualified.starts_with(&prefix) && !is_written(self, qualified)).collect();
-        // Whoever may not list the policies of the whole cluster does not learn of them.
+        // A caller who may not list cluster-wide policies must not learn their names.
         if missing.is_empty() || self.authorize(call, "policies", "", "").await.is_err() {
             return Ok(());
         }
@@ -162,7 +164,7 @@ impl Vault {
     }
 }
 
-/// An answer about logins in a namespace: its policies have the names that they have there.
+/// Removes the namespace prefix from the policy names in an auth response.
 pub(super) fn unqualify_policies(namespace: &str, reply: Reply) -> Reply {
     let Reply::Enveloped(mut envelope) = reply else { return reply };
     let prefix = format!("{namespace}/");

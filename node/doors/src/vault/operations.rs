@@ -1,4 +1,4 @@
-//! The operation of the journal that a request to this API stands for.
+//! Maps a Vault API request to the operation that the journal records for it.
 
 use super::Vault;
 use super::call::{Call, Verb};
@@ -126,13 +126,13 @@ const KV_V2_TABLE: Table = &[
     ("", SECRETS),
 ];
 
-/// What a record says of a request.
+/// How an audit record describes a request.
 pub(super) struct RequestSummary {
     pub(super) operation: Operation,
     pub(super) environment: String,
     /// The path of the request, unless a more exact subject is known.
     pub(super) subject: String,
-    /// The verb and the path, for the reason.
+    /// The verb and the path, for the record's reason field.
     pub(super) request: String,
 }
 
@@ -208,7 +208,7 @@ fn auth_operations(vault: &Vault, rest: &str) -> ByVerb {
     }
 }
 
-/// Old clients put a token at the end of the path: `auth/token/lookup/TOKEN`.
+/// Strips a token from the end of a path, where old clients put it: `auth/token/lookup/TOKEN`.
 pub(super) fn without_credential(path: &str) -> &str {
     let takes_token = ["lookup", "renew", "revoke"]
         .iter()

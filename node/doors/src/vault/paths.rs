@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 pub(super) use node_domain::vault_paths::{folder_to_holdfast, to_holdfast, to_vault, to_vault_strict};
 
-/// What stands in a folder of these paths, each name once.
+/// Returns the distinct direct children of `folder` among `paths`. Subfolders end in `/`.
 pub(super) fn entries<'a>(paths: impl Iterator<Item = &'a str>, folder: &str) -> Vec<String> {
     let names = paths.filter_map(|path| path.strip_prefix(folder)).map(|rest| match rest.split_once('/') {
         Some((first, _)) => format!("{first}/"),

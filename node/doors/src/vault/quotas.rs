@@ -1,5 +1,5 @@
-//! Quotas: how many requests one address may send to a part of this API. Every node counts for itself. Where several quotas are
-//! about a request, only the most specific one counts it.
+//! Rate limit quotas: how many requests one address may send to a part of this API. Each node counts independently. If several
+//! quotas match a request, only the most specific one applies.
 
 use super::call::Call;
 use super::reply::Refusal;
@@ -20,10 +20,10 @@ pub(super) const QUOTA_KIND: &str = "quotas/rate-limit";
 /// The kind and the name of the entry with settings for all quotas.
 pub(super) const SETTINGS: (&str, &str) = ("quotas", "config");
 
-/// Maximum number of addresses that each quota remembers.
+/// Maximum number of addresses that each quota tracks.
 const ADDRESSES_MAX: usize = 4096;
 
-/// Paths that no quota counts, unless the settings name others. Operators need them to help a cluster in trouble.
+/// Paths that are exempt by default, because operators need them to recover a cluster.
 const EXEMPT: [&str; 7] = [
     "sys/generate-recovery-token/attempt",
     "sys/generate-recovery-token/update",
@@ -34,17 +34,17 @@ const EXEMPT: [&str; 7] = [
     "sys/unseal",
 ];
 
-/// One quota.
+/// A rate limit quota.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Quota {
-    /// Empty for everything. One that ends in `/` is about all below it, one that ends in `*` about all that begins so.
+    /// Empty matches everything. A trailing `/` matches everything below the path, and a trailing `*` makes it a prefix.
     pub(super) path: String,
-    /// Where it is not empty, only logins by this role of the mount are counted.
+    /// If not empty, only logins with this role of the mount are counted.
     pub(super) role: String,
     /// Requests in each interval.
     pub(super) rate: f64,
     pub(super) interval_ms: u64,
-    /// How long an address that sent more is refused altogether.
+    /// How long an address is blocked after it exceeds the rate.
     pub(super) block_ms: u64,
     /// Whether a quota without a path counts requests in namespaces, too.
     pub(super) is_inherited: bool,
@@ -74,12 +74,12 @@ impl Quota {
         })
     }
 
-    /// How specific the quota is for a request; `None` where it is not about it. A role counts more than a long path, and that
-    /// more than an exact one.
+    /// Returns how specific the quota is for a request, or `None` if it does not match. Ranks by role, then path length, then
+    /// exactness.
     fn specificity(&self, request: &QuotaRequest) -> Option<(bool, usize, bool)> {
         let is_match = match &request.login {
             _ if self.path.is_empty() => self.is_inherited || !request.is_in_namespace,
-            // Directories take another case for the same name, and spaces around it.
+            // LDAP ignores case and surrounding spaces in names.
             Some((mount, role)) if !self.role.is_empty() => {
                 *mount == self.path && role.trim().to_lowercase() == self.role.trim().to_lowercase()
             }
@@ -90,7 +90,7 @@ impl Quota {
     }
 }
 
-/// Whether a pattern is about a path.
+/// Whether a pattern matches a path.
 fn covers(pattern: &str, path: &str) -> bool {
     match pattern.strip_suffix('*') {
         Some(prefix) => path.starts_with(prefix),
@@ -99,20 +99,21 @@ fn covers(pattern: &str, path: &str) -> bool {
     }
 }
 
-/// What quotas see of a request.
+/// The parts of a request that quotas match on.
 struct QuotaRequest {
-    /// With the namespace before it.
+    /// Includes the namespace prefix.
     path: String,
-    /// The path without the namespace, if it leads to the same in all of them. So nobody avoids a quota by naming a namespace.
+    /// The path without the namespace, if it is the same endpoint in all of them. This prevents evading a quota by naming a
+    /// namespace.
     global_path: Option<String>,
     is_in_namespace: bool,
-    /// The mount and role of somebody who logs in, where there are quotas for roles.
+    /// The mount and role of a login. Set only if some quota has a role.
     login: Option<(String, String)>,
 }
 
 /// Settings for all quotas.
 pub(super) struct Settings {
-    /// Whether refused requests are on the journal.
+    /// Whether throttled requests are audited.
     pub(super) is_recorded: bool,
     pub(super) exempt: Vec<String>,
 }
@@ -128,7 +129,7 @@ impl Default for Settings {
 pub(super) struct Quotas {
     pub(super) all: Vec<(String, Quota)>,
     pub(super) settings: Settings,
-    /// Positions in `all`, by how every path that the quota covers starts.
+    /// Indexes into `all`, keyed by each quota's path prefix.
     by_path: PrefixMap<usize>,
     has_roles: bool,
 }
@@ -159,7 +160,7 @@ impl Quotas {
     }
 }
 
-/// The quotas as they were parsed last, with the environment that says them. They are parsed again only after one has changed.
+/// Caches the parsed quotas with the environment that they were read from. They are parsed again only after one changes.
 #[derive(Default)]
 pub(super) struct QuotaCache(RwLock<Option<(Environment, Arc<Quotas>)>>);
 
@@ -169,7 +170,7 @@ impl QuotaCache {
         let is_quota = |path: &str| path.starts_with(QUOTA_KIND) || path.starts_with(SETTINGS.0);
         let fresh = match cached {
             Some((cached, quotas)) if cached.secrets.ptr_eq(&env.secrets) => return quotas,
-            // The secrets of all mounts are in the same environment.
+            // This environment also stores the secrets of mounts, so most changes to it do not affect quotas.
             Some((cached, quotas)) if !env.changed_since(&cached).any(|entry| is_quota(entry.path.as_str())) => quotas,
             _ => Arc::new(Quotas::load(env)),
         };
@@ -178,7 +179,7 @@ impl QuotaCache {
     }
 }
 
-/// What each address has left of one quota.
+/// The per-address token buckets and blocks of one quota.
 struct Counter {
     quota: Quota,
     buckets: Buckets<Network>,
@@ -195,7 +196,7 @@ impl Counter {
     /// Counts one request.
     ///
     /// # Errors
-    /// How long until there may be another.
+    /// The time to wait, if the address is over its limit or blocked.
     fn take(&mut self, source: Network, now: Instant) -> Result<(), Duration> {
         if let Some(until) = self.blocked.get(&source).filter(|until| **until > now) {
             return Err(*until - now);
@@ -208,7 +209,7 @@ impl Counter {
             self.blocked.retain(|_, until| *until > now);
         }
         let block = Duration::from_millis(self.quota.block_ms);
-        // With too many blocked addresses this one is not blocked: it only waits for its share.
+        // If the block list is full, this address is only rate limited.
         if let Some(until) = now.checked_add(block).filter(|_| self.blocked.len() < ADDRESSES_MAX) {
             self.blocked.insert(source, until);
         }
@@ -216,12 +217,12 @@ impl Counter {
     }
 }
 
-/// What was counted at this node, by the name of the quota.
+/// This node's counters, by quota name.
 #[derive(Default)]
 pub(super) struct Counters(Mutex<HashMap<String, Counter>>);
 
 impl Counters {
-    /// Counts a request for the quota that names it most closely.
+    /// Counts a request against the most specific matching quota.
     fn take(&self, quotas: &Quotas, request: &QuotaRequest, source: Network, now: Instant) -> Result<(), Duration> {
         let Some((name, quota)) = quotas.best_match(request) else { return Ok(()) };
         let (all, mut counters) = (&quotas.all, self.0.lock());
@@ -241,7 +242,7 @@ impl Vault {
         self.environment(VAULT_ENV).map(|env| self.parsed_quotas.current(&env)).unwrap_or_default()
     }
 
-    /// Refuses a request of an address that has sent too many. `path` is the one that it had, with the namespace before it.
+    /// Rejects a request if its address has exceeded a quota. `path` is the original path, with the namespace prefix.
     pub(super) async fn check_quotas(&self, call: &Call, path: String, is_in_namespace: bool) -> Result<(), Refusal> {
         let quotas = self.quotas();
         let Quotas { all, settings, .. } = &*quotas;
@@ -259,7 +260,7 @@ impl Vault {
         let Err(wait) = self.counters.take(&quotas, &request, address.map(network), Instant::now()) else { return Ok(()) };
         metrics::counter!("holdfast_throttled_total").increment(1);
         if settings.is_recorded {
-            // This is for the record. Even a caller without a valid token is told about the quota.
+            // This only audits the request. Even a caller without a valid token receives the quota error.
             self.record_quota(call).await;
         }
         Err(Refusal::throttled(format!("request path {:?}: rate limit quota exceeded", request.path), wait))

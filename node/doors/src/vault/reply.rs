@@ -1,4 +1,4 @@
-//! Answers and refusals in Vault's form.
+//! Responses and errors in Vault's format.
 
 use super::times::rfc3339_ms;
 use crate::http::body::RESPONSE_CAPACITY;
@@ -13,48 +13,47 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tonic::{Code, Status};
 
-/// No cache keeps an answer.
+/// Headers of JSON responses, which must never be cached.
 const HEADERS: [(HeaderName, HeaderValue); 2] =
     [(CONTENT_TYPE, HeaderValue::from_static("application/json")), (CACHE_CONTROL, HeaderValue::from_static("no-store"))];
 
-/// What a request led to.
+/// A handler's response.
 pub(super) enum Reply {
-    /// It is done; there is nothing to say.
+    /// 204, without a body.
     NoContent,
-    /// What most requests are answered with.
+    /// Vault's standard response envelope.
     Enveloped(Box<Envelope>),
     /// JSON without an envelope.
     Json(StatusCode, Value),
-    /// An answer as it was wrapped once.
+    /// The stored JSON of a wrapped response.
     Unwrapped(Bytes),
-    /// A file.
+    /// A file download, sent as `application/gzip`.
     File(Body),
-    /// Text by itself, for programs that keep it as it is.
+    /// Plain text, without an envelope.
     Text(String),
-    /// Bytes of this content type by themselves, for programs that keep them as they are.
+    /// Raw bytes with this content type, or 204 if they are empty.
     Raw(&'static str, Bytes),
 }
 
-/// Environment, secret and version that an answer tells of.
+/// The environment, secret and version whose value a response contains.
 pub(super) type Source = (EnvironmentName, SecretId, u64);
 
-/// The body that most answers have.
+/// Vault's standard response body.
 #[derive(Default)]
 pub(super) struct Envelope {
-    /// The status of the answer, unless the answer is wrapped.
+    /// The HTTP status, unless the response is wrapped.
     pub(super) code: StatusCode,
     pub(super) data: Value,
     pub(super) auth: Value,
     pub(super) wrap_info: Value,
-    /// The id of the lease, for credentials and certificates that end by themselves. Empty for everything else.
+    /// The lease id of credentials and certificates that expire. Empty otherwise.
     pub(super) lease_id: String,
     pub(super) lease_seconds: u64,
-    /// Whether nobody can renew the lease.
     pub(super) is_nonrenewable: bool,
     pub(super) warnings: Vec<String>,
-    /// What is in `data` stands beside it, too: older clients look there.
+    /// Whether the fields of `data` are repeated at the top level, where older clients expect them.
     pub(super) is_flattened: bool,
-    /// The version of a secret whose value is in `data`. A wrapped answer can be opened only as long as that version can be read.
+    /// The secret version whose value is in `data`. A wrapped response can be unwrapped only while that version is readable.
     pub(super) source: Option<Source>,
 }
 
@@ -74,7 +73,7 @@ impl Envelope {
         } = self;
         let mut body = if is_flattened { data.as_object().cloned().unwrap_or_default() } else { serde_json::Map::new() };
         let warnings = if warnings.is_empty() { Value::Null } else { warnings.into() };
-        // What is wrapped has the id.
+        // When a response is wrapped, only the inner one has a request id.
         let request_id = if wrap_info.is_null() { uuid::Uuid::new_v4().to_string() } else { String::new() };
         let standard = [
             ("request_id", request_id.into()),
@@ -96,28 +95,28 @@ impl Reply {
         Envelope { data, ..Envelope::default() }.into()
     }
 
-    /// As `data`, with a value in it.
+    /// Like `data`, for a response that contains a secret value.
     pub(super) fn secret(data: Value, source: Option<Source>) -> Reply {
         Envelope { data, source, ..Envelope::default() }.into()
     }
 
-    /// As `data`, also without the envelope.
+    /// Like `data`, with the fields repeated at the top level.
     pub(super) fn flattened(data: Value) -> Reply {
         Envelope { data, is_flattened: true, ..Envelope::default() }.into()
     }
 
-    /// The request is done. Without warnings there is nothing to say.
+    /// A success without data: 204, unless there are warnings.
     pub(super) fn done(warnings: Vec<String>) -> Reply {
         if warnings.is_empty() { Reply::NoContent } else { Envelope { warnings, ..Envelope::default() }.into() }
     }
 
-    /// For requests to remove what has ended, which happens by itself.
+    /// The response to a `tidy` request, which has nothing to do because expired entries are removed automatically.
     pub(super) fn tidy() -> Reply {
         let warnings = vec!["expired entries are removed automatically".to_owned()];
         Reply::Json(StatusCode::ACCEPTED, Envelope { warnings, ..Envelope::default() }.into_json())
     }
 
-    /// A lease, as it is looked up. `end_ms` is 0 where it has no end.
+    /// The response to a lease lookup. `expires_ms` is 0 if the lease never expires.
     pub(super) fn lease(id: &str, (issued_ms, expires_ms): (u64, u64), is_renewable: bool, now: Stamp) -> Reply {
         Reply::data(json!({
             "id": id,
@@ -129,7 +128,7 @@ impl Reply {
         }))
     }
 
-    /// A list of names. Vault has no empty lists: it says that nothing is there.
+    /// The response to a list request. As in Vault, an empty list is a 404.
     pub(super) fn keys(keys: Vec<String>) -> Result<Reply, Refusal> {
         if keys.is_empty() { Err(Refusal::not_found()) } else { Ok(Reply::data(json!({ "keys": keys }))) }
     }
@@ -169,26 +168,26 @@ fn with_json_headers(code: StatusCode, body: Body) -> Response {
     response
 }
 
-/// Why a request was not done.
+/// An error response.
 #[derive(Debug)]
 pub(super) struct Refusal {
     pub(super) code: StatusCode,
     pub(super) errors: Vec<String>,
-    /// What is told in spite of it.
+    /// Data to return despite the error. If set, the body is an envelope instead of an error list.
     data: Option<Value>,
     warnings: Vec<String>,
     retry_seconds: Option<u64>,
-    /// Whether this door found it, before any service was asked.
+    /// Whether this API refused the request before calling any service, so that the journal has no record of it yet.
     pub(super) needs_record: bool,
-    /// Whether the secret has another version than the client expects.
+    /// Whether a check-and-set failed.
     pub(super) is_cas_mismatch: bool,
-    /// Whether a service made it, and so has recorded it.
+    /// Whether it came from a service, which has therefore recorded it.
     pub(super) is_from_service: bool,
     /// The permission that this API found missing. It is recorded if the request ends with this refusal.
     pub(super) denial: Option<Box<Denial>>,
 }
 
-/// A missing permission. An empty environment is the system.
+/// A missing permission. An empty environment means the system scope.
 #[derive(Debug)]
 pub(super) struct Denial {
     pub(super) capability: String,
@@ -212,22 +211,22 @@ impl Refusal {
         }
     }
 
-    /// What was asked can never be right.
+    /// 400: the request is invalid.
     pub(super) fn invalid(why: impl Into<String>) -> Refusal {
         Refusal::new(StatusCode::BAD_REQUEST, vec![why.into()])
     }
 
-    /// Nothing is there.
+    /// 404 with an empty error list.
     pub(super) fn not_found() -> Refusal {
         Refusal { needs_record: false, ..Refusal::new(StatusCode::NOT_FOUND, Vec::new()) }
     }
 
-    /// Nothing is there any more, and this is known of what was.
+    /// 404 with the metadata of something that was deleted.
     pub(super) fn gone(data: Value) -> Refusal {
         Refusal { data: Some(data), ..Refusal::not_found() }
     }
 
-    /// The secret has another version than the client expects.
+    /// 400: the check-and-set version does not match.
     pub(super) fn cas_mismatch() -> Refusal {
         let why = "check-and-set parameter did not match the current version";
         Refusal { is_cas_mismatch: true, ..Refusal::invalid(why).recorded() }
@@ -239,7 +238,7 @@ impl Refusal {
         Refusal { retry_seconds, needs_record: false, ..Refusal::new(StatusCode::TOO_MANY_REQUESTS, vec![why]) }
     }
 
-    /// No part of this API answers the path.
+    /// 404: this API does not serve the path.
     pub(super) fn unsupported(why: impl Into<String>) -> Refusal {
         Refusal::new(StatusCode::NOT_FOUND, vec![why.into()])
     }
@@ -249,7 +248,7 @@ impl Refusal {
         Refusal::unsupported(format!("no handler for route {:?}. route entry not found.", vault_path_or_placeholder(path)))
     }
 
-    /// The path does not exist, in the words of Vault's engines.
+    /// 404 for an unknown path, with the wording of Vault's engines.
     pub(super) fn unsupported_path() -> Refusal {
         Refusal::unsupported("1 error occurred:\n\t* unsupported path\n\n")
     }
@@ -259,12 +258,12 @@ impl Refusal {
         Refusal::new(StatusCode::METHOD_NOT_ALLOWED, vec!["unsupported operation".into()])
     }
 
-    /// No part of this API answers the path. The warning says what the client may have meant.
+    /// 404 for an unknown path, with a warning that suggests what the client may have meant.
     pub(super) fn unsupported_with_hint(warning: &str) -> Refusal {
         Refusal { data: Some(Value::Null), warnings: vec![warning.to_owned()], ..Refusal::unsupported("") }
     }
 
-    /// The same, with what is told in place of a value under another name.
+    /// Renames the inner `data` field of the attached data to `name`.
     pub(super) fn with_data_as(mut self, name: &str) -> Refusal {
         if let Some(data) = self.data.as_mut().and_then(Value::as_object_mut)
             && let Some(value) = data.remove("data")
@@ -274,22 +273,21 @@ impl Refusal {
         self
     }
 
-    /// The same, without what is told in spite of it.
     pub(super) fn without_data(self) -> Refusal {
         Refusal { data: None, ..self }
     }
 
-    /// The same, after a service has been asked.
+    /// Marks that a service has already been called for this request, so that the journal has a record of the caller.
     pub(super) fn recorded(self) -> Refusal {
         Refusal { needs_record: false, ..self }
     }
 
-    /// The same, where a service has recorded the failure.
+    /// Marks that a service has recorded this failure.
     pub(super) fn recorded_by_service(self) -> Refusal {
         Refusal { is_from_service: true, ..self.recorded() }
     }
 
-    /// The same, to be recorded as this denial.
+    /// Attaches the denial to record if the request ends with this refusal.
     pub(super) fn with_denial(self, denial: Denial) -> Refusal {
         Refusal { denial: Some(Box::new(denial)), ..self.recorded() }
     }
@@ -304,10 +302,10 @@ impl From<Status> for Refusal {
             StatusCode::NOT_IMPLEMENTED => StatusCode::NOT_FOUND,
             code => code,
         };
-        // Clients look for these words.
+        // Clients match on the text "permission denied".
         let message = status.message();
         let message = if code == StatusCode::FORBIDDEN { format!("permission denied: {message}") } else { message.to_owned() };
-        // Here a policy that the request names is missing. By a 404 clients would think that nothing is at the path.
+        // The request names a policy that does not exist. Clients would take a 404 to mean that the path does not.
         let code =
             if node_core::status::is_case(&status, node_core::status::MISSING_POLICY) { StatusCode::BAD_REQUEST } else { code };
         let retry_ms =
@@ -338,7 +336,7 @@ impl IntoResponse for Refusal {
     }
 }
 
-/// The answer of a service to a request for one thing. Where the thing is missing, clients of Vault get a refusal without words.
+/// Unwraps a service's response, converting `NotFound` to Vault's 404 with an empty error list.
 pub(super) fn or_not_found<T>(response: Result<tonic::Response<T>, Status>) -> Result<T, Refusal> {
     match response {
         Err(status) if status.code() == Code::NotFound => Err(Refusal::not_found()),
@@ -346,7 +344,7 @@ pub(super) fn or_not_found<T>(response: Result<tonic::Response<T>, Status>) -> R
     }
 }
 
-/// The outcome of a change. A refusal with this code is no error: the thing to be deleted is missing already, or the thing to be made exists.
+/// Treats an error with this code as success: the object to delete is already gone, or the object to create already exists.
 pub(super) fn ignore_code<T>(outcome: Result<T, Status>, code: Code) -> Result<(), Refusal> {
     match outcome {
         Err(status) if status.code() != code => Err(status.into()),
@@ -354,13 +352,13 @@ pub(super) fn ignore_code<T>(outcome: Result<T, Status>, code: Code) -> Result<(
     }
 }
 
-/// Turns the refusal of a service into one for clients of Vault. Where the thing is missing, they get a status 400 with these words.
+/// Returns a conversion of service errors that turns `NotFound` into a 400 with this message.
 pub(super) fn invalid_if_missing(why: impl Into<String>) -> impl FnOnce(Status) -> Refusal {
     let why = why.into();
     move |status| if status.code() == Code::NotFound { Refusal::invalid(why).recorded() } else { status.into() }
 }
 
-/// What Vault answers with a fault of the server, though the request was wrong.
+/// A 500, for invalid requests that Vault also reports as server errors.
 pub(super) fn internal_error(why: &str) -> Refusal {
     Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, vec![format!("1 error occurred:\n\t* {why}\n\n")])
 }

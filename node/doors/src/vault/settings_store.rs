@@ -1,6 +1,6 @@
-//! What only clients of Vault know of: mounts, texts of policies, settings. Each entry is a secret of the environment `vault`. What the entry
-//! says stands in the custom metadata of that secret, which every node has at hand. Changes are on record like those of all secrets, and also
-//! take the right over what the entry is about.
+//! Stores Vault-only state: mounts, policy texts and settings. Each entry is a secret of the environment `vault`. Its fields are
+//! that secret's custom metadata, which every node can read locally. Changes are audited like those of any secret, and also
+//! require permission on the object that the entry configures.
 
 use super::call::Call;
 use super::paths::{to_holdfast, to_vault_strict};
@@ -16,21 +16,21 @@ use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 use tonic::{Code, Status};
 
-/// The environment of all this. Writing there takes the right over what an entry is about, too.
+/// The environment that stores the entries. Writing there also requires permission on the object that an entry configures.
 pub(super) use node_domain::policy::vault_settings::VAULT_ENV;
 
-/// The kind under which it is kept for whom tokens are signed that say who somebody is. Policies are about these entries.
+/// The kind of the entries that store identity token roles. Policies refer to these entries.
 pub(super) const OIDC_ROLES: &str = "oidc/roles";
 
-/// Named texts.
+/// A settings entry: string fields by name.
 pub(super) type Entry = BTreeMap<String, String>;
 
-/// An entry with these texts; those that are empty are left out.
+/// Builds an entry, omitting empty values.
 pub(super) fn entry<const N: usize>(pairs: [(&str, String); N]) -> Entry {
     pairs.into_iter().filter(|(_, text)| !text.is_empty()).map(|(name, text)| (name.to_owned(), text)).collect()
 }
 
-/// Changes one text of an entry. An empty text removes it, and `None` leaves it as it was.
+/// Updates one field. An empty value removes it, and `None` leaves it unchanged.
 pub(super) fn set_field(fields: &mut Entry, name: &str, value: Option<String>) {
     match value {
         None => {}
@@ -39,28 +39,28 @@ pub(super) fn set_field(fields: &mut Entry, name: &str, value: Option<String>) {
     }
 }
 
-/// The text of a setting that is on, for [`entry`] and [`put`]: empty where it is off.
+/// Encodes a flag for [`entry`] and [`set_field`]. False is the empty string.
 pub(super) fn encode_flag(is_on: bool) -> String {
     if is_on { "yes".to_owned() } else { String::new() }
 }
 
-/// The text of a number, for [`entry`] and [`put`]: empty for 0, which [`number`] finds where there is none.
+/// Encodes a number for [`entry`] and [`set_field`]. 0 is the empty string, since [`number`] reads a missing field as 0.
 pub(super) fn encode_number(number: u64) -> String {
     if number == 0 { String::new() } else { number.to_string() }
 }
 
-/// The number that an entry has under this name; 0 where it has none.
+/// Reads a numeric field, or 0 if it is missing or invalid.
 pub(super) fn number(fields: &Entry, name: &str) -> u64 {
     fields.get(name).and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-/// What the environment [`HOME`] keeps under this name.
+/// Reads one entry from the [`VAULT_ENV`] environment.
 pub(super) fn read_entry(env: &Environment, kind: &str, name: &str) -> Option<Entry> {
     let secret = env.secrets.get(entry_path(kind, name).as_str())?;
     secret.live().map(|_| secret.about.custom.clone())
 }
 
-/// Everything of this kind that the environment [`HOME`] keeps, by name.
+/// Reads all entries of a kind from the [`VAULT_ENV`] environment, with their names.
 pub(super) fn read_entries(env: &Environment, kind: &str) -> Vec<(String, Entry)> {
     let Ok(folder) = Folder::parse(kind) else { return Vec::new() };
     let live = env.under(&folder, "").filter(|secret| secret.live().is_some());
@@ -72,7 +72,7 @@ pub(super) fn read_entries(env: &Environment, kind: &str) -> Vec<(String, Entry)
 }
 
 impl Vault {
-    /// The environment with this name, as this node knows it. It is cheap to have.
+    /// Returns an environment from local state. The clone is cheap.
     pub(super) fn environment(&self, name: &str) -> Option<Environment> {
         self.services.view().state.environment(&EnvironmentName::parse(name).ok()?).ok().cloned()
     }
@@ -81,31 +81,31 @@ impl Vault {
         self.environment(name).is_some()
     }
 
-    /// What is kept under this name.
+    /// Returns an entry from local state.
     pub(super) fn entry(&self, kind: &str, name: &str) -> Option<Entry> {
         read_entry(&self.environment(VAULT_ENV)?, kind, name)
     }
 
-    /// Who was the last to write what is kept under this name, and when.
+    /// Returns who last wrote an entry, and when.
     pub(super) fn last_write(&self, kind: &str, name: &str) -> Option<(PrincipalName, Stamp)> {
         let env = self.environment(VAULT_ENV)?;
         let stored = env.secrets.get(entry_path(kind, name).as_str())?.live()?;
         Some((stored.created_by.clone(), stored.created))
     }
 
-    /// The number of the newest version of what is kept under this name; 0 if nothing was ever kept.
+    /// Returns the last version number used for an entry, even if its secret no longer exists, or 0 if it was never written.
     pub(super) fn last_used_version(&self, kind: &str, name: &str) -> u64 {
         let (Some(env), Ok(path)) = (self.environment(VAULT_ENV), SecretPath::parse(&entry_path(kind, name))) else { return 0 };
         env.secrets.get(&path).map_or_else(|| env.first_version(&path) - 1, |stored| stored.newest)
     }
 
-    /// The number of the newest version that stands there; 0 if none does.
+    /// Returns the newest version number of an entry's secret, or 0 if that does not exist.
     pub(super) fn entry_version(&self, kind: &str, name: &str) -> u64 {
         let env = self.environment(VAULT_ENV);
         env.and_then(|env| Some(env.secrets.get(entry_path(kind, name).as_str())?.newest)).unwrap_or(0)
     }
 
-    /// Who else than the caller has a part in what is kept under this name.
+    /// Returns an entry's recorded authors and its last writer, except the caller.
     pub(super) fn other_authors(&self, call: &Call, kind: &str, name: &str) -> BTreeSet<String> {
         let (view, stored) = (self.services.view(), self.entry(kind, name).unwrap_or_default());
         let (credential, _) = call.token_and_ip();
@@ -114,7 +114,7 @@ impl Vault {
         writers(&stored).map(str::to_owned).chain(last).filter(|writer| caller.as_ref() != Some(writer)).collect()
     }
 
-    /// Everything of this kind, by name.
+    /// Returns all entries of a kind, with their names.
     pub(super) fn entries(&self, kind: &str) -> Vec<(String, Entry)> {
         self.environment(VAULT_ENV).map(|env| read_entries(&env, kind)).unwrap_or_default()
     }
@@ -136,21 +136,21 @@ impl Vault {
         found
     }
 
-    /// When something of this kind was last made, changed or taken away.
+    /// Returns when an entry of this kind was last created, changed or deleted.
     pub(super) fn last_changed(&self, kind: &str) -> Option<Stamp> {
         let (env, folder) = (self.environment(VAULT_ENV)?, Folder::parse(kind).ok()?);
         env.under(&folder, "").map(|secret| secret.updated).max()
     }
 
-    /// Keeps it, instead of what was there. `text` may be long.
+    /// Creates or replaces an entry. `text` is stored as the secret's value, so it may be long.
     pub(super) async fn put_entry(&self, call: &Call, kind: &str, name: &str, entry: Entry, text: &str) -> Result<(), Refusal> {
         self.put_entry_if(call, (kind, name), entry, text, None).await.map(drop)
     }
 
-    /// As `shelve`, only if `newest` is the number of the newest version there. The answer is the number of the new one.
+    /// Like `put_entry`, but if `expected` is set, it must be the current version. Returns the new version.
     ///
     /// # Errors
-    /// [A mismatch](Refusal::mismatched) where somebody else has kept something there since.
+    /// [A mismatch](Refusal::cas_mismatch) if the entry was written in the meantime.
     pub(super) fn put_entry_if(
         &self,
         call: &Call,
@@ -181,7 +181,7 @@ impl Vault {
         }
     }
 
-    /// The text that is kept there. Whoever asks has to be allowed to read it.
+    /// Reads an entry's text. The caller needs permission to read its secret.
     pub(super) async fn entry_text(&self, call: &Call, kind: &str, name: &str) -> Result<Option<String>, Refusal> {
         let request = v1::GetRequest { environment: VAULT_ENV.to_owned(), path: entry_path(kind, name), version: 0 };
         let read = match client!(call.requester(), secrets_client::SecretsClient).get(request).await {
@@ -215,7 +215,7 @@ impl Vault {
     }
 }
 
-/// What the caller may list below a folder, as clients of Vault write it.
+/// Recursively lists the names under a folder that the caller may see, decoded for Vault clients.
 pub(super) async fn names_below(call: &Call, environment: &str, folder: &str) -> Result<Vec<String>, Refusal> {
     let (environment, prefix) = (environment.to_owned(), folder.to_owned());
     let request = v1::ListRequest { environment, prefix, recursive: true, names_only: true, ..Default::default() };
@@ -223,7 +223,7 @@ pub(super) async fn names_below(call: &Call, environment: &str, folder: &str) ->
     Ok(entries.iter().filter_map(|entry| entry.path.strip_prefix(folder)).filter_map(to_vault_strict).collect())
 }
 
-/// The entries of a list of secrets, from its first page to the last.
+/// Lists secrets, following all pages.
 pub(super) fn list_all(
     call: &Call,
     mut request: v1::ListRequest,

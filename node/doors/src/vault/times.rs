@@ -1,11 +1,11 @@
-//! Times and durations as Vault writes them: RFC 3339, and those of Go (`1h30m`).
+//! Vault's formats for timestamps (RFC 3339) and durations (as in Go: `1h30m`).
 
 use jiff::Timestamp;
 use node_domain::ids::Stamp;
 
 pub(super) use node_services::vault_policy::duration::parse_ms;
 
-/// As Go prints a duration: `30m0s`, `0s`.
+/// Formats a duration as Go does: `30m0s`, `0s`.
 pub(super) fn go_duration(ms: u64) -> String {
     let (hours, minutes, rest) = (ms / 3_600_000, ms / 60_000 % 60, ms % 60_000);
     let seconds = match rest % 1000 {
@@ -20,13 +20,13 @@ pub(super) fn go_duration(ms: u64) -> String {
     }
 }
 
-/// `2026-12-19T22:22:19.502359Z`; empty where there is none.
+/// Formats a timestamp like `2026-12-19T22:22:19.502359Z`; empty for `None`.
 pub(super) fn rfc3339(stamp: Option<Stamp>) -> String {
     let time = stamp.and_then(|stamp| Timestamp::from_microsecond(i64::try_from(stamp.0).ok()?).ok());
     time.map_or_else(String::new, |time| time.to_string())
 }
 
-/// As [`moment`], from milliseconds as the services tell them; 0 is none.
+/// Like [`rfc3339`], for Unix milliseconds; empty for 0.
 pub(super) fn rfc3339_ms(ms: u64) -> String {
     rfc3339((ms > 0).then_some(Stamp(ms.saturating_mul(1000))))
 }

@@ -1,8 +1,10 @@
-//! Settings as a client wrote them, so that reading them back shows no change. Terraform compares the two in every plan.
+//! Stores settings exactly as a client wrote them, so that reading them back shows no drift. Terraform compares what it wrote
+//! with what it reads in every plan.
 //!
-//! Engines store the meaning of a setting, not its spelling: the order of a list, `1440m` or `24h`, the text of an SQL statement. They do
-//! not store settings without effect at all. Both are kept here, in one entry per object, if they differ from what the engine reports.
-//! When the object is changed through another API, its spellings are dropped, so they never hide the change.
+//! Engines store a normalized form of a setting, and lose its notation: the order of a list, `1440m` or `24h`, the text of an SQL
+//! statement. They do not store ignored settings at all. This module keeps both, in one entry per object, if they differ from
+//! what the engine reports. When an enforced setting is changed through another API, the stored notations no longer apply, so
+//! they never hide the change.
 
 use super::Vault;
 use super::call::Call;
@@ -34,7 +36,7 @@ pub(super) enum JsonType {
 pub(super) struct Setting {
     name: &'static str,
     json_type: JsonType,
-    /// Why it has no effect, if it has none.
+    /// For an ignored setting, the reason why it has no effect.
     unused_because: Option<&'static str>,
 }
 
@@ -49,7 +51,7 @@ impl Setting {
         Setting { name, json_type, unused_because: Some(why) }
     }
 
-    /// `None` if the request lacks it or has it in another type.
+    /// Returns this setting's value in the request, or `None` if it is absent or has the wrong type.
     fn value_in(&self, call: &Call) -> Option<Value> {
         let name = self.name;
         match self.json_type {
@@ -68,7 +70,7 @@ impl Setting {
     }
 }
 
-/// What was written for one object. `reported` is always the object as its engine reports it.
+/// The settings of one object as the client wrote them. `reported` is always the object as its engine reports it.
 pub(super) struct VerbatimSettings<'a> {
     vault: &'a Vault,
     call: &'a Call,
@@ -78,7 +80,8 @@ pub(super) struct VerbatimSettings<'a> {
 }
 
 impl<'a> VerbatimSettings<'a> {
-    /// Loads it without a permission check: show it only after a service has let the caller see the object.
+    /// Loads an object's stored settings without a permission check. Return them only after a service has authorized the caller
+    /// to read the object.
     pub(super) async fn load(
         vault: &'a Vault,
         call: &'a Call,
@@ -90,7 +93,7 @@ impl<'a> VerbatimSettings<'a> {
         Ok(VerbatimSettings { vault, call, name, settings, stored: stored.map_or(Value::Null, Value::Object) })
     }
 
-    /// The object as clients read it.
+    /// Returns the object as clients read it: `reported`, overlaid with the settings as written.
     pub(super) fn overlay(&self, mut reported: Value) -> Value {
         for (name, value) in valid_settings(self.settings, &self.stored, &reported) {
             reported[name] = value;
@@ -98,7 +101,7 @@ impl<'a> VerbatimSettings<'a> {
         reported
     }
 
-    /// The request of a partial update, completed with what was written before.
+    /// Completes the request of a partial update with the settings written earlier.
     pub(super) fn complete_request(&self, reported: &Value) -> Call {
         let mut body = valid_settings(self.settings, &self.stored, reported);
         body.retain(|name, _| self.call.peek(name).is_none());
@@ -107,7 +110,8 @@ impl<'a> VerbatimSettings<'a> {
         self.call.rewritten(merged)
     }
 
-    /// Replaces it with the settings in `request`, after the engine has accepted them. Returns the object as clients read it.
+    /// Replaces the stored settings with those in `request`. Call it after the engine has accepted them. Returns the object as
+    /// clients read it.
     pub(super) async fn store(mut self, request: &Call, reported: Value) -> Result<Value, Refusal> {
         let record = build_record(self.settings, &request.with_body(request.body.clone()), &reported);
         self.warn_unused(request, &record["fields"]);
@@ -176,7 +180,8 @@ fn entry_path(name: &str) -> String {
     format!("{FOLDER}/{}", to_holdfast(name))
 }
 
-/// The settings of a request that differ from the report, with the report's values of all enforced ones. Null if none differs.
+/// Builds the JSON to store: the request's settings that differ from `reported`, and the reported values of all enforced
+/// settings, which are used to detect later changes. Returns null if nothing differs.
 fn build_record(settings: &[Setting], request: &Call, reported: &Value) -> Value {
     let is_empty = |value: &Value| *value == "" || *value == json!([]) || *value == json!({});
     let differing = |setting: &Setting| {

@@ -1,4 +1,5 @@
-//! Which mounts and login methods a token is shown. One that is bound to environments sees only theirs; every other token sees all.
+//! Which secrets engine mounts and auth mounts a token can see. A token bound to environments sees only their mounts; other
+//! tokens see all.
 
 use super::Vault;
 use super::call::Call;

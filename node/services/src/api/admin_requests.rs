@@ -18,7 +18,8 @@ pub fn parse_grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Re
     Ok(PolicyGrant { to: Grantee::parse(&message.grantee)?, policies, ttl_ms: message.ttl_ms })
 }
 
-/// The grantee as `KIND/NAME`, if `text` is another name of a person whom the caller may look up. Otherwise `text` itself.
+/// Resolves `text` to a grantee in the form `KIND/NAME` if it is an alternative name of a person whom the caller may look up.
+/// Otherwise returns `text` unchanged.
 ///
 /// # Errors
 /// If the name is ambiguous, or if users can choose it themselves.
@@ -66,7 +67,7 @@ pub(super) async fn prepare(
     Ok(message)
 }
 
-/// `own` is the caller, whom an empty grantee means.
+/// Parses a request. An empty grantee in a grant means `caller`.
 pub(super) fn parse(message: &v1::AdminRequest, caller: Option<&Grantee>) -> Result<AdminRequest, Rejection> {
     match &message.kind {
         Some(Kind::Grant(message)) if message.grantee.is_empty() => {

@@ -1,4 +1,4 @@
-//! The service of alerts.
+//! The `Alerts` gRPC service.
 
 use crate::api::convert;
 use crate::request::{Call, Reply, ServiceContext, served};
@@ -11,10 +11,10 @@ use node_domain::{Command, Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
 
-/// The service, behind the door.
+/// Manages alerts and their sinks.
 pub(crate) struct AlertsService(pub(crate) Arc<ServiceContext>);
 
-/// Alerts shown where nothing else is said.
+/// The number of alerts listed if the request sets no limit.
 const LIMIT_DEFAULT: usize = 100;
 
 fn guard_command(command: GuardCommand) -> Command {
@@ -131,7 +131,7 @@ fn alert_to_proto(alert: &Alert, outbox: &Outbox) -> v1::Alert {
     }
 }
 
-/// A sink, with how far it lags behind.
+/// Converts a sink, including its delivery backlog.
 fn sink_to_proto(outbox: &Outbox, sink: &Sink) -> v1::AlertSink {
     let mut waiting = outbox.alerts().filter(|alert| alert.owed.contains(&sink.name)).peekable();
     let oldest = waiting.peek().map_or(0, |alert| alert.first.as_ms());

@@ -1,4 +1,5 @@
-//! The service of the journal: query, tail, export, head, and who has read what. Looking at the journal is journalled too.
+//! The `Audit` gRPC service: queries, tails and exports the journal (audit log), and reports on reads. These calls are audited
+//! too.
 
 mod application_event;
 mod counts;
@@ -34,12 +35,11 @@ use storage::journal::{JournalError, StoredRecord};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Records that wait for a slow reader.
+/// Maximum number of records buffered for a slow client.
 const QUEUE_MAX: usize = 256;
 
 type Records<T> = ReceiverStream<Reply<T>>;
 
-/// The service, behind the door.
 pub(crate) struct AuditService(pub(crate) Arc<ServiceContext>);
 
 impl AuditService {
@@ -109,7 +109,7 @@ impl AuditService {
     }
 }
 
-/// Refuses a record that this node cannot read any more; 0 is none.
+/// Rejects a start record that this node no longer has. 0 means unspecified.
 fn check_retained(from_seq: u64, first: u64) -> Result<(), Refused> {
     if from_seq == 0 || from_seq >= first {
         return Ok(());
@@ -117,7 +117,7 @@ fn check_retained(from_seq: u64, first: u64) -> Result<(), Refused> {
     Err(Refused::out_of_range(format!("this node's journal starts at record {first}: ask another node")))
 }
 
-/// Runs `work` beside the answer; an error it ends with is the stream's last item.
+/// Spawns `work` to fill a response stream. Its error, if any, becomes the last item.
 fn spawn_stream<T: Send + 'static, F>(work: impl FnOnce(mpsc::Sender<Reply<T>>) -> F) -> Records<T>
 where
     F: Future<Output = Result<(), Refused>> + Send + 'static,
@@ -132,7 +132,7 @@ where
     ReceiverStream::new(receiver)
 }
 
-/// Reads the journal off the threads that serve.
+/// Runs a blocking journal read off the async workers.
 pub async fn offload_read<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, JournalError> + Send + 'static,
 ) -> Result<T, Refused> {
@@ -140,7 +140,7 @@ pub async fn offload_read<T: Send + 'static>(
     result.map_err(|error| journal_error(&error))
 }
 
-/// Records `from..=to`, at most one reading of them, all of those asked for when they are at most that many.
+/// Reads the records `from..=to`, but at most `READ_RECORDS` of them.
 async fn read_range(reader: &mut RecordReader, from: u64, to: u64) -> Result<Vec<StoredRecord>, Refused> {
     let wanted = usize::try_from(to + 1 - from).unwrap_or(usize::MAX).min(READ_RECORDS);
     let mut records: Vec<StoredRecord> = Vec::with_capacity(wanted);
@@ -190,7 +190,7 @@ fn check_still_allowed(services: &ServiceContext, caller: &Caller) -> Result<(),
     check_allowed(&view, caller, caller.token(&view))
 }
 
-/// As `check_still_allowed`, for an answer that ends: the use of a token that it was asked with counts for all of it.
+/// Like `check_still_allowed`, for a finite response: the token use that started it covers the whole response.
 pub fn check_response_allowed(services: &ServiceContext, caller: &Caller) -> Result<(), Refused> {
     let view = services.view();
     check_allowed(&view, caller, caller.token_for_reply(&view))
@@ -224,7 +224,7 @@ async fn export(
     Ok(())
 }
 
-/// The name is looked up now, so that records from before the person's profile have it too.
+/// Converts a record and adds the actor's current display name, so that records older than the person's profile get the name too.
 fn to_proto_with_name(services: &ServiceContext, leaf: &Bytes) -> Reply<v1::AuditRecord> {
     let record = to_proto(leaf)?;
     Ok(v1::AuditRecord { actor_name: people::display_name(&services.view().state, &record.actor), ..record })

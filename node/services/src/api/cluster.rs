@@ -1,4 +1,4 @@
-//! The service of the cluster: where it stands, and who belongs to it.
+//! The gRPC service `Cluster`: status, health and membership changes.
 
 use crate::health::Health;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
@@ -18,14 +18,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long nodes may take to answer before one of them is taken out.
+/// How long a membership change waits for the required nodes to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// How long a change of members may take to be on the journal.
+/// How long to wait for a membership change to be recorded in the journal.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 const NOT_RECORDED: &str = "the member list has not been recorded in the journal yet: try again in a moment";
 
-/// The service, behind the door.
 pub(crate) struct ClusterService {
     pub(crate) services: Arc<ServiceContext>,
     pub(crate) replica: Replica,
@@ -94,7 +93,7 @@ impl ClusterService {
     async fn add_learner(&self, call: Call<v1::AddLearnerRequest>) -> Reply<v1::MembershipResponse> {
         let (caller, message) = self.services.receive_change(call, Operation::ClusterAddLearner);
         let command = Command::Cluster { operation: caller.operation, node: message.node_id };
-        // Which numbers were taken once stands in the state, and a node that left a moment ago not yet.
+        // The state lists the node ids that were used before, but may not yet include a node that has just left.
         let is_recorded = !self.is_leader() || self.await_recorded().await;
         self.services.submit(&caller, &message, Ok(command)).await?;
         if message.node_id == 0 || message.peer_address.is_empty() || message.client_address.is_empty() {
@@ -138,7 +137,7 @@ impl ClusterService {
 
     async fn switch_voters(&self, call: Call<v1::SwitchVotersRequest>) -> Reply<v1::MembershipResponse> {
         let (caller, message) = self.services.receive_change(call, Operation::ClusterSwitch);
-        // It concerns all members, so the permission for one node is not enough.
+        // A switch affects all members, so the permission for one node is not enough.
         self.services.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node: 0 })).await?;
         if self.is_leader() {
             self.check_not_drained(&message.node_ids).await?;
@@ -172,7 +171,7 @@ impl ClusterService {
         if !force && self.is_leader() {
             self.check_quorum_without(node).await?;
         }
-        // Without a vote it could not lead, and the others would have to notice first.
+        // A learner cannot lead. Hand over first, so that the others need not detect the loss of their leader.
         if self.is_leader() && node == self.services.node_id {
             let leader = leadership::transfer(&self.replica).await;
             return self.respond(leader.and_then(|leader| Err(MembershipError::NotLeader { leader: Some(leader) })));
@@ -244,7 +243,7 @@ impl ClusterService {
 
     async fn drain(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
         self.authorize_local(call, Operation::ClusterDrain).await?;
-        // First, so that there is a leader to forward requests to.
+        // Step down before draining, so that there is a leader to forward requests to.
         leadership::step_down(&self.replica).await;
         self.services.gate.drain().await;
         tracing::info!(node = self.services.node_id, "drained: this node accepts no requests until it is resumed or restarted");
@@ -268,7 +267,7 @@ impl ClusterService {
 }
 
 impl ClusterService {
-    /// Only a node itself can be drained: a caller who meant another one goes on to it.
+    /// Checks that the request targets this node. A node can only drain itself, so the client must retry at the target.
     fn check_is_local(&self, node: u64) -> Result<(), Refused> {
         let own = self.services.node_id;
         if node == own {
@@ -295,7 +294,8 @@ impl ClusterService {
         self.authorize(&caller, &message).await
     }
 
-    /// As `permitted`, for what only the node itself can do. Strangers are not told who belongs to the cluster.
+    /// Like `authorize_call`, for operations that only the target node can perform. Does not reveal the members to
+    /// unauthenticated clients.
     async fn authorize_local(&self, call: Call<v1::MemberRequest>, operation: Operation) -> Result<u64, Refused> {
         let (caller, message) = self.services.receive_change(call, operation);
         if self.services.check_authenticated(&caller).await.is_ok() {
@@ -310,7 +310,8 @@ impl ClusterService {
         Ok(message.node_id)
     }
 
-    /// A drained standby is in sync, but as a voter it would refuse clients and keep passing the leadership on.
+    /// Rejects drained standbys. They are in sync, but as voters they would refuse clients and keep transferring the leadership
+    /// away.
     async fn check_not_drained(&self, nodes: &[u64]) -> Result<(), Refused> {
         let standbys: Vec<u64> = self.health.standbys().ids().into_iter().filter(|id| nodes.contains(id)).collect();
         let reports = self.promoter.reports(&standbys).await;
@@ -318,12 +319,13 @@ impl ClusterService {
         Err(Refused::failed_precondition(format!("node {id} is drained: run `holdfast cluster resume {id}` first")))
     }
 
-    /// Those left vote on without it.
+    /// Checks that the other voters keep a quorum without `node`.
     async fn check_quorum_without(&self, node: u64) -> Result<(), Refused> {
         self.check_responsive(|members, status, since| placement::check_removal(members, status, node, since)).await
     }
 
-    /// Those left must answer now: that they did a moment ago says nothing of a node that has just died.
+    /// Polls `check` until it passes or times out. It needs fresh responses, because earlier ones say nothing about a node that
+    /// has just died.
     async fn check_responsive(
         &self,
         check: impl Fn(&[MemberState], &ReplicaStatus, Duration) -> Result<(), String>,
@@ -331,7 +333,7 @@ impl ClusterService {
         let started = Instant::now();
         loop {
             let elapsed = started.elapsed();
-            // Who leads now has to be asked, and will be.
+            // The change itself will fail and redirect the client to the new leader.
             if !self.is_leader() {
                 return Ok(());
             }
@@ -343,7 +345,8 @@ impl ClusterService {
         }
     }
 
-    /// A repeated call completes one that was interrupted between its two steps.
+    /// Adds a learner, then requests its automatic promotion. A retry completes a call that was interrupted between these two
+    /// steps.
     async fn add_future_voter(&self, node: u64, member: Member) -> Reply<v1::MembershipResponse> {
         self.services.view().state.check_level(Operation::MemberAutoPromote)?;
         if is_read_node(node) {
@@ -356,7 +359,7 @@ impl ClusterService {
         if !is_added {
             self.respond(self.replica.add_learner(node, member).await)?;
         }
-        // Raft answers a change before it publishes it, so `is_told` could still compare with the earlier members.
+        // Raft acknowledges a change before it publishes it, so `await_recorded` could still compare with the earlier members.
         let is_recorded = || self.services.view().state.members().members().any(|(id, _)| id == node);
         let started = Instant::now();
         while !is_recorded() {
@@ -369,7 +372,7 @@ impl ClusterService {
         self.respond(Ok(()))
     }
 
-    /// Waits until the state knows all changes of members; whether it does.
+    /// Waits until all membership changes are recorded in the state. Returns `false` on timeout.
     async fn await_recorded(&self) -> bool {
         let recorded = async {
             while !members::is_recorded(&self.services.view().state, &self.replica) {
@@ -379,7 +382,7 @@ impl ClusterService {
         tokio::time::timeout(RECORD_TIMEOUT, recorded).await.is_ok()
     }
 
-    /// The journal must not go with a node.
+    /// Checks that removing a node loses no journal records.
     async fn check_journal_copies(&self, leaving: u64) -> Result<(), Refused> {
         // A read node may vanish at any time, so its copy is never needed and never sufficient.
         if is_read_node(leaving) {
@@ -413,7 +416,7 @@ impl ClusterService {
 
     fn respond(&self, outcome: Result<(), MembershipError>) -> Reply<v1::MembershipResponse> {
         outcome.map_err(|error| match error {
-            // Another endpoint may be the leader: clients go on to it.
+            // Clients retry `Unavailable` at another endpoint, which may be the leader.
             MembershipError::NotLeader { .. } | MembershipError::Stopped(_) => Refused::unavailable(error.to_string()),
             MembershipError::NotMember(_) => Refused::not_found(error.to_string()),
             MembershipError::AlreadyMember(_) => Refused::already_exists(error.to_string()),

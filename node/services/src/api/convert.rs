@@ -1,4 +1,4 @@
-//! Between the contract and the domain: parsing what came in, showing what goes out. Every text is checked here.
+//! Converts between protobuf messages and domain types, and validates request fields.
 
 pub use super::fields::check_fields;
 use crate::request::RequestScope;
@@ -79,7 +79,7 @@ audited_globally! {
     v1::PromoteStandbysRequest, v1::ListBranchesRequest, v1::UploadBranchRequest, v1::BranchRequest,
 }
 
-// What does not parse as an accessor is not quoted: people paste the token itself.
+// An invalid accessor is not recorded, because people paste the token itself.
 macro_rules! audited_by_accessor {
     ($($message:ty),* $(,)?) => {
         $(impl RequestScope for $message {
@@ -158,14 +158,14 @@ impl RequestScope for v1::SimulatePolicyRequest {
     }
 }
 
-/// A plaintext ready to be sealed.
+/// A validated plaintext, ready for encryption.
 pub(crate) struct Plaintext {
     /// The request's own buffer, or an encoding that is zeroed when dropped.
     pub(crate) bytes: Bytes,
     pub(crate) structured: bool,
 }
 
-/// The plaintext of a value.
+/// Validates a value and encodes it as plaintext.
 pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejection> {
     let kind = value.and_then(|value| value.kind.as_ref());
     let plaintext = match kind.ok_or_else(|| Rejection::invalid("a value is missing"))? {
@@ -182,7 +182,7 @@ pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejectio
     Ok(plaintext)
 }
 
-/// A plaintext as the contract shows it.
+/// Converts a plaintext to its protobuf value.
 pub(crate) fn value_to_proto(plaintext: &SecretBytes, structured: bool) -> Result<v1::Value, prost::DecodeError> {
     let kind = if structured {
         v1::value::Kind::Fields(v1::Fields::decode(plaintext.expose())?)
@@ -232,7 +232,7 @@ pub(crate) fn selection(request: &v1::VersionsRequest) -> Result<Selection, Reje
     }
 }
 
-/// What an empty text leaves out.
+/// Parses an optional field. An empty string is `None`.
 pub fn optional<T, E: Into<Rejection>>(text: &str, parse: impl FnOnce(&str) -> Result<T, E>) -> Result<Option<T>, Rejection> {
     if text.is_empty() { Ok(None) } else { parse(text).map(Some).map_err(Into::into) }
 }
@@ -245,7 +245,7 @@ pub fn environment(name: &str) -> Result<EnvironmentName, Rejection> {
     Ok(EnvironmentName::parse(name)?)
 }
 
-/// Whether no more is given than can be taken: asked before anything is made of it.
+/// Rejects a list with more than `max` items. Call it before processing them.
 pub fn check_count(what: &str, count: usize, max: usize) -> Result<(), Rejection> {
     if count <= max { Ok(()) } else { Err(Rejection::invalid(format!("{count} {what} were given; the limit is {max}"))) }
 }
@@ -266,7 +266,7 @@ pub(crate) fn roles(names: &[String]) -> Result<Vec<RoleName>, Rejection> {
     Ok(roles)
 }
 
-/// Networks such as `10.0.0.0/8`; an address by itself is a network of one. Those of IPv4 addresses are IPv4 networks, however they are written.
+/// Parses CIDR networks such as `10.0.0.0/8`. A bare address is a single-host network. IPv4-mapped networks become IPv4 networks.
 pub fn networks(texts: &[String]) -> Result<Vec<IpNet>, Rejection> {
     let parse = |text: &String| {
         let found = text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
@@ -282,8 +282,8 @@ pub fn networks(texts: &[String]) -> Result<Vec<IpNet>, Rejection> {
     texts.iter().map(parse).collect()
 }
 
-/// A network without the IPv6 form of IPv4 addresses, such as `::ffff:10.0.0.5`. No caller's address has that form, so a denial for it would never
-/// count.
+/// Converts an IPv4-mapped network, such as `::ffff:10.0.0.5`, to IPv4. No caller's address has the mapped form, so a deny rule
+/// for it would never match.
 fn canonical(network: IpNet) -> IpNet {
     match (network, network.addr().to_canonical()) {
         (IpNet::V6(_), IpAddr::V4(address)) => {
@@ -325,7 +325,7 @@ pub fn token_to_proto(state: &State, token: &Token) -> v1::Token {
     }
 }
 
-/// The end of a validity, 0 for never.
+/// Converts an optional timestamp to milliseconds, with 0 for never.
 pub fn ms_or_zero(expires: Option<Stamp>) -> u64 {
     expires.map_or(0, Stamp::as_ms)
 }

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use node_domain::State;
 use node_domain::operation::CONTROLS_LEVEL;
 
-/// The start of an encoded cursor. No path begins with it.
+/// The prefix of an encoded cursor. No path begins with it.
 const ENCODED_PREFIX: &str = "./";
 
 /// The cursor for a position. It is not encoded while a node of release 0.2.0 could receive it.
@@ -20,7 +20,7 @@ pub fn encode(state: &State, position: String) -> String {
     format!("{ENCODED_PREFIX}{}", URL_SAFE_NO_PAD.encode(position))
 }
 
-/// The position that a cursor of this or an earlier release stands for.
+/// Decodes a cursor of this or an earlier release into its position.
 #[must_use]
 pub fn decode(cursor: &str) -> String {
     let decoded = cursor.strip_prefix(ENCODED_PREFIX).and_then(|text| String::from_utf8(URL_SAFE_NO_PAD.decode(text).ok()?).ok());

@@ -1,4 +1,4 @@
-//! The service of environments.
+//! The gRPC service `Environments`.
 
 use crate::api::convert;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
@@ -13,7 +13,6 @@ use node_domain::{Command, State};
 use proto::v1;
 use std::sync::Arc;
 
-/// The service, behind the door.
 pub(crate) struct EnvironmentsService(pub(crate) Arc<ServiceContext>);
 
 served! {

@@ -1,4 +1,5 @@
-//! The gRPC service `Failover`. The seal authorizes it, because a token cannot be checked or recorded without a quorum.
+//! The gRPC service `Failover`, which promotes the standbys. Callers prove that they can open the seal, because a token cannot be
+//! checked or its use recorded without a quorum.
 
 use super::seal::SealService;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
@@ -23,7 +24,7 @@ use zeroize::Zeroizing;
 
 const RECEIPT_CONTEXT: &[u8] = b"holdfast/v1/promotion receipt\n";
 const RECEIPT_LIFETIME_MS: u64 = 3_600_000;
-/// How long a refusal waits for its record, which needs the primary.
+/// How long to wait for the audit record of a refusal. Writing it needs the primary, which may be down.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(1);
 const PAUSED_MAX: usize = 100;
 
@@ -154,7 +155,8 @@ impl FailoverService {
         })
     }
 
-    /// From the epoch's first record, because this node may still be fetching the earlier ones.
+    /// Returns the time of the failover point. It is read from the new epoch's first record, because this node may still be
+    /// fetching the earlier records.
     async fn fork_time_ms(&self, revision: u64) -> Option<u64> {
         let record = self.services.read_journal(revision + 1, 1).await.ok()?.into_iter().next()?;
         match codec::decode::<Event>(Kind::Event, Leaf::decode(&record.leaf).ok()?.detail).ok()? {
@@ -164,7 +166,8 @@ impl FailoverService {
     }
 }
 
-/// Stands in for the seal while the caller polls: proofs of the seal are slow and rate-limited, and the nodes restart meanwhile.
+/// A signed receipt that authorizes progress polls. Proving possession of the seal for each poll would be slow and rate-limited,
+/// and the receipt must survive the nodes' restarts.
 #[derive(Serialize, Deserialize)]
 struct Receipt {
     voters: Vec<u64>,

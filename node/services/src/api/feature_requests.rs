@@ -1,6 +1,6 @@
-//! What the requests of the features in `node-areas` are about, for the records of those that cannot be parsed.
+//! Audit subjects of the requests that `node-areas` serves, used to record those that cannot be parsed.
 //!
-//! Rust's orphan rule keeps these lines out of that crate. They change only with the contract.
+//! Rust's orphan rule keeps these impls out of that crate. They change only with the protobuf API.
 
 use crate::api::convert;
 use crate::request::RequestScope;

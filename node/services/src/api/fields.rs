@@ -6,7 +6,7 @@ use proto::v1;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
-/// The text of a field is secret: a refusal names the field and never quotes it.
+/// Validates the fields of a structured value. Their contents are secret, so an error names the field but never quotes it.
 pub fn check_fields(fields: &v1::Fields) -> Result<(), Rejection> {
     if fields.json.len() > limits::VALUE_OBJECTS_MAX {
         return Err(Rejection::invalid(format!("the value has more than {} fields", limits::VALUE_OBJECTS_MAX)));

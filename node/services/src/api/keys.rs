@@ -1,4 +1,4 @@
-//! The service of keys: of environments, of the system, of the cluster.
+//! The gRPC service `Keys`: manages environment keys, the system key, the root key and the seal.
 
 use crate::api::convert;
 use crate::api::seal::SealService;
@@ -15,7 +15,6 @@ use proto::v1;
 use std::sync::Arc;
 use storage_crypto::seal_file::SealKind;
 
-/// The service, behind the door.
 pub(crate) struct KeysService {
     pub(crate) services: Arc<ServiceContext>,
     pub(crate) rotation: Arc<Rotation>,
@@ -33,7 +32,7 @@ impl KeysService {
         self.services.submit(caller, request, command.map(|command| Command::Keys(Box::new(command)))).await
     }
 
-    /// That somebody may do what the nodes then do among themselves, in the journal before they begin.
+    /// Authorizes and records an operation before the nodes carry it out.
     async fn authorize(
         &self,
         caller: &Caller,
@@ -44,7 +43,8 @@ impl KeysService {
         self.submit(caller, request, Ok(command)).await.map(drop)
     }
 
-    /// As `permit`, where the capability `keys` would lead to every right: only a holder of the policy root may.
+    /// Like `authorize`, but requires the root policy. For operations with which the capability `keys` could escalate to all
+    /// permissions.
     async fn authorize_root(
         &self,
         caller: &Caller,
@@ -55,8 +55,8 @@ impl KeysService {
         self.submit(caller, request, Ok(command)).await.map(drop)
     }
 
-    /// That the caller has what opens the current seal. He tries no oftener than a stranger may, and what does not open it is on the
-    /// journal.
+    /// Verifies that the caller can open the current seal. Attempts share the rate limit of unauthenticated clients, and wrong
+    /// ones are recorded.
     async fn verify_seal_access(&self, caller: &Caller, message: &v1::RekeyRequest) -> Result<(), Refused> {
         let proven = self.seal.verify_unseal_key(to_zeroizing(&message.current), caller.meta.address).await;
         if let Some(denied) = proven.as_ref().err().filter(|refused| refused.code() == Code::PermissionDenied) {
@@ -113,7 +113,7 @@ impl KeysService {
             CommandReply::Keys(reply) => match *reply {
                 KeysReply::Version(version) => version,
             },
-            // The same request again is answered with what it did.
+            // A retry returns the result of the first attempt.
             CommandReply::Written { version, .. } => u32::try_from(version).unwrap_or(u32::MAX),
             _ => 0,
         };
@@ -164,12 +164,12 @@ impl KeysService {
     }
 
     async fn rekey(&self, call: Call<v1::RekeyRequest>) -> Reply<v1::RekeyResponse> {
-        // It contains shares and passphrases.
+        // The request contains shares and passphrases.
         let (caller, message) = self.services.receive_sensitive(call, Operation::SealRekey, prost::Message::clear);
         self.rotation.check_leader()?;
         let current = self.rotation.keys.seal_store.file();
         if current.kms().is_some() || (current.has_kms() && message.current.is_empty()) {
-            // Nobody can be asked to show a KMS key, and the holder of the new seal can generate a root token.
+            // A caller cannot present a KMS key, and the holder of the new seal can generate a root token.
             self.authorize_root(&caller, &message, "seal").await?;
         } else {
             self.authorize(&caller, &message, "seal").await?;
@@ -190,7 +190,7 @@ impl KeysService {
         let (caller, message) = self.services.receive(call, Operation::KeyStatus);
         let file = self.rotation.keys.seal_store.file();
         if file.kind() == SealKind::Passphrase || file.has_kms() {
-            // Passphrases can be guessed elsewhere, as fast as machines go; and others than this node may use the service's key.
+            // With this file a passphrase can be brute-forced offline, and a KMS key may be usable by others than this node.
             self.authorize_root(&caller, &message, "seal-file").await?;
         } else {
             self.authorize(&caller, &message, "seal-file").await?;
@@ -222,7 +222,7 @@ fn status_to_proto(state: &State) -> v1::KeyStatusResponse {
         environments: environments.collect(),
         system_versions: keys.system().map(|(version, _)| version).collect(),
         root_version: keys.root(),
-        // The journal has the kinds of all seals.
+        // The recorded kind joins the kinds of all seals with `+`.
         seal_kind: seal.kind.split('+').next().unwrap_or_default().to_owned(),
         seals: Vec::new(),
         seal_shares: seal.shares,

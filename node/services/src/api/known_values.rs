@@ -1,4 +1,5 @@
-//! The values that a principal has read or entered, from the audit log on this node and the summary of the archived records.
+//! Finds the secret values that a principal has read or written, from the audit log on this node and the summary of the archived
+//! records.
 
 use crate::api::audit::coverage::{self, SearchDepth};
 use crate::api::people::{self, Logins};
@@ -12,29 +13,29 @@ use node_domain::operation::MAINTENANCE_LEVEL;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Values, each with how it became known.
+/// Secret values, each with how the principal accessed it.
 pub type KnownValues = BTreeMap<ValueId, Access>;
 
-/// What a principal has come to know since then, under any of [its names](names_of). The summary has no times,
-/// so a period that reaches into the archive includes all of it.
+/// Returns the values that a principal has read or written after `since`, under any of [its names](principal_names). The summary
+/// has no times, so a period that reaches into the archive includes all of it.
 ///
 /// # Errors
-/// When this node's audit log cannot answer.
+/// If this node's audit log cannot be searched.
 pub async fn for_principal(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<KnownValues> {
     for_names(services, &principal_names(services, principal, since).await?, since).await
 }
 
-/// As [`of`], for a caller that already has the result of [`names_of`].
+/// Like [`for_principal`], for a caller that already has the result of [`principal_names`].
 ///
 /// # Errors
-/// When this node's audit log cannot answer.
+/// If this node's audit log cannot be searched.
 pub async fn for_names(services: &ServiceContext, names: &BTreeSet<PrincipalName>, since: Stamp) -> Reply<KnownValues> {
     let mut on_disk = Vec::new();
     for name in names {
         let known = count_since(services, since, |start| journal_index::accessed_by(services, name, start)).await;
         on_disk.extend(known.map_err(|why| Refused::unavailable(why.to_string()))?);
     }
-    // After the search, so that the summary covers records which left the disk meanwhile.
+    // Take the view after the search, so that its summary covers records which left the disk meanwhile.
     let (is_archived, view) = (journal_index::countable_since(&services.engine, since) > since, services.view());
     let mut all = view.state.areas().exposures.held_by(names);
     // Only the summary names the proposer of a value that someone else has applied.
@@ -47,11 +48,11 @@ pub async fn for_names(services: &ServiceContext, names: &BTreeSet<PrincipalName
     Ok(all.into_iter().collect())
 }
 
-/// A principal's own name, those of the tokens that it has created since then, those of their tokens, and so on. Nothing tells whether
-/// the creator or a service has used such a token.
+/// Returns a principal's own name and, transitively, those of the tokens that it created after `since`. The log cannot show
+/// whether the creator or a service used such a token.
 ///
 /// # Errors
-/// When this node's audit log cannot answer.
+/// If this node's audit log cannot be searched.
 pub async fn principal_names(
     services: &ServiceContext,
     principal: &PrincipalName,
@@ -69,7 +70,7 @@ pub async fn principal_names(
     Ok(names)
 }
 
-/// What [`of`] covers for these logins.
+/// Returns the coverage of [`for_principal`] for these logins.
 ///
 /// # Errors
 /// When the journal cannot be read.
@@ -94,12 +95,13 @@ pub async fn coverage_for(services: &ServiceContext, logins: &Logins, from_ms: u
     Ok(covered)
 }
 
-/// Says why a list of exposures may be incomplete.
+/// Adds a reason why a list of exposures may be incomplete.
 pub fn add_gap(covered: &mut v1::Coverage, why: &str) {
     coverage::add_gap(covered, v1::CoverageGap { kind: "missing".to_owned(), text: why.to_owned(), ..Default::default() });
 }
 
-/// The versions by which records declare these values exposed. A leaver's are declared only once.
+/// Returns the versions under which these values are recorded as exposed. For a leaver (a person being offboarded), values that
+/// are already recorded are skipped.
 #[must_use]
 pub fn versions_to_record(state: &State, known: &KnownValues, cause: &ExposureCause) -> Vec<(VersionId, Access)> {
     let is_recorded = |value: ValueId| matches!(cause, ExposureCause::Leaver(_)) && state.is_exposed_by(value, cause);

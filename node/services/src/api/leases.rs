@@ -1,4 +1,4 @@
-//! The services of credentials for a while.
+//! The gRPC services for dynamic credentials and their leases.
 
 mod allowed_roles;
 mod create;
@@ -20,18 +20,18 @@ use node_domain::{Command, CommandReply, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
-/// The service of roles and credentials, behind the door.
+/// Manages credential roles, and creates dynamic credentials.
 pub(crate) struct CredentialsService(pub(crate) Arc<ServiceContext>);
 
-/// The service of leases, behind the door.
+/// Lists, renews and revokes leases.
 pub(crate) struct LeasesService(pub(crate) Arc<ServiceContext>);
 
-/// How long a lease lasts where nobody says it, and how long with renewals, in milliseconds.
+/// The default TTL of a lease, and its default maximum including renewals.
 const DEFAULT_TTL_MS: u64 = 60 * 60 * 1000;
 const DEFAULT_MAX_TTL_MS: u64 = 24 * DEFAULT_TTL_MS;
-/// Who stands in a role before the cluster has put the name of its caller there.
+/// A placeholder for `updated_by`, which the leader replaces with the caller.
 const PLACEHOLDER_PRINCIPAL: &str = "nobody";
-/// So often one call goes on ending leases: one record ends a part of them.
+/// The maximum number of batches for one revocation. One record revokes a limited number of leases.
 const BATCHES_MAX: usize = 16;
 
 fn leases(command: LeasesCommand) -> Command {
@@ -161,7 +161,7 @@ impl LeasesService {
         let mut revoked = v1::RevokeLeasesResponse::default();
         let commands = self.revocations(&caller, &message).await;
         for (at, command) in commands.iter().enumerate() {
-            // The last command has the request id, so the request counts as answered only after all the others.
+            // The last command has the request id, so a retry is deduplicated only after all the others have completed.
             let mut caller = if at + 1 == commands.len() { caller.clone() } else { caller.follow_up() };
             for _ in 0..BATCHES_MAX {
                 let done = self.0.submit(&caller, &message, command.clone()).await?;
@@ -176,7 +176,8 @@ impl LeasesService {
         Ok(revoked)
     }
 
-    /// The logins that a name means. An unknown person is an error, but a clean-up job may name a principal that has never logged in.
+    /// Resolves a name to logins. An unknown person is an error, but a clean-up job may name a principal that has never logged
+    /// in.
     async fn resolve_holders(
         &self,
         caller: &Caller,
@@ -192,7 +193,7 @@ impl LeasesService {
         }
     }
 
-    /// The commands of a request, at least one: for a person, one for each login that has leases.
+    /// Builds the revocation commands of a request: at least one, and for a person one per login that has leases.
     async fn revocations(&self, caller: &Caller, message: &v1::RevokeLeasesRequest) -> Vec<Result<Command, Rejection>> {
         let literal = match revoke_command(message, &message.principal) {
             Ok(command) if !message.principal.is_empty() => command,
@@ -227,7 +228,7 @@ fn revoked_count(done: &Committed) -> u64 {
     if let CommandReply::Versions(counts) = &done.reply { counts.first().copied().unwrap_or(0) } else { 0 }
 }
 
-/// Which leases somebody wants ended, or forgotten.
+/// Builds the command that revokes or forgets the selected leases.
 fn revoke_command(message: &v1::RevokeLeasesRequest, principal: &str) -> Result<Command, Rejection> {
     let environment = EnvironmentName::parse(&message.environment)?;
     let selector = match (message.lease.as_str(), message.prefix.as_str(), principal) {

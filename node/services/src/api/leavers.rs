@@ -1,4 +1,5 @@
-//! Warnings about what a disabled or deleted person leaves behind, and about what a new user finds under their name.
+//! Warnings about what a leaver (a disabled or deleted person) leaves active, and about what a new user inherits through their
+//! name.
 
 use crate::request::{Caller, Committed};
 use node_domain::State;
@@ -8,10 +9,10 @@ use node_domain::identity::user_principal;
 use node_domain::ids::{IdentityName, PrincipalName};
 use std::collections::BTreeSet;
 
-/// The most items of one kind that a warning names.
+/// The maximum number of items of one kind that a warning names.
 const NAMED_MAX: usize = 5;
 
-/// Whether the caller may know an item by its name. The others are only counted.
+/// Whether the caller may see an item's name. Other items are only counted.
 pub fn is_visible_to(caller: &Caller, done: &Committed, item: &Item) -> bool {
     let view = &done.view;
     caller.token_for_reply(view).is_ok_and(|token| view.state.authorize_item(&caller.access(view, token), item).is_ok())
@@ -40,9 +41,10 @@ pub fn all(state: &State) -> Vec<PrincipalName> {
     disabled.chain(deleted).chain(others).filter(|name| seen.insert(state.leaver(name).principals)).collect()
 }
 
-/// Those of these leavers who still have active items, each with the items.
+/// Returns the leavers among `names` who still have active items, each with those items.
 pub fn with_active_items(state: &State, names: &[PrincipalName]) -> Vec<(PrincipalName, Vec<Item>)> {
-    // An inventory looks at all tokens, and most leavers have nothing left. So groups are ruled out together.
+    // Each inventory scans all tokens, and most leavers have no active items. So check the names as one group, and bisect only if
+    // that finds something.
     let group = Leaver { principals: names.iter().flat_map(|name| state.leaver(name).principals).collect(), entity: None };
     let items = if names.is_empty() { Vec::new() } else { active_items(state, &group) };
     match names {
@@ -54,7 +56,7 @@ pub fn with_active_items(state: &State, names: &[PrincipalName]) -> Vec<(Princip
 
 fn active_items(state: &State, person: &Leaver) -> Vec<Item> {
     let mut items = state.inventory(person);
-    // An entity gives access only through its logins, and leases end with their tokens.
+    // An entity gives access only through its logins, and leases are revoked with their tokens.
     items.retain(|item| match item.id.kind {
         ItemKind::Entity | ItemKind::Lease => false,
         ItemKind::User => PrincipalName::parse(&item.id.name).is_ok_and(|name| state.can_log_in(&name)),
@@ -63,7 +65,7 @@ fn active_items(state: &State, person: &Leaver) -> Vec<Item> {
     items
 }
 
-/// Names what is still active of a person who was disabled or deleted.
+/// Returns a warning that lists the items of a disabled or deleted person that are still active.
 pub fn leftover_warning(state: &State, name: &PrincipalName, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
     let items = summary(&active_items(state, &state.leaver(name)), is_visible)?;
     Some(format!(
@@ -71,14 +73,14 @@ pub fn leftover_warning(state: &State, name: &PrincipalName, is_visible: impl Fn
     ))
 }
 
-/// As [`remaining`], if the entity of this name is disabled.
+/// Like [`leftover_warning`], if the entity of this name is disabled.
 pub fn entity_warning(state: &State, entity: &str, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
     let entities = &state.areas().entities;
     let entry = entities.find(false, entity).filter(|entry| entry.entity().is_some_and(|entity| entity.disabled))?;
     leftover_warning(state, entities.aliases_of(entry.id).find_map(|(_, alias)| alias.principals.first())?, is_visible)
 }
 
-/// Says what referred to the name of a new user before it was created.
+/// Returns warnings about items that referred to a new user's name before the user was created.
 pub(crate) fn reuse_warnings(
     was_linked: bool,
     state: &State,

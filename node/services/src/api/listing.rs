@@ -8,7 +8,7 @@ use node_domain::state::Environment;
 use node_domain::{Rejection, limits};
 use proto::v1;
 
-/// Whether a search asks for no more than a secret can have.
+/// Rejects a search for more tags or custom metadata than a secret can have.
 pub(crate) fn check_search(search: &v1::SearchRequest) -> Result<(), Rejection> {
     let (tags, entries) = (limits::TAGS_MAX, limits::CUSTOM_ENTRIES_MAX);
     if search.tags.len() > tags || search.custom.len() > entries {
@@ -30,7 +30,7 @@ pub(crate) struct Page {
     pub(crate) next_cursor: String,
 }
 
-/// How many entries a page holds when `asked`.
+/// Returns the page size for a requested limit, capped at the maximum. 0 selects the default.
 pub(crate) fn page_size(limit: u32) -> usize {
     match limit as usize {
         0 => limits::PAGE_ENTRIES_DEFAULT,
@@ -38,7 +38,7 @@ pub(crate) fn page_size(limit: u32) -> usize {
     }
 }
 
-/// Makes the entry of a secret.
+/// Builds the list entry of a secret.
 pub(crate) type EntryFn = fn(&ExpirySettings, &Secret) -> v1::ListEntry;
 
 /// An entry with the path and the metadata of a secret.
@@ -51,7 +51,7 @@ pub(crate) fn path_entry(_: &ExpirySettings, secret: &Secret) -> v1::ListEntry {
     v1::ListEntry { path: secret.path.to_string(), secret: None }
 }
 
-/// What a page is asked to hold: secrets of a folder that `fits` accepts.
+/// A query for one page: the secrets of a folder that `filter` accepts.
 pub(crate) struct PageQuery<'a, F> {
     pub(crate) env: &'a Environment,
     pub(crate) folder: &'a Folder,
@@ -95,7 +95,7 @@ impl<F: Fn(&Secret) -> bool> PageQuery<'_, F> {
                 }
                 entries.push((self.to_entry)(self.expiry, secret));
             }
-            // Behind a folder the search begins anew, past everything in it.
+            // After a subfolder, restart the scan past all of its contents.
             let Some(path) = subfolder else { return page(entries, false) };
             position = position_after(&path);
             entries.push(v1::ListEntry { path, secret: None });
@@ -103,8 +103,8 @@ impl<F: Fn(&Secret) -> bool> PageQuery<'_, F> {
     }
 }
 
-/// Where to go on after an entry: behind a secret, or behind everything in a folder. Nothing in a folder sorts after its path with the
-/// last character of Unicode.
+/// Returns the position after an entry: past a secret, or past all contents of a folder. Nothing in a folder sorts after its path
+/// followed by the last Unicode character.
 fn position_after(cursor: &str) -> String {
     if cursor.ends_with('/') { format!("{cursor}\u{10FFFF}") } else { cursor.to_owned() }
 }
@@ -114,7 +114,7 @@ fn page(entries: Vec<v1::ListEntry>, more: bool) -> Page {
     Page { entries, next_cursor }
 }
 
-/// Whether a secret is what a search asks for.
+/// Whether a secret is live and matches the search.
 pub(crate) fn matches(search: &v1::SearchRequest, secret: &Secret) -> bool {
     let metadata = &secret.about;
     search.tags.iter().all(|tag| metadata.tags.contains(tag))

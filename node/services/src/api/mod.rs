@@ -1,5 +1,5 @@
-//! The built-in services. Each handler parses its call, submits it through the [`ServiceContext`], and answers from the view that holds
-//! the outcome. New features are in `node-areas`.
+//! The built-in gRPC services. Each handler parses its request, submits it through the [`ServiceContext`], and responds from the
+//! view that contains the outcome. New features are in `node-areas`.
 
 pub mod admin_requests;
 pub(crate) mod alerts;
@@ -51,7 +51,7 @@ use proto::v1;
 use raft::Replica;
 use std::sync::Arc;
 
-/// What clients are served with.
+/// The dependencies of the client services.
 pub struct Services {
     pub context: Arc<ServiceContext>,
     pub replica: Replica,
@@ -63,7 +63,7 @@ pub struct Services {
 }
 
 impl Services {
-    /// All of them, each behind the gate where it has to be.
+    /// Builds all gRPC routes. All but the failover, cluster and seal services reject calls while the gate is closed.
     pub fn routes(self, promoter: Arc<Promoter>) -> Routes {
         let Services { context: services, replica, seal, rotation, backup, health, outages } = self;
         let snapshots = snapshots::SnapshotsService { services: services.clone(), manager: backup.clone() };
@@ -87,14 +87,14 @@ impl Services {
     }
 }
 
-/// Services that need nothing but the door, each with the server that the contract has for it.
+/// Registers services that need only the `ServiceContext`, each in its generated gRPC server.
 macro_rules! services {
     ($services:ident; $($module:ident::$server:ident: $service:path,)*) => {
         Routes::default()$(.add_service(gated!($services.gate, v1::$module::$server::new($service($services.clone())))))*
     };
 }
 
-/// The services of all areas.
+/// The routes of the built-in feature areas.
 fn area_routes(services: &Arc<ServiceContext>) -> Routes {
     services! { services;
         secrets_server::SecretsServer: secrets::SecretsService,

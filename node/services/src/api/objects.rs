@@ -1,4 +1,4 @@
-//! Configuration objects as edits see them: each as a message with the fields of the request that writes it.
+//! Looks up configuration objects for edit reports. Each is returned as a message with the fields of the request that writes it.
 
 use super::identity::{grants_to_proto, roles};
 use super::rotation::{connections, schedules};
@@ -14,11 +14,11 @@ use proto::v1;
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
-/// What edits need from the features, which are in a crate that the APIs do not depend on.
+/// Callbacks into `node-areas`, which the API crates do not depend on.
 #[derive(Clone, Copy)]
 pub struct ObjectCatalog {
     pub find: fn(&ServiceContext, &State, ObjectKind, &ObjectKey) -> Option<StoredObject>,
-    /// Adds who gains and loses what, and who remains.
+    /// Adds to the report who gains, loses and retains access.
     pub report_access: fn(&Transition, &mut v1::EditReport),
 }
 
@@ -40,7 +40,7 @@ impl ObjectKey {
     }
 }
 
-/// An encoded message of the contract. It may contain credentials.
+/// An encoded protobuf message. It may contain credentials.
 pub struct StoredObject {
     pub message_name: &'static str,
     pub bytes: Zeroizing<Vec<u8>>,

@@ -1,7 +1,8 @@
-//! Names of people in requests and answers. `State::find_person` says whom a name means; this adds what only the audit log knows.
+//! Resolves and displays the names of people. `State::find_person` resolves a name from the state; this adds what only the audit
+//! log knows.
 //!
-//! An error about a name tells who exists. So a handler resolves after its command was allowed, or else checks the permission before it
-//! submits the error for the record.
+//! A resolution error reveals who exists. So a handler resolves after its command was authorized, or checks the permission before
+//! it submits the error to be recorded.
 
 use crate::api::audit::coverage::SearchDepth;
 use crate::api::audit::offload_read;
@@ -20,10 +21,10 @@ use tokio::time::Instant;
 /// How long the archive is searched for a name. It has no index, and a mistyped name must not read years of records.
 const ARCHIVE_SEARCH_MAX: Duration = Duration::from_secs(3);
 
-/// The principals that a name means.
+/// The principals that a name resolves to.
 pub type Logins = BTreeSet<PrincipalName>;
 
-/// How to show a principal that logs in through an identity provider. Empty for all others.
+/// The display name of a principal that logs in through an identity provider. Empty for all others.
 pub fn display_name(state: &State, principal: &str) -> String {
     state.display_name(principal).unwrap_or_default()
 }
@@ -33,10 +34,11 @@ pub fn display_names<'a>(state: &State, principals: impl IntoIterator<Item = &'a
     principals.into_iter().filter_map(|principal| Some((principal.clone(), state.display_name(principal)?))).collect()
 }
 
-/// Whom a question about the past means: the logins of the person, and the name itself, which may have been a deleted user's or a token's.
+/// Resolves a name for a historical query: the person's logins, and the name itself, which may have been a deleted user's or a
+/// token's.
 ///
 /// # Errors
-/// If the name is ambiguous or unknown, and no record within `reach` has it as its actor.
+/// If the name is ambiguous or unknown, and no record within `depth` has it as its actor.
 pub async fn resolve_logins(
     services: &ServiceContext,
     caller: &Caller,
@@ -67,7 +69,8 @@ pub async fn resolve_logins(
     Ok(Logins::from([literal]))
 }
 
-/// Whether a caller may learn whom a name means, or that nobody has it: they audit or manage identities, or it is their own.
+/// Whether a caller may learn what a name resolves to, or that it is unknown: they audit or manage identities, or it is their
+/// own.
 pub fn may_look_up(state: &State, access: &AccessContext<'_>, name: &str) -> bool {
     let may = |capability| state.authorize(access, capability, None, "").is_ok();
     may(Capability::Audit)
@@ -75,7 +78,7 @@ pub fn may_look_up(state: &State, access: &AccessContext<'_>, name: &str) -> boo
         || state.find_person(name).ok().flatten().is_some_and(|found| found.principals.contains(&access.token.principal))
 }
 
-/// A name as a principal, for a caller who may not look people up.
+/// Treats a name as a literal principal, for a caller who may not look people up.
 ///
 /// # Errors
 /// If it is not a valid principal.
@@ -87,8 +90,8 @@ pub fn literal_login(caller: &Caller, name: &str) -> Result<Logins, Rejection> {
     Ok(Logins::from([PrincipalName::parse(name)?]))
 }
 
-/// Whether a record within `reach` has this actor. The archive includes the records that a restore left behind. `None` if
-/// not all of them could be searched.
+/// Whether a record within `depth` has this actor. The archive includes the records that a restore left behind. `None` if not all
+/// of them could be searched.
 pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, depth: SearchDepth) -> Option<bool> {
     let filter = RecordFilter { actor: Some(principal.to_string()), ..RecordFilter::default() };
     let (index, on_disk) = (services.index.clone(), filter.clone());
@@ -132,11 +135,11 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, dep
             in_time()?;
         }
     }
-    // A test copy does not learn who has come to the live cluster since.
+    // A test copy does not know the principals that were added to the live cluster since.
     (archive.first_seq() <= 1 && !is_test_copy).then_some(false)
 }
 
-/// Why an answer about these logins may not be about exactly this person: one gap for each likely duplicate or reassigned name.
+/// Returns one coverage gap for each likely duplicate or reassigned name: these logins may not correspond to exactly one person.
 pub fn duplicate_gaps(state: &State, logins: &Logins) -> Vec<v1::CoverageGap> {
     let others = state.duplicates_of(logins).into_iter().filter(|duplicate| !logins.contains(&duplicate.logins[1]));
     let gap = |Duplicate { logins: [_, other], reason }: Duplicate| {
@@ -156,10 +159,11 @@ pub fn duplicate_gaps(state: &State, logins: &Logins) -> Vec<v1::CoverageGap> {
     others.map(gap).chain(reassigned).collect()
 }
 
-/// Resolves the names of a command before it is submitted. A node that fails catches up first: the person may just have logged in.
+/// Resolves the names in a command before it is submitted. If `find` fails, this node catches up and retries, because the person
+/// may just have logged in.
 ///
 /// # Errors
-/// Those of `find`, or that the caller has no valid token.
+/// If `find` fails again, or the caller has no valid token.
 pub async fn resolve<T>(
     services: &ServiceContext,
     caller: &Caller,
@@ -173,12 +177,13 @@ pub async fn resolve<T>(
     find(&view.state)
 }
 
-/// The error about a name, unless the caller would be denied `command` anyway: then that denial.
+/// Returns the denial of `command` if the caller would be denied anyway, and otherwise the resolution error `why`.
 pub fn denial_or(services: &ServiceContext, caller: &Caller, command: &Command, why: Rejection) -> Rejection {
     services.predict_rejection(caller, command).filter(Rejection::is_denial).unwrap_or(why)
 }
 
-/// A name as a principal, for a command that only records it or is only checked. Characters that no principal has become `_`.
+/// Converts any name to a principal, for a command that only records the name or is only used to check permissions. An invalid
+/// name gets the prefix `person:`, and its special characters become `_`.
 ///
 /// # Errors
 /// None in practice: the result is always a valid principal.
@@ -194,10 +199,10 @@ pub fn exact_login(state: &State, name: &str) -> Option<PrincipalName> {
     PrincipalName::parse(name).ok().filter(|principal| name.contains('/') || state.identity().login_source(principal).is_some())
 }
 
-/// The one login that a name means, for a command that gives it a permission or a duty.
+/// Resolves a name to exactly one login, for a command that grants it a permission or a responsibility.
 ///
 /// # Errors
-/// As `State::person_to_trust`, and if the name does not tell the person's logins apart.
+/// If `State::person_to_trust` rejects the name, or the name does not identify a single login.
 pub fn one_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
     if let Some(exact) = exact_login(state, name) {
         return Ok(exact);
@@ -219,7 +224,7 @@ pub fn one_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> 
     }
 }
 
-/// The error for a name that must mean one login.
+/// The error for a name that must resolve to one login, but has several.
 pub fn ambiguous_name<'a>(name: &str, logins: impl IntoIterator<Item = &'a PrincipalName>) -> Rejection {
     let listed: Vec<&str> = logins.into_iter().map(PrincipalName::as_str).collect();
     Rejection::invalid(format!("{name} has several logins: name one of {}", listed.join(", ")))

@@ -1,4 +1,4 @@
-//! The services of policies and roles.
+//! The gRPC services `Policies` and `Roles`.
 
 use crate::api::audit::coverage::SearchDepth;
 use crate::api::{convert, people, policy_rules, policy_simulation, warnings};
@@ -15,10 +15,8 @@ use proto::v1;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The service of policies, behind the door.
 pub(crate) struct PoliciesService(pub(crate) Arc<ServiceContext>);
 
-/// The service of roles, behind the door.
 pub(crate) struct RolesService(pub(crate) Arc<ServiceContext>);
 
 served! {
@@ -83,7 +81,7 @@ impl PoliciesService {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
         let parsed = self.build_query(&message);
         let parsed = parsed.map(|mut query| {
-            // A question about oneself comes from where one is.
+            // A caller who tests their own access defaults to their own address.
             if query.whom == TestedCaller::Oneself && message.address.is_empty() {
                 query.address = caller.meta.address;
             }
@@ -98,7 +96,7 @@ impl PoliciesService {
             "" => None,
             name => Some(people::resolve_logins(&self.0, &caller, &done.view.state, name, SearchDepth::Disk).await?),
         };
-        // Looking for the tokens of a principal looks at all of them.
+        // Finding a principal's tokens scans all tokens.
         let evaluate = move || match logins {
             Some(logins) => evaluate_logins(&view.state, &query, &own_token, logins, &message.principal, clock),
             None => query.evaluate_during(&view.state, &own_token, request.as_deref(), clock),
@@ -113,7 +111,8 @@ impl PoliciesService {
         Ok(v1::TestPolicyResponse { judgements: verdicts, policies })
     }
 
-    /// It is recorded as one ordinary test, which a leader of any release can decide.
+    /// Tests many paths at once. The request is recorded as a single ordinary policy test, so that a leader of any release can
+    /// handle it.
     async fn test_many(&self, call: Call<v1::TestManyRequest>) -> Reply<v1::TestManyResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
         let v1::TestManyRequest { environment, capability, paths } = message;
@@ -123,7 +122,7 @@ impl PoliciesService {
         let view = self.0.submit(&caller, &summary, command).await?.view;
         let AccessRequest { capability, environment, .. } = parsed?;
         let token = caller.token_for_reply(&view)?.clone();
-        // A token can have thousands of rules.
+        // A token can have thousands of rules, so evaluate on a blocking thread.
         let evaluate_all = move || -> Vec<bool> {
             let access = caller.access(&view, &token);
             let evaluate = |path: &str| match &environment {
@@ -141,7 +140,7 @@ impl PoliciesService {
     fn build_query(&self, message: &v1::TestPolicyRequest) -> Result<AccessRequest, Rejection> {
         let query = parse_query(message)?;
         if query.capability == Capability::Scan {
-            // An older leader could not decode the question.
+            // An older leader could not decode the command.
             self.0.view().state.check_level(Operation::ScanExport)?;
         }
         Ok(query)
@@ -156,12 +155,12 @@ impl PoliciesService {
         let done = self.0.submit(&caller, &message, command).await?;
         let (name, rules) = parsed?;
         let replay = Replay::new(&done.view.state, name, rules);
-        // What was asked until now, without this very question.
+        // Replay the records before this request's own.
         policy_simulation::run(&self.0, replay, done.index.saturating_sub(1), message.last).await
     }
 }
 
-/// The answers for the active tokens of all logins of a person.
+/// Evaluates the query for the active tokens of all logins of a person.
 fn evaluate_logins(
     state: &State,
     query: &AccessRequest,
@@ -235,7 +234,7 @@ fn parse_query(message: &v1::TestPolicyRequest) -> Result<AccessRequest, Rejecti
     })
 }
 
-/// An address without the IPv6 form of IPv4 addresses, such as `::ffff:10.0.0.5`. No caller's address has that form.
+/// Parses an address, and converts an IPv4-mapped one such as `::ffff:10.0.0.5` to IPv4. No caller's address has the mapped form.
 fn parse_address(text: &str) -> Result<Option<IpAddr>, Rejection> {
     let invalid = |_| Rejection::invalid("invalid IP address: write it like 10.1.2.3 or fd00::1");
     (!text.is_empty()).then(|| text.parse::<IpAddr>().map(|address| address.to_canonical()).map_err(invalid)).transpose()

@@ -1,4 +1,4 @@
-//! Rules of policies, with roles and verdicts, between the contract and the domain. Rules for values are `value_rules`.
+//! Converts policy rules, roles and verdicts between protobuf messages and domain types. Rules for values are in `value_rules`.
 
 use crate::api::{convert, people};
 use node_domain::ids::EnvironmentName;
@@ -9,7 +9,7 @@ use node_domain::token::Token;
 use node_domain::{Rejection, State, limits};
 use proto::v1;
 
-/// Rules as they came in.
+/// Parses and validates the rules of a policy.
 pub fn parse(rules: &[v1::Rule]) -> Result<Vec<Rule>, Rejection> {
     convert::check_count("rules", rules.len(), limits::POLICY_RULES_MAX)?;
     rules.iter().map(parse_rule).collect()
@@ -77,7 +77,7 @@ pub(crate) fn role_to_proto(role: &Role) -> v1::Role {
     }
 }
 
-/// What would come of a request, and every rule that is about it. A token that nobody holds has an accessor of zeros.
+/// Converts the verdict of a policy test, with the rules that were considered. A hypothetical token has an all-zero accessor.
 pub(crate) fn verdict_to_proto(state: &State, token: &Token, explanation: &Explanation) -> v1::Judgement {
     let verdict = &explanation.verdict;
     let is_hypothetical = token.accessor.0 == [0; 12];

@@ -1,4 +1,4 @@
-//! Replaying the newest records of this node's journal under a policy that is only proposed.
+//! Replays the newest records of this node's journal under a proposed policy.
 
 use crate::api::audit::coverage;
 use crate::api::people;
@@ -16,7 +16,7 @@ use proto_record::source::Source;
 use std::collections::BTreeMap;
 use storage::journal::StoredRecord;
 
-/// Records that are replayed where nothing is said.
+/// The default number of records to replay.
 const RECORDS_DEFAULT: usize = 1_000;
 
 /// Replays the `last` records up to `to_seq`.

@@ -1,4 +1,5 @@
-//! `Policies.CheckUpgrade` and `Policies.ConfirmUpgrade`.
+//! Previews and confirms the upgrade of stored Vault policies to Vault's own ACL semantics: `Policies.CheckUpgrade` and
+//! `Policies.ConfirmUpgrade`.
 
 use crate::api::policies::PoliciesService;
 use crate::request::{Call, Caller, Reply};
@@ -38,7 +39,7 @@ impl PoliciesService {
         }
         response.policies = upgraded.iter().map(|policy| policy.name.to_string()).collect();
         response.notes = NOTES.iter().filter(|_| !upgraded.is_empty()).map(ToString::to_string).collect();
-        // The comparison looks at all tokens.
+        // The comparison scans all tokens, so it runs on a blocking thread.
         let compared = tokio::task::spawn_blocking(move || view.state.upgrade_differences(&upgraded)).await;
         let (differences, is_complete) = compared.map_err(|error| Refused::fault("compare the policies", &error))?;
         Ok(v1::CheckPolicyUpgradeResponse {
@@ -81,7 +82,7 @@ impl PoliciesService {
         Ok(v1::ConfirmPolicyUpgradeResponse { confirmed })
     }
 
-    /// The stored text as a policy, or why it is none. It is read with the caller's permissions.
+    /// Reads the stored policy text with the caller's permissions, and parses it. The inner error says why it is unusable.
     async fn parse_stored(&self, caller: &Caller, stored: &TranslatedPolicy<'_>) -> Result<Result<AclPolicy, String>, Refused> {
         let request = v1::GetRequest { environment: VAULT_ENV.to_owned(), path: stored.text_path.clone(), version: 0 };
         let read = match self.0.get(&caller.follow_up().with_operation(Operation::SecretRead), &request).await {

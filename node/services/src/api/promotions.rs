@@ -1,4 +1,4 @@
-//! The service of promotions: values are compared and carried over inside this node; what leaves it are names and sizes.
+//! The gRPC service `Promotions`. Values are compared and re-encrypted inside this node; responses contain only names and sizes.
 
 pub(super) mod compare;
 mod to_proto;
@@ -23,10 +23,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// The service, behind the door.
 pub(crate) struct PromotionsService(pub(crate) Arc<ServiceContext>);
 
-/// What a promotion takes where its values come from: it reads them.
+/// The capabilities needed on the source. A promotion reads its values.
 const SOURCE_CAPABILITIES: [Capability; 2] = [Capability::Promote, Capability::Read];
 
 fn guard_command(command: GuardCommand) -> Command {
@@ -101,7 +100,7 @@ impl PromotionsService {
 }
 
 impl PromotionsService {
-    /// What the caller may do with a promotion now, according to the rules that would decide it.
+    /// Returns the actions that the caller may take on a promotion now, predicted from this node's view.
     fn actions(&self, caller: &Caller, view: &View, id: u64) -> Vec<String> {
         let would_succeed = |command: GuardCommand| self.0.predict_rejection(caller, &guard_command(command)).is_none();
         let actions = [
@@ -135,7 +134,7 @@ fn may_apply(view: &View, caller: &Caller, plan: &Promotion) -> bool {
 fn build_response(caller: &Caller, done: &Committed, id: u64) -> Reply<v1::Promotion> {
     let state = &done.view.state;
     let plan = state.guard().promotions.plan(id).ok_or_else(|| Rejection::not_found("promotion", id))?;
-    // It is done, whatever has become of the token since.
+    // The call has succeeded, even if its token has been revoked since.
     let access = caller.token_for_reply(&done.view).ok().map(|token| caller.access(&done.view, token));
     Ok(to_proto::promotion((state, access.as_ref()), plan, done.index))
 }
@@ -147,7 +146,7 @@ impl ServiceContext {
         let (to, _) = self.environment(caller, &message.to).await?;
         let view = self.view();
         let (state, actor, envs, request) = (view.clone(), caller.clone(), (from.clone(), to.clone()), message.clone());
-        // It looks at everything that stands under the prefixes: off the threads that serve.
+        // This scans all secrets under the prefixes, so it runs on a blocking thread.
         let scanned = tokio::task::spawn_blocking(move || map_paths(&state, &actor, &envs.0, &envs.1, &request)).await;
         let mapping =
             scanned.map_err(|_| Rejection::NodeFault("the secrets under the prefixes could not be listed".into()))??;
@@ -158,7 +157,7 @@ impl ServiceContext {
         Ok(guard_command(GuardCommand::PlanPromotion { from, to, items }))
     }
 
-    /// Opens both values in memory and says how they differ.
+    /// Decrypts both values in memory, and describes how they differ.
     pub(super) async fn compare(
         &self,
         view: &View,
@@ -181,7 +180,7 @@ impl ServiceContext {
         Ok(PromotionItem { from: source, from_version: version.number, to: target, to_version, difference })
     }
 
-    /// Opens what was planned and seals it for where it goes; the plaintext lives in between, in this node's memory.
+    /// Decrypts the planned values and re-encrypts them for the target. The plaintext exists only in this node's memory.
     async fn parse_apply(&self, caller: &Caller, id: u64) -> Result<Command, Rejection> {
         self.check_authenticated(caller).await?;
         let view = self.catch_up(caller).await;
@@ -190,7 +189,7 @@ impl ServiceContext {
         let found = view.state.guard().promotions.plan(id);
         let plan = found.filter(|plan| view.state.may_see_promotion(&access, plan));
         let plan = plan.ok_or_else(|| Rejection::not_found("promotion", id))?;
-        // What cannot be applied is not opened; the leader says why.
+        // Nothing is decrypted for a promotion that cannot be applied. The leader reports why.
         let sealed = if may_apply(&view, caller, plan) { self.reseal(&view, plan).await? } else { Vec::new() };
         Ok(guard_command(GuardCommand::ApplyPromotion { id, sealed }))
     }
@@ -217,7 +216,7 @@ fn newest(env: &Environment, path: &SecretPath) -> Result<(node_domain::ids::Sec
     Ok((secret.id, secret.readable(None)?.clone()))
 }
 
-/// Nothing is opened for whoever may not promote it and read it where it comes from, nor looked for.
+/// Checks `promote` and `read` on the source, and `promote` on the target. Call it before a secret is looked up or decrypted.
 pub(super) fn authorize_promotion(
     view: &View,
     caller: &Caller,
@@ -233,7 +232,7 @@ pub(super) fn authorize_promotion(
     Ok(())
 }
 
-/// Whether there could be anything to promote below a folder; what is there makes no difference.
+/// Checks that the caller could promote something below a folder, regardless of what it contains.
 fn authorize_folder(
     view: &View,
     caller: &Caller,
@@ -249,13 +248,13 @@ fn authorize_folder(
     Ok(())
 }
 
-/// After the rules: whoever may do nothing there is not told that it is sealed.
+/// Call it after authorization, so that a caller without access does not learn that an environment is sealed.
 fn check_unsealed(view: &View, from: &EnvironmentName, to: &EnvironmentName) -> Result<(), Rejection> {
     view.state.keys().check_unsealed(from)?;
     view.state.keys().check_unsealed(to)
 }
 
-/// Targets with their sources: those that are named, and every live secret below a folder that the caller may promote.
+/// Maps target paths to source paths: the explicit items, and every live secret below the prefixes that the caller may promote.
 fn map_paths(
     view: &View,
     caller: &Caller,
@@ -282,7 +281,7 @@ fn map_paths(
         authorize_folder(view, caller, (from, to), &folder)?;
         check_unsealed(view, from, to)?;
         for secret in env.under(&folder, "").filter(|secret| secret.live().is_some()) {
-            // One that the caller may not promote is not there for him, as in a listing.
+            // As in a listing, secrets that the caller may not promote are hidden.
             if authorize_promotion(view, caller, (from, &secret.path), (to, &secret.path)).is_err() {
                 continue;
             }
@@ -298,7 +297,7 @@ fn map_paths(
     Ok(mapping)
 }
 
-/// The folders that are in no other of them, so that nothing is looked at twice.
+/// Parses the prefixes and drops nested ones, so that nothing is scanned twice.
 fn outermost_folders(prefixes: &[String]) -> Result<Vec<Folder>, Rejection> {
     let max = limits::PROMOTION_PREFIXES_MAX;
     if prefixes.len() > max {

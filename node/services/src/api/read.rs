@@ -1,4 +1,4 @@
-//! Opening values after the record of who asked has committed, one by one, many at once, and over a stream.
+//! Reads secret values, singly or in batches. A value is decrypted only after the audit record of its read has committed.
 
 use crate::api::convert;
 use crate::api::write::crypto_rejection;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use storage::materialized::MaterializedError;
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// Plaintext that one answer may hold.
+/// The maximum plaintext size of one response.
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
 
 impl ServiceContext {
@@ -27,7 +27,7 @@ impl ServiceContext {
         self.read_with_source(caller, message).await.map(|(response, _)| response)
     }
 
-    /// As `get`, with which version of which secret it is.
+    /// Like `get`, but also returns the environment, secret id and version that were read.
     pub(crate) async fn read_with_source(
         &self,
         caller: &Caller,
@@ -44,8 +44,8 @@ impl ServiceContext {
         Ok((response, (environment, secret, version)))
     }
 
-    /// Has it on the journal that the caller read these, before what they hold reaches him another way. The refusal of the first that he
-    /// may not read.
+    /// Records reads of `paths` by the caller, before their values reach the caller in another way. The inner error is the first
+    /// rejection.
     pub(crate) async fn record_reads(
         &self,
         caller: &Caller,
@@ -61,7 +61,7 @@ impl ServiceContext {
                     Ok(done) => done,
                     Err(refused) => return Ok(Err(refused)),
                 };
-            // What is deleted there is not read there; whether the caller might is asked all the same.
+            // A deleted secret is not an error here, but the permission to read it is still checked.
             let refused = readable_versions(done.reply)?.into_iter().filter_map(Result::err);
             if let Some(denied) = refused.into_iter().find(|refused| !matches!(refused, Rejection::NotReadable { .. })) {
                 return Ok(Err(denied));
@@ -75,7 +75,8 @@ impl ServiceContext {
         self.read_batch(caller, message, |refused| refused.code() == Code::Unavailable).await
     }
 
-    /// Reads with one decision. A value that cannot be read fails only its own result, unless `fails_all` accepts the error.
+    /// Reads several values with one command. An unreadable value fails only its own result, unless `fails_all` returns true for
+    /// its error.
     pub(crate) async fn read_batch(
         &self,
         caller: &Caller,
@@ -123,7 +124,7 @@ impl ServiceContext {
         if permitted.filter_map(size).sum::<usize>() > RESPONSE_BYTES_MAX { Err(Rejection::Limit(too_large())) } else { Ok(()) }
     }
 
-    /// Opens a version whose record has committed.
+    /// Decrypts a version whose read has been recorded. If the local copy is damaged, fetches it from another member.
     pub(crate) async fn read_version(
         &self,
         view: &Arc<View>,
@@ -160,9 +161,9 @@ impl ServiceContext {
     }
 }
 
-/// Why a value was not opened from what lies here.
+/// Why a value could not be read from this node's storage.
 enum LocalReadError {
-    /// This copy of it is damaged or lost: another member has another.
+    /// The local copy is damaged or missing. Another member may have an intact one.
     Damaged(String),
     Refused(Refused),
 }
@@ -192,7 +193,7 @@ impl ServiceContext {
         if let Ok(decrypted) = self.barrier.open(&env.metadata, readable.clearance(), &payload) {
             return Ok(decrypted);
         }
-        // It may have been rewrapped since, by a key that came after the view: once more, with everything as new as it gets.
+        // The value may have been rewrapped with a key that is newer than the view. Retry with a fresh payload and view.
         self.values.evict(key);
         let payload = self.load_payload(environment, key).await?;
         let view = self.view();
@@ -210,7 +211,7 @@ impl ServiceContext {
         })
     }
 
-    /// The sealed bytes of a version, off the threads that serve where the disk has to be read.
+    /// Loads the ciphertext of a version. Disk reads run off the async worker threads.
     async fn load_payload(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Arc<Payload>, LocalReadError> {
         if let Some(payload) = self.values.find_in_memory(key) {
             return Ok(payload);
@@ -232,7 +233,8 @@ impl ServiceContext {
         }
     }
 
-    /// A value without bytes was destroyed, or dropped as too old, after the read was decided; otherwise this copy is damaged.
+    /// A missing payload was destroyed or pruned after the read was decided, unless the state still has it: then the local copy
+    /// is damaged.
     fn missing_payload(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> LocalReadError {
         if self.view().state.holds_value(environment, secret, version) {
             return LocalReadError::Damaged(format!(
@@ -276,7 +278,7 @@ pub(crate) fn readable_versions(reply: CommandReply) -> Result<Vec<Result<Readab
     }
 }
 
-/// One result among many.
+/// Converts the outcome of one read to its entry in a batch response.
 pub(crate) fn batch_result(outcome: Reply<v1::GetResponse>) -> v1::GetManyResult {
     let result = match outcome {
         Ok(found) => v1::get_many_result::Result::Found(found),

@@ -1,4 +1,4 @@
-//! Restoring in place: the differences are shown, and what comes back is written in the caller's name.
+//! In-place restore: reports the differences from a restore point, and writes the old values as the caller.
 
 mod destroyed;
 pub(crate) mod in_place;
@@ -20,9 +20,9 @@ use proto::v1::restore_in_place_event::Event;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// One of these is enough to be told that a secret differs from what it was.
+/// Any of these capabilities lets a caller see that a secret differs from the restore point.
 const VISIBLE_WITH: [Capability; 3] = [Capability::List, Capability::Create, Capability::Update];
-/// What is told of a restore and not read yet.
+/// The maximum number of events that wait for the client to read them.
 pub(crate) const QUEUE_MAX: usize = 256;
 
 impl RequestScope for v1::RestoreInPlaceRequest {
@@ -35,10 +35,10 @@ impl RequestScope for v1::RestoreInPlaceRequest {
     }
 }
 
-/// Where a restore tells what it does.
+/// Sends the events of a restore to the client.
 pub(crate) type EventSender = mpsc::Sender<Reply<v1::RestoreInPlaceEvent>>;
 
-/// What the request asks for, once it is on the journal that it was asked.
+/// Parses, authorizes and records a restore request.
 pub(crate) async fn authorize(
     services: &ServiceContext,
     caller: &Caller,
@@ -63,7 +63,7 @@ fn parse(message: &v1::RestoreInPlaceRequest) -> Result<RestoreSpec, Rejection> 
     Ok(RestoreSpec { environment, scope, delete_newer: message.delete_newer, include_destroyed: message.include_destroyed })
 }
 
-/// Compares, tells the differences, and writes what comes back unless it is a dry run.
+/// Compares the states, streams the differences, and writes the old values unless this is a dry run.
 pub(crate) async fn restore(
     services: &Arc<ServiceContext>,
     manager: &BackupManager,
@@ -74,7 +74,7 @@ pub(crate) async fn restore(
     let location =
         manager.location().ok_or_else(|| Refused::failed_precondition("this node has no backup location: set backup.to"))?;
     let at = match (message.at_revision, message.at_time_us) {
-        // The continuous backup already has the accident that is to be undone.
+        // Default to the newest snapshot: the continuous backup already contains the mistake that is to be undone.
         (0, 0) => manager
             .newest_snapshot()
             .await
@@ -87,7 +87,7 @@ pub(crate) async fn restore(
     if (message.at_revision, message.at_time_us) != (0, 0) {
         manager.flush().await;
     }
-    // A test copy saves nothing, so it reads the snapshots of the live timeline.
+    // A test copy of a cluster writes no backups, so it reads the live cluster's snapshots.
     let epoch = services.check_live().is_ok().then(|| services.view().state.epoch());
     let snapshot = read_state_at(&services.barrier, &manager.backups.disk(), location, at, epoch)
         .await
@@ -120,12 +120,12 @@ pub(crate) async fn restore(
     send(events, Event::Done(done?)).await
 }
 
-/// What differs, as far as it is there for the caller.
+/// Returns the differences that the caller may see.
 fn visible_changes(services: &ServiceContext, caller: &Caller, spec: &RestoreSpec, past: &State) -> Result<Vec<Change>, Refused> {
     let view = services.view();
     let token = caller.token_for_reply(&view)?;
     let (access, environment) = (caller.access(&view, token), &spec.environment);
-    // As in a listing: what the caller may neither list nor write is not there for him.
+    // As in a listing, secrets that the caller may neither list nor write are hidden.
     let may = |capability, path: &SecretPath| view.state.authorize(&access, capability, Some(environment), path.as_str()).is_ok();
     let changes = diff(past, &view.state, spec, |path| may(Capability::Read, path));
     let mut changes = changes?;

@@ -1,4 +1,4 @@
-//! The service of a node's seal, in every phase.
+//! The gRPC service `Seal`, which is available whether or not the node is unsealed.
 
 use crate::member_list::MemberList;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
@@ -22,10 +22,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-/// How long a node that is to be sealed waits for the record of it.
+/// How long a seal request waits for its audit record.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The service. Without a door the node is not unsealed.
+/// Initializes, unseals and seals this node. `services` is `None` unless the node is unsealed and serving.
 #[derive(Clone)]
 pub struct SealService {
     pub manager: Arc<SealManager>,
@@ -34,7 +34,7 @@ pub struct SealService {
 }
 
 impl SealService {
-    /// Asks the desk, off the threads that serve: files are written there, and a sealed node stretches passphrases.
+    /// Runs a seal operation on a blocking thread: it may write files, or derive a key from a passphrase.
     pub(crate) async fn offload<T: Send + 'static>(
         &self,
         operation: impl FnOnce(&SealManager) -> Result<T, Refused> + Send + 'static,
@@ -44,8 +44,8 @@ impl SealService {
         result.map_err(|error| Refused::internal(error.to_string()))?
     }
 
-    /// Checks that these open the current seal of an unsealed node. Strangers may guess, and each guess costs as much as one at a password. So
-    /// it shares their budget and their threads.
+    /// Verifies that `current` opens the seal of an unsealed node. Unauthenticated clients can guess, and each guess costs as
+    /// much as a password check, so it shares the budget and the threads of password checks.
     pub(crate) async fn verify_unseal_key(&self, current: Vec<Zeroizing<String>>, origin: Network) -> Result<(), Refused> {
         let manager = self.manager.clone();
         let proven = threads::spawn_blocking(move || manager.verify_key(&current, origin)).await;
@@ -132,7 +132,7 @@ impl SealService {
         };
         self.manager.check_sealable()?;
         let service = self.clone();
-        // Once it is on record the node seals itself, even if the caller disconnects.
+        // Once the request is recorded, the node seals itself even if the caller disconnects.
         let sealed = tokio::spawn(async move { service.record_and_seal(&services, call).await });
         sealed.await.map_err(|error| Refused::internal(error.to_string()))??;
         self.current_status().await
@@ -150,7 +150,7 @@ impl SealService {
     async fn record_and_seal(&self, services: &ServiceContext, call: Call<v1::SealRequest>) -> Result<(), Refused> {
         let (mut caller, message) = services.receive_change(call, Operation::SealSeal);
         let command = Command::Keys(Box::new(KeysCommand::SealNode { node: services.node_id }));
-        // The record first, as long as there is time left to do without: a node that has forgotten its keys cannot say so any more.
+        // Write the audit record first, because a sealed node cannot. Leave enough time to seal even if that fails.
         let now = Instant::now();
         caller.deadline = now + (caller.deadline.saturating_duration_since(now) / 2).min(RECORD_TIMEOUT);
         match services.try_submit(&caller, &message, Ok(command)).await {
@@ -161,8 +161,8 @@ impl SealService {
         self.manager.request_seal()
     }
 
-    /// What opens the seal is shown at the desk, and what does not is on the journal as any other failure to log in. `text` is the random text
-    /// that the token is to have.
+    /// Generates a root token for a caller who can open the seal. A wrong attempt is recorded like any failed login. `text` is
+    /// the random text of the new token.
     pub async fn generate_root(
         &self,
         services: &ServiceContext,
@@ -170,7 +170,7 @@ impl SealService {
         text: Zeroizing<String>,
     ) -> Reply<v1::RootTokenResponse> {
         let origin = call.address;
-        // No fingerprint of it is kept: shares and passphrases are in it.
+        // No request fingerprint is stored, because the request contains shares and passphrases.
         let (caller, message) = services.receive_login(call, Operation::RootMint);
         let v1::RootTokenRequest { current, ttl_ms } = message;
         let current: Vec<_> = current.into_iter().map(Zeroizing::new).collect();
@@ -200,7 +200,8 @@ impl SealService {
         })
     }
 
-    /// Nobody can record it: whoever may seal this node, as far as it knows, does so all the same, and it is noted for the journal.
+    /// Handles a seal request that cannot be recorded: authorizes it against this node's view, and saves a note to be recorded
+    /// after unsealing.
     async fn defer_record(&self, services: &ServiceContext, caller: &Caller, cause: &Refused) -> Result<(), Refused> {
         let view = services.view();
         let now = services.authn.clock.log_time(&view.state);

@@ -1,4 +1,4 @@
-//! The service of secrets.
+//! The gRPC service `Secrets`.
 
 use crate::api::cursor;
 use crate::api::rotation::{copies, warnings};
@@ -22,20 +22,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::Arc;
 
-/// Maximum number of secrets that a listing looks at on a thread that also answers other calls. It takes a millisecond or two.
+/// The maximum number of secrets that a listing scans on an async worker thread. That takes a millisecond or two.
 const INLINE_SCAN_MAX: usize = 5000;
-/// Reads of one stream that are decided together.
+/// The maximum number of a stream's reads that are decided in one batch.
 const STREAM_BATCH_SIZE: usize = 64;
-/// Groups of reads of one stream under way.
+/// The maximum number of concurrent batches per stream.
 const STREAM_BATCHES_MAX: usize = 8;
 
-/// Answers to reads, in the order in which they are ready.
+/// Responses to streamed reads, in order of completion.
 type ReadStream = Pin<Box<dyn Stream<Item = Reply<v1::GetStreamResponse>> + Send>>;
 
-/// The service, behind the door.
+/// Reads, writes, lists and watches secrets.
 pub struct SecretsService(pub Arc<ServiceContext>);
 
-/// The version that was added, and what becomes of it.
+/// Builds the response to a write: the new version, its expiry and any warning.
 pub(super) fn put_response(caller: &Caller, done: &Committed, environment: &str, path: &str) -> Reply<v1::PutResponse> {
     let CommandReply::Written { version, expires } = done.reply else {
         return Err(Refused::failed_precondition("this request id was used for another request"));
@@ -43,7 +43,7 @@ pub(super) fn put_response(caller: &Caller, done: &Committed, environment: &str,
     let mut response =
         v1::PutResponse { version, index: done.index, expires_at_ms: convert::ms_or_zero(expires), ..Default::default() };
     let secret = find_env(done, environment)?.secrets.get(path);
-    // It has gone again where other writers were quick and few versions are kept.
+    // Concurrent writes may already have pruned the version, if few versions are retained.
     let Some((secret, added)) = secret.and_then(|secret| Some((secret, secret.version(version)?))) else { return Ok(response) };
     let before = secret.version(version - 1).filter(|before| before.state == VersionState::Live);
     let same =
@@ -56,7 +56,7 @@ pub(super) fn put_response(caller: &Caller, done: &Committed, environment: &str,
     Ok(response)
 }
 
-/// A caller who may write and not read could try values until the answer says that one is there already.
+/// Guards `unchanged`, which a caller who may write but not read could otherwise use to guess the value.
 fn may_read(caller: &Caller, done: &Committed, path: &SecretPath, environment: &str) -> bool {
     let state = &done.view.state;
     let (Ok(environment), Ok(token)) = (EnvironmentName::parse(environment), caller.token_for_reply(&done.view)) else {
@@ -121,8 +121,8 @@ impl SecretsService {
         let token = caller.token_for_reply(&done.view)?;
         let visible = done.view.state.list_filter(&caller.access(&done.view, token), &env.metadata.name);
         let scan = || page(env, &folder, &visible, done.view.state.areas().posture.expiry());
-        // A listing may look at every secret of the environment. Where these are many, other threads take over the calls that would wait for it.
-        // In a simulation there are no others.
+        // A listing may scan every secret of the environment. If there are many, let the runtime move other tasks off this
+        // thread. A simulation has no other threads.
         let is_small = env.secrets.len() <= INLINE_SCAN_MAX || storage::workers::are_simulated();
         let listing::Page { entries, next_cursor } = if is_small { scan() } else { tokio::task::block_in_place(scan) };
         Ok(v1::ListResponse { entries, next_cursor: cursor::encode(&done.view.state, next_cursor), index: done.index })
@@ -134,7 +134,7 @@ fn find_env<'a>(done: &'a Committed, environment: &str) -> Result<&'a Environmen
     done.view.state.environment(&name).map_err(Refused::from)
 }
 
-/// What a listing, a search or a watch is about.
+/// Parses the environment and folder of a listing, search or watch.
 fn parse_folder(environment: &str, prefix: &str) -> Result<(EnvironmentName, Folder), Rejection> {
     Ok((EnvironmentName::parse(environment)?, Folder::parse(prefix)?))
 }
@@ -182,7 +182,7 @@ impl SecretsService {
 
     async fn patch(&self, call: Call<v1::PatchRequest>) -> Reply<v1::PutResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SecretPatch);
-        // Without an expectation of the caller's own, what was merged into a version that was not the newest is merged again.
+        // Unless the caller expects a version, a patch that was merged into a stale version is merged again.
         let build = || self.0.parse_patch(&caller, &message);
         let done = self.0.submit_rebuilding(&caller, &message, message.expect.is_none(), build).await?;
         put_response(&caller, &done, &message.environment, &message.path)
@@ -203,7 +203,7 @@ impl SecretsService {
         self.0.check_authenticated(&caller).await?;
         let services = self.0.clone();
         let open = services.streams.open(&services.view(), &caller)?;
-        // A broken message ends the stream; what came before it is answered.
+        // A malformed message ends the stream. Earlier messages still get responses.
         let requests = messages
             .take_until(services.gate.clone().closed())
             .take_while(|message| futures::future::ready(message.is_ok()))
@@ -213,7 +213,7 @@ impl SecretsService {
             .map(move |batch| read_stream_batch(services.clone(), caller.follow_up(), batch))
             .buffer_unordered(STREAM_BATCHES_MAX)
             .flat_map(futures::stream::iter)
-            // It is counted for as long as it lives.
+            // Holds the stream's slot until the stream is dropped.
             .map(move |response| {
                 let _guard = &open;
                 response
@@ -365,7 +365,7 @@ impl SecretsService {
     async fn watch_paths(&self, call: Call<v1::WatchPathsRequest>) -> Reply<watch::Events> {
         let (caller, message) = self.0.receive(call, Operation::SecretWatch);
         self.0.await_system_key(&caller).await?;
-        // The leader may not know the command. Clients fall back as they do with an older node.
+        // An older leader cannot decode the command. `Unimplemented` makes clients fall back as they do with an older node.
         if self.0.view().state.members().level() < FOLDERS_LEVEL {
             return Err(Refused::unimplemented("named secrets can be watched once every node runs this release"));
         }
@@ -384,7 +384,7 @@ impl SecretsService {
     }
 }
 
-/// Decides the reads of one group together and opens what may be seen.
+/// Decides a batch of streamed reads together for each environment, and decrypts the permitted values.
 async fn read_stream_batch(
     services: Arc<ServiceContext>,
     caller: Caller,
@@ -404,7 +404,7 @@ async fn read_stream_batch(
         let results = match many {
             Ok(many) => many.results,
             Err(refused) if ids.len() == 1 => vec![read::batch_result(Err(refused))],
-            // One of them is malformed, or they are too much together: each is asked by itself, so that it spoils only its own answer.
+            // One read is malformed, or the batch is too large. Retry each separately, so that a bad one fails alone.
             Err(refused) if matches!(refused.code(), Code::InvalidArgument | Code::ResourceExhausted) => {
                 read_each(&services, &caller, &message).await
             }

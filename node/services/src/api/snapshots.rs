@@ -1,4 +1,5 @@
-//! The service of snapshots: made and sent to whoever asks, or put where the node's settings say.
+//! The gRPC service `Snapshots`: streams snapshots to the caller or saves them to the backup location, and lists, prunes and
+//! restores them.
 
 use crate::api::convert::audited_globally;
 use crate::api::restore;
@@ -17,9 +18,9 @@ use tokio::io::AsyncReadExt;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Bytes of a part on the wire.
+/// The size of one streamed chunk.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Parts that wait for a slow reader.
+/// The maximum number of chunks buffered for a slow client.
 const QUEUE_MAX: usize = 4;
 
 audited_globally! {
@@ -27,7 +28,6 @@ audited_globally! {
     v1::ReportDrillRequest: from,
 }
 
-/// The service, behind the door.
 pub(crate) struct SnapshotsService {
     pub(crate) services: Arc<ServiceContext>,
     pub(crate) manager: Arc<BackupManager>,
@@ -64,7 +64,7 @@ impl SnapshotsService {
                 () = gate.closed() => Err(redirect),
             };
             if let Err(refused) = sent {
-                // A caller that went away has no use for it.
+                // The caller may have disconnected.
                 let _ = sender.send(Err(refused)).await;
             }
         });
@@ -77,13 +77,13 @@ impl SnapshotsService {
         let (sender, receiver) = mpsc::channel(restore::QUEUE_MAX);
         let (manager, services) = (self.manager.clone(), self.services.clone());
         tokio::spawn(async move {
-            // A restore that is cut off between two transactions goes on when it is asked for again.
+            // A restore that is interrupted between two transactions resumes when the request is repeated.
             let restored = tokio::select! {
                 restored = restore::restore(&services, &manager, &caller, (&message, &spec), &sender) => restored,
                 () = services.gate.clone().closed() => Err(services.gate.refusal()),
             };
             if let Err(refused) = restored {
-                // A caller that went away does not want the reason.
+                // The caller may have disconnected.
                 let _ = sender.send(Err(refused)).await;
             }
         });
@@ -94,7 +94,7 @@ impl SnapshotsService {
         let (caller, message) = self.services.receive_change(call, Operation::SnapshotSave);
         self.authorize(&caller, &message, self.manager.location().unwrap_or_default()).await?;
         let manager = self.manager.clone();
-        // Begun is finished, even when the caller goes away.
+        // Spawned, so that the save completes even if the caller disconnects.
         let saved = tokio::spawn(async move { manager.save(message.incremental).await });
         let (saved, entry) = saved.await.map_err(|error| Refused::fault("save a snapshot", &error))?.map_err(to_api_error)?;
         Ok(v1::SaveToStoreResponse { entry: json(&entry), place: saved.to, note: saved.note })
@@ -177,7 +177,7 @@ impl SnapshotsService {
 }
 
 impl SnapshotsService {
-    /// That somebody may do it, in the journal before it begins.
+    /// Authorizes and records an operation before it starts.
     async fn authorize(
         &self,
         caller: &Caller,
@@ -197,7 +197,7 @@ fn parse_base(point: v1::SnapshotPoint) -> Result<IncrementBase, Refused> {
     Ok(IncrementBase { epoch: point.epoch, revision: point.revision, chain, log_index: point.log_index, key_version })
 }
 
-/// Makes a snapshot and sends it: what it is, its bytes, and the entry once the journal has it.
+/// Creates a snapshot and streams it: a header, its bytes, and its signed entry once the save is recorded.
 async fn send_snapshot(manager: &BackupManager, after: Option<IncrementBase>, parts: &PartSender) -> Result<(), Refused> {
     let snapshot = manager.backups.clone().create(after).await.map_err(to_api_error)?;
     let start = v1::SnapshotStart { file: snapshot.entry.file.clone(), bytes: snapshot.entry.bytes, note: snapshot.note.clone() };
@@ -231,7 +231,7 @@ pub(super) fn restorable_to_proto(restorable: Restorable) -> v1::Restorable {
 }
 
 fn json(entry: &Entry) -> Bytes {
-    // Texts and numbers always serialize.
+    // Strings and numbers always serialize.
     serde_json::to_vec(entry).unwrap_or_default().into()
 }
 

@@ -1,4 +1,4 @@
-//! The service of tokens.
+//! The `Tokens` gRPC service.
 
 use crate::api::convert;
 use crate::api::identity::check_ttl;
@@ -15,7 +15,7 @@ use proto::v1;
 use std::sync::Arc;
 use zeroize::Zeroizing;
 
-/// The service of tokens, behind the door.
+/// Creates, looks up, renews, lists and revokes tokens.
 pub(crate) struct TokensService(pub(crate) Arc<ServiceContext>);
 
 impl TokensService {
@@ -94,11 +94,11 @@ impl TokensService {
     }
 }
 
-/// Among the policies of a new token: it shares the caller's entity. No policy can have this name.
+/// A pseudo-policy that makes a new token share the caller's entity. No real policy can have this name.
 const ENTITY_POLICIES: &str = "(entity)";
 
-/// Makes a token. `text` is random, unless somebody with the policy `root` has chosen it. `note` has what only some tokens have,
-/// such as metadata.
+/// Creates a token. `text` is random, unless a caller with the `root` policy chose it. `attributes` are optional, and include the
+/// metadata.
 pub async fn create_token(
     services: &ServiceContext,
     call: Call<v1::CreateTokenRequest>,
@@ -136,7 +136,7 @@ pub async fn create_token(
         })
     };
     let committed = services.submit(&caller, &message, parse()).await?;
-    // A repeated request finds the token that the first one made. Only the answer to the first had its text.
+    // A retried request is deduplicated, so this attempt's token was not created. Only the first response contained the real one.
     let token = committed.view.state.token_by_accessor(&Accessor::from_hash(&hash)).ok_or_else(|| {
         Refused::failed_precondition(
             "this request already created a token, which only the first response contained: revoke it and create a new one",
@@ -175,7 +175,7 @@ pub async fn renew_token(
     Ok(v1::Token { warnings, ..token })
 }
 
-/// A token as the view that holds the answer's record knows it.
+/// Looks up a token in the view of the completed command, and converts it to protobuf.
 fn token_response(committed: &Committed, accessor: Option<Accessor>) -> Reply<v1::Token> {
     let token = accessor.and_then(|accessor| committed.view.state.token_by_accessor(&accessor));
     let token = token.ok_or_else(|| Refused::not_found("the token has expired or was revoked in the meantime"))?;

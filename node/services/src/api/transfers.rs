@@ -40,7 +40,7 @@ impl TransfersService {
             Err(TransferError::Recorded(refused)) => return Err(refused),
             Err(TransferError::Unrecorded(rejection)) => *rejection,
         };
-        // The leader accepts a refusal only if it has a receipt for this request.
+        // Submitting a rejection succeeds only if the leader finds that an earlier attempt of this request has completed.
         let done = self.0.submit(&transfer.with_new_deadline(), &message, Err(rejection)).await?;
         if !message.is_direct() {
             caller.warn("an earlier attempt has already done this, so the secrets are not listed");
@@ -68,7 +68,7 @@ impl From<Rejection> for TransferError {
     }
 }
 
-/// One call.
+/// The context of one transfer request.
 #[derive(Clone, Copy)]
 struct Transfer<'a> {
     services: &'a ServiceContext,
@@ -115,7 +115,8 @@ impl Transfer<'_> {
         report.map_err(TransferError::from)
     }
 
-    /// The caller with their own request id, after work that may have taken longer than a call may wait for the leader.
+    /// Returns the caller with the original request id and an extended deadline, because the work so far may have used up the
+    /// first one.
     fn with_new_deadline(&self) -> Caller {
         Caller { deadline: self.caller.deadline.max(self.caller.follow_up().deadline), ..self.caller.clone() }
     }

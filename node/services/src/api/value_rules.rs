@@ -1,4 +1,4 @@
-//! The service of rules for values.
+//! The `ValueRules` service: requirements that new secret values must meet.
 
 use crate::api::convert;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
@@ -15,10 +15,10 @@ use node_domain::{Command, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
-/// The service, behind the door.
+/// Handlers of the `ValueRules` service.
 pub(crate) struct ValueRulesService(pub(crate) Arc<ServiceContext>);
 
-/// Findings shown of one check.
+/// Maximum number of findings that one check returns.
 const FINDINGS_MAX: usize = 1000;
 
 fn guard_command(command: GuardCommand) -> Command {
@@ -26,8 +26,8 @@ fn guard_command(command: GuardCommand) -> Command {
 }
 
 impl ValueRulesService {
-    /// The rule, if expression and schema can be used. To find that out takes time: it is done for nobody who may not put rules, and not
-    /// on the threads that serve.
+    /// Parses a rule and validates its regex and schema. That is expensive, so it runs after the permission check, on a blocking
+    /// thread.
     async fn validate_rule(&self, caller: &Caller, requested: v1::ValueRule) -> Result<ValueRule, Rejection> {
         self.0.authorize(caller, Capability::Governance, (None, &requested.name)).await?;
         let parsed = tokio::task::spawn_blocking(move || parse(&requested)).await;
@@ -86,7 +86,7 @@ impl ValueRulesService {
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = environment?;
         let view = done.view;
-        // It looks at every secret: not on the threads that serve.
+        // Scans every secret, so it runs on a blocking thread.
         let scanned = tokio::task::spawn_blocking(move || scan_secrets(&view, environment.as_ref())).await;
         let mut response = scanned.map_err(|error| Refused::fault("look for values that break rules", &error))?;
         response.index = done.index;
@@ -133,7 +133,7 @@ pub fn to_proto(rule: &ValueRule) -> v1::ValueRule {
     }
 }
 
-/// What metadata tells of every newest version; what is in the values is checked when they are next written.
+/// Checks the metadata of each secret's newest version against the rules. The values themselves are checked on their next write.
 fn scan_secrets(view: &View, only: Option<&EnvironmentName>) -> v1::CheckValueRulesResponse {
     let mut response = v1::CheckValueRulesResponse::default();
     let envs = view.state.environments().filter(|env| only.is_none_or(|only| *only == env.metadata.name));

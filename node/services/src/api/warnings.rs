@@ -5,10 +5,10 @@ use node_domain::State;
 use proto::v1;
 use proto_time::duration;
 
-/// A lifetime is measured a moment after it was granted, and not always by the same clock.
+/// Slack for comparing lifetimes, which are measured a moment after they were granted, and not always by the same clock.
 const TOLERANCE_MS: u64 = 2_000;
 
-/// A warning if something that expires at `expires_at_ms` (0: never) lasts less than `asked_ms` from `from_ms` on. `limit` names what
+/// Returns a warning if the time from `from_ms` to `expires_at_ms` (0: never) is shorter than `requested_ms`. `limit` names what
 /// can shorten it.
 #[must_use]
 pub fn shorter_lifetime(requested_ms: u64, (from_ms, expires_at_ms): (u64, u64), limit: &str) -> Option<String> {
@@ -53,7 +53,8 @@ pub(super) fn with_certificate(
     issued
 }
 
-/// Warns of an environment that does not exist: a deny rule for it denies nothing. Every token may list the environments.
+/// Warns of an environment that does not exist: a deny rule for it denies nothing. The warning leaks nothing, because every token
+/// may list the environments.
 pub(super) fn check_environment(caller: &Caller, state: &State, name: &str) {
     let known = || state.environments().map(|environment| environment.metadata.name.as_str());
     if matches!(name, "" | "*") || known().any(|known| known == name) {

@@ -1,4 +1,4 @@
-//! Changes since an index and as they happen: read from the journal, so a watch misses nothing and repeats nothing.
+//! Watches: streams past and live changes after an index. They are read from the journal, so none is missed or repeated.
 
 use crate::api::convert;
 use crate::request::change_feed::may_concern_watches;
@@ -25,15 +25,15 @@ use tokio_stream::wrappers::ReceiverStream;
 /// The stream of a watch.
 pub(crate) type Events = ReceiverStream<Reply<v1::WatchEvent>>;
 
-/// Events that wait for a slow watcher; the journal keeps the others.
+/// Maximum number of events queued for a slow watcher. Later ones are read from the journal when it catches up.
 const QUEUE_MAX: usize = 32;
 /// Records read from the journal at once.
 pub(crate) const READ_RECORDS: usize = 1024;
 /// Bytes read from the journal at once, at least one record.
 pub(crate) const READ_BYTES: usize = 4 << 20;
-/// A watch says this often how far it has come, however much happens elsewhere.
+/// Interval between progress events (heartbeats), regardless of other activity.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
-/// The memory of a path besides its text.
+/// The estimated memory overhead of one watched path, in addition to its text.
 const PATH_OVERHEAD_BYTES: usize = 64;
 
 /// What a watch reports: what the caller may list in `folder`, and `paths`, all of which they must be allowed to read.
@@ -57,7 +57,7 @@ impl Scope {
     }
 }
 
-/// Follows the journal after the record that is asked for, or where none is, after the watch's own.
+/// Starts a watch after record `after_index`, or after the watch's own record if that is 0.
 pub(crate) fn start(
     services: Arc<ServiceContext>,
     caller: Caller,
@@ -74,7 +74,7 @@ pub(crate) fn start(
     let after = if after_index > 0 { after_index } else { own_index };
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
     if after_index == 0 {
-        // Whoever goes on by another node before anything has changed needs to know from where. A new queue has room for it.
+        // A client that fails over before the first change needs an index to resume from. The new queue cannot be full.
         let _ = sender.try_send(Ok(progress(after)));
     }
     tokio::spawn(async move {
@@ -95,12 +95,12 @@ struct Watch {
     caller: Caller,
     scope: Scope,
     sender: mpsc::Sender<Reply<v1::WatchEvent>>,
-    /// Counted for as long as it lives.
+    /// Counts against the stream limit until the watch is dropped.
     _open: OpenStream,
 }
 
 impl Watch {
-    /// Ends when the watcher goes, or with the refusal that it is told.
+    /// Runs until the watcher disconnects, or returns the error to send to it.
     async fn run(&self, after: u64) -> Result<(), Refused> {
         let mut cursor = after;
         let context = self.services.clone();
@@ -133,7 +133,7 @@ impl Watch {
                 cursor = next;
                 has_missed_change |= records.iter().take_while(|record| record.seq <= began).any(changes_permissions);
                 let events = self.visible_events(&records)?;
-                // A slow watcher must hold neither.
+                // Release the records and the read permit before sending, so that a slow watcher does not hold them.
                 drop((records, permit));
                 for event in events {
                     if self.sender.send(Ok(event)).await.is_err() {
@@ -170,9 +170,11 @@ impl Watch {
         }
     }
 
-    /// A node that is cut off would miss changes, and its heartbeats would keep cached values alive.
+    /// Ends a watch of named paths if this node is partitioned. The node would miss changes, while its heartbeats kept the
+    /// client's cached values alive.
     async fn check_quorum(&self) -> Result<(), Refused> {
-        // A folder's heartbeats confirm nothing. Released programs rely on its watch to outlast an outage, in which none can be opened.
+        // Folder-only watches are exempt: their heartbeats do not promise freshness, and released clients rely on them to survive
+        // an outage, during which no new watch can be opened.
         if self.scope.paths.is_empty() {
             return Ok(());
         }
@@ -191,7 +193,7 @@ impl Watch {
     fn read_access(&self) -> Option<u64> {
         let view = self.services.view();
         let access = self.caller.access(&view, self.caller.token(&view).ok()?);
-        // Conditions also lapse while no request advances the time of the log.
+        // Use the current time, because time-based policy conditions also expire while no request advances the log time.
         let times = self.services.authn.clock.times(&view.state);
         view.state.read_access(&AccessContext { now: times.log, clock: times.clock, ..access }, &self.scope.environment)
     }
@@ -207,7 +209,8 @@ impl Watch {
         new.map(convert::maintenance_to_proto).collect()
     }
 
-    /// What the watcher may see. A token that was revoked, or a right that was taken away, ends the watch.
+    /// Returns the filter for the paths that the watcher may list. Fails, ending the watch, if its token or a permission was
+    /// revoked.
     fn list_filter<'a>(&'a self, view: &'a View) -> Result<ListFilter<'a>, Refused> {
         let Scope { environment, folder, paths } = &self.scope;
         let access = self.caller.access(view, self.caller.token(view)?);
@@ -234,7 +237,7 @@ impl Watch {
         Ok(view.state.check_unsealed_at(&self.scope.environment, path)?)
     }
 
-    /// The changes among `records` that the watcher asked for and may see by the rules of now.
+    /// Returns the events in `records` that are in scope and that the watcher's current permissions allow.
     fn visible_events(&self, records: &[StoredRecord]) -> Result<Vec<v1::WatchEvent>, Refused> {
         let view = self.services.view();
         let (filter, mut events) = (self.list_filter(&view)?, Vec::new());
@@ -257,7 +260,8 @@ impl Watch {
         };
         let is_visible =
             |path: &&str| self.scope.folder.as_ref().is_some_and(|folder| folder.contains(path)) && filter.allows(path);
-        // In a folder, a move is seen where it arrived, or else where it left; the other end may be out of sight.
+        // A folder watch reports a move at its destination, or else at its source. The other path may not be visible to the
+        // watcher.
         let listed = moved_to.filter(is_visible).or(Some(leaf.subject).filter(is_visible));
         let mut events = Vec::new();
         for path in std::iter::once(leaf.subject).chain(moved_to) {
@@ -316,7 +320,7 @@ impl ServiceContext {
     }
 }
 
-/// Why the journal of this node does not give a record.
+/// Converts a journal read error into the error for the caller.
 pub(crate) fn journal_error(error: &JournalError) -> Refused {
     if let JournalError::NotKept { first_seq, .. } = error {
         return Refused::out_of_range(format!("this node's journal starts at record {first_seq}: ask another node"));

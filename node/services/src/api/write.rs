@@ -1,4 +1,4 @@
-//! Commands that carry a sealed value: the plaintext ends here.
+//! Builds the commands that write secrets. Values are encrypted here, so no command carries plaintext.
 
 use crate::api::convert;
 use crate::request::{Caller, ServiceContext};
@@ -21,8 +21,8 @@ use proto::v1;
 use storage::materialized::MaterializedError;
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// A request up to this size is encrypted before its permission is checked. That is cheaper than the extra record by which a node makes
-/// sure that its own denial is not out of date.
+/// A request up to this size is encrypted without a local permission check; the leader still checks it. Encrypting is cheaper
+/// than the catch-up record that a node needs to confirm a local denial.
 const UNCHECKED_BYTES_MAX: usize = 4 << 10;
 
 impl ServiceContext {
@@ -60,8 +60,8 @@ impl ServiceContext {
         Ok(Command::Put { environment, path, sealed, expect, about: change, patch: false })
     }
 
-    /// Merges fields into the newest version, which is the one that the caller expects where he expects one. The merged value is
-    /// sealed for exactly that version: if it moved on meanwhile, the leader refuses, and the caller of this may try again.
+    /// Merges fields into the newest version, which must match the caller's expected version, if any. The command is conditional
+    /// on that version: after a concurrent write the leader rejects it, and it can be rebuilt.
     pub(crate) async fn parse_patch(&self, caller: &Caller, message: &v1::PatchRequest) -> Result<Command, Rejection> {
         self.check_authenticated(caller).await?;
         let path = convert::path(&message.path)?;
@@ -205,7 +205,7 @@ impl ServiceContext {
         let metadata = convert::metadata_patch(message.metadata.as_ref())?;
         let check = match metadata.kind {
             Some(kind) => {
-                // A rule that looks into the value tells of it: so may only somebody who may read it.
+                // A rule that inspects the value reveals something about it, so the caller also needs read permission.
                 let needed = [Capability::Metadata, Capability::Read];
                 self.check_stored_value(caller, &environment, (&path, &needed), |_| (path.clone(), kind)).await?
             }
@@ -214,8 +214,9 @@ impl ServiceContext {
         Ok(Command::SetMetadata { environment, path, about: metadata, held: check })
     }
 
-    /// The newest value that stands there, held against the rules for where and as what it is going to stand. Nothing where there are
-    /// no rules; and nothing is opened where none looks into it, nor for whoever may not do it: the leader says why.
+    /// Checks a secret's newest stored value against the value rules for its new path and type. Decrypts it only if a rule
+    /// inspects values. Returns `None` if there are no rules or no value, or if the caller may not have it decrypted; the leader
+    /// reports the denial.
     async fn check_stored_value(
         &self,
         caller: &Caller,
@@ -255,9 +256,8 @@ impl ServiceContext {
         Ok(checked.map(|checked| Box::new(StoredValueCheck { value_id, checked: *checked })))
     }
 
-    /// A stored version as this node has it: for changes that start from an existing value. Nobody is shown anything of it, and the
-    /// caller's right is checked first, so that a refusal tells nothing. A node on which there is nothing to start from may be
-    /// behind: it catches up once before it says so.
+    /// Loads and decrypts the version that a change is based on, without exposing it to the caller. Permission is checked first,
+    /// so errors reveal nothing. This node may be behind, so it catches up once before it reports a failed lookup.
     async fn load_base_version(
         &self,
         caller: &Caller,
@@ -277,7 +277,8 @@ impl ServiceContext {
         Ok((version, sealed, decrypted))
     }
 
-    /// A stored version, sealed and opened.
+    /// Returns a stored version in both encrypted and decrypted form. Fetches it from another member if the local copy is
+    /// unusable.
     pub async fn decrypt_version(
         &self,
         view: &View,
@@ -319,7 +320,7 @@ impl ServiceContext {
         Ok((Sealed { reuse: version.reuse.clone().with_origin(None), ..sealed }, decrypted))
     }
 
-    /// Seals a plaintext for an environment, with what the rules for values say of it.
+    /// Encrypts a value for an environment, and attaches the result of the value rule check.
     pub(crate) fn seal_checked(
         &self,
         view: &View,
@@ -332,14 +333,14 @@ impl ServiceContext {
         Ok(sealed)
     }
 
-    /// A plaintext held against the rules that this node knows.
+    /// Checks a plaintext against the value rules in `view`.
     pub(crate) fn check_rules(&self, view: &View, target: &WriteTarget<'_>, plaintext: &[u8]) -> Option<Box<RuleCheck>> {
         let WriteTarget { environment, path, kind, structured } = *target;
         self.rules.check(&view.state.guard().rules, &Candidate { environment, path, kind, plaintext, structured })
     }
 }
 
-/// Whoever patches need not read: how long the other fields are is not told.
+/// Removes the actual length from a size error, because a caller may patch without read permission.
 fn without_length(rejection: Rejection) -> Rejection {
     let max = limits::VALUE_BYTES_MAX;
     match rejection {
@@ -348,7 +349,7 @@ fn without_length(rejection: Rejection) -> Rejection {
     }
 }
 
-/// Where a value comes to stand, for the rules that are about it.
+/// The location and type of a value being written, which determine the rules that apply.
 pub(crate) struct WriteTarget<'a> {
     pub(crate) environment: &'a EnvironmentName,
     pub(crate) path: &'a SecretPath,
@@ -356,18 +357,18 @@ pub(crate) struct WriteTarget<'a> {
     pub(crate) structured: bool,
 }
 
-/// The type of what stands there, as this node knows it.
+/// Returns the type of the secret at `path`, or the default type if `view` has no such secret.
 pub(crate) fn secret_type(view: &View, environment: &EnvironmentName, path: &SecretPath) -> SecretType {
     let env = view.state.environment(environment).ok();
     env.and_then(|env| env.secrets.get(path)).map_or(SecretType::default(), |secret| secret.about.kind)
 }
 
-/// From which version a change starts.
+/// The version that a change is based on.
 #[derive(Clone, Copy)]
 enum BaseVersion {
-    /// The newest, which must be the expected one where one is expected.
+    /// The newest version, which must equal `expected` if that is set.
     Newest { expected: Option<u64> },
-    /// This one.
+    /// A specific version.
     Version(u64),
 }
 
@@ -394,7 +395,7 @@ fn find_version(
     Ok((secret.id, version.clone()))
 }
 
-/// A value that cannot be sealed or opened is a fault of this node or of its disk; the caller learns that much.
+/// Converts an encryption or decryption error into a rejection: a sealed environment, or else a node fault.
 pub fn crypto_rejection(error: BarrierError) -> Rejection {
     if let BarrierError::Sealed { environment } = &error {
         let hint = format!(": run holdfast env unseal {environment}");

@@ -16,18 +16,20 @@ use serde_json::{Map, Value};
 
 /// The setting of a mount with the value that callers must sign.
 pub const SERVER_ID: &str = "iam_server_id_header_value";
-/// As an endpoint, it stands for the public one of the signature's region. It accepts only `us-east-1` itself.
+/// The default endpoint. It is replaced by the public endpoint of the signature's region, because the global one accepts only
+/// signatures for `us-east-1`.
 const GLOBAL_ENDPOINT: &str = "https://sts.amazonaws.com";
 
 /// The settings of an `aws` mount.
 pub struct Sts {
     /// May contain `{region}`.
     pub endpoint: String,
-    /// It keeps another service that receives such requests from replaying them here.
+    /// The value that callers must sign in `X-Vault-AWS-IAM-Server-ID`. It keeps another service that receives such requests from
+    /// replaying them here.
     pub server_id: String,
 }
 
-/// Why a request proves no identity.
+/// Why a signed request did not identify its caller.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
     /// The caller has to correct this.
@@ -40,7 +42,7 @@ pub(crate) enum Failure {
 }
 
 impl Sts {
-    /// `None` if they lack the server id.
+    /// Reads a mount's settings. Returns `None` if they lack the server id.
     #[must_use]
     pub fn from_settings(settings: &Map<String, Value>) -> Option<Sts> {
         let text = |name: &str| settings.get(name).and_then(Value::as_str).map(str::trim).filter(|text| !text.is_empty());
@@ -48,7 +50,7 @@ impl Sts {
         Some(Sts { endpoint, server_id: text(SERVER_ID)?.to_owned() })
     }
 
-    /// Where a request goes that was signed for `region`. Nothing else in it affects the address.
+    /// Returns the STS URL for a request that was signed for `region`. No other part of the request affects the URL.
     #[must_use]
     pub fn url(&self, region: &str) -> String {
         if self.endpoint == GLOBAL_ENDPOINT {
@@ -80,7 +82,7 @@ impl Sts {
                     other => other,
                 },
             )?;
-        // Partitions have different operators, so none vouches for another's accounts.
+        // AWS partitions have different operators, so STS in one is not trusted for the accounts of another.
         if identity.principal.partition != Partition::of(&region).name {
             return Err(Failure::Unavailable("the answer names an identity of another partition".to_owned()));
         }

@@ -1,4 +1,4 @@
-//! What a client certificate says of its holder. That it leads to the authority, TLS has verified.
+//! Extracts the identity from a client certificate. TLS has already verified its chain.
 
 use node_domain::identity::{CertificateLogin, SIGNED_BY};
 use node_domain::ids::{ClockTime, IdentityName, TokenHash};
@@ -10,7 +10,7 @@ use storage_crypto::hex;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// What stands before the SHA-256 of a certificate where that is a name of it.
+/// Prefix of the name that identifies a certificate by its SHA-256 fingerprint.
 pub const FINGERPRINT_PREFIX: &str = "sha256:";
 
 /// Maximum number of intermediate certificates between a client and its authority.
@@ -19,12 +19,12 @@ const DEPTH_MAX: usize = 8;
 /// Maximum number of chains that are tried between a client and its authority. Certificates that were renewed make several possible.
 const PATHS_MAX: usize = 32;
 
-/// The name that all certificates of an authority get at a login, so that a role can be about all of them.
+/// Returns the name that a login gives to every certificate issued by this CA, so that one role can match them all.
 pub fn ca_name(der: &[u8]) -> String {
     format!("{SIGNED_BY}{}", hex::encode(&Sha256::digest(der)))
 }
 
-/// A certificate, with what it says.
+/// A parsed certificate with its DER encoding.
 struct ParsedCert<'a> {
     der: &'a [u8],
     certificate: X509Certificate<'a>,
@@ -40,18 +40,19 @@ impl<'a> ParsedCert<'a> {
         signer.subject().as_raw() == signed.issuer().as_raw() && crate::pki::is_signed_by(signed, signer.public_key())
     }
 
-    /// A certificate that is no authority signs nobody, even if the key fits: some authority may have the same key.
+    /// Whether this is a currently valid CA certificate. A matching key is not enough, because a leaf may share its key with a
+    /// CA.
     fn may_sign(&self) -> bool {
         self.certificate.is_ca() && self.certificate.validity().is_valid()
     }
 }
 
-/// The names ([`of_authority`]) of the authority that has signed the first certificate of `chain`, directly or through others of the chain. The
-/// chain may also hold certificates that have nothing to do with it, so signatures decide. An authority that was renewed with the same key has a
-/// name for each of its certificates in `authorities`.
+/// Returns the names ([`ca_name`]) of the CA that issued the first certificate of `chain`, directly or through intermediates.
+/// `chain` may contain unrelated certificates, so paths are built from signatures. A CA that was renewed with the same key has
+/// one name for each of its certificates in `authorities`.
 ///
-/// `counts` says whether TLS accepts a chain of these certificates alone. Fitting signatures are not enough: the authority may have revoked
-/// an intermediate certificate or limited it to some names, and TLS may have accepted the client by another authority. Then that one is found.
+/// `is_trusted` reports whether TLS accepts a path on its own. Valid signatures are not enough: an intermediate may be revoked or
+/// name-constrained, and TLS may have accepted the client through another CA, which is then returned.
 pub(crate) fn authority_names(
     chain: &[CertificateDer<'_>],
     authorities: &[CertificateDer<'_>],
@@ -69,7 +70,7 @@ pub(crate) fn authority_names(
         if let Some(first) = signers.first()
             && is_trusted(&path_der())
         {
-            // TLS makes no difference between certificates of one authority that limit names in the same way.
+            // TLS does not distinguish between certificates of one CA that have the same name constraints.
             let constraints = first.certificate.name_constraints().ok();
             let same = signers.iter().filter(|signer| signer.certificate.name_constraints().ok() == constraints);
             return same.map(|signer| ca_name(signer.der)).collect();
@@ -81,27 +82,28 @@ pub(crate) fn authority_names(
     Vec::new()
 }
 
-/// Reads the names of a certificate.
+/// Builds a login from the names in a certificate.
 pub fn parse_login(der: &[u8], role: Option<IdentityName>, token: TokenHash) -> Result<CertificateLogin, String> {
     let (_, certificate) = X509Certificate::from_der(der).map_err(|error| error.to_string())?;
     let sans = certificate.subject_alternative_name().map_err(|error| error.to_string())?;
     let names = sans.iter().flat_map(|extension| &extension.value.general_names).filter_map(|name| match name {
-        // Roles tell URIs by their colon and mail addresses by their `@`. An authority may sign any text as a DNS name, and still no URI.
+        // Roles recognize URIs by `:` and email addresses by `@`. A CA may sign any text as a DNS name, which must not pass for
+        // either.
         GeneralName::DNSName(name) if !name.contains([':', '@']) => Some(*name),
         GeneralName::RFC822Name(name) if !name.contains(':') => Some(*name),
         GeneralName::URI(name) => Some(*name),
         _ => None,
     });
     let fingerprint: [u8; 32] = Sha256::digest(der).into();
-    // A role may be about this certificate alone. What it says itself is never taken for that.
+    // A role can pin this certificate by its fingerprint. Names inside the certificate are never accepted as one.
     let fingerprint_name = format!("{FINGERPRINT_PREFIX}{}", hex::encode(&fingerprint));
-    // A name that is too long is left out, not cut: its beginning may be the name of somebody else.
+    // An overlong name is dropped, not truncated, because its prefix could be another identity's name.
     let is_usable = |name: &&str| {
         let is_reserved = [FINGERPRINT_PREFIX, SIGNED_BY].iter().any(|prefix| name.to_ascii_lowercase().starts_with(prefix));
         !is_reserved && name.len() <= limits::CERTIFICATE_NAME_BYTES_MAX
     };
     let names = names.filter(is_usable).map(str::to_owned);
-    // One place stays free for the name of its authority, which the login adds. Only an authority that was renewed has more names.
+    // Reserves one entry for the CA's name, which the login adds. Only a renewed CA has several names.
     let names: Vec<String> = names.take(limits::CERTIFICATE_NAMES_MAX - 2).chain([fingerprint_name]).collect();
     let common_name = certificate.subject().iter_common_name().next().and_then(|name| name.as_str().ok()).filter(is_usable);
     let not_after = u64::try_from(certificate.validity().not_after.timestamp()).unwrap_or(0);

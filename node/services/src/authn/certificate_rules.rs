@@ -1,8 +1,9 @@
 //! Certificate roles of the Vault API that combine conditions: a CA, and names, organizational units or extensions.
 //!
-//! A role of Holdfast matches if the certificate has any one of its names. So such a role has a single name, the digest of its rules, which
-//! a login gets once its certificate meets them all. The rules are stored as the role's common names. Both begin with [`SIGNED_BY`], which
-//! is never taken from a certificate, so a node of an earlier release matches no certificate with such a role.
+//! A native role matches a certificate that has any one of the role's names, so it cannot require several conditions. A combined
+//! role therefore has a single synthetic name, the digest of its rules, and the node adds that name to a login whose certificate
+//! meets them all. The rules are stored as the role's common names. The digest and the rules begin with [`SIGNED_BY`], a prefix
+//! that is never accepted from a certificate, so on a node of an earlier release such a role matches nothing.
 
 use super::certificate::ca_name;
 use node_domain::glob;
@@ -11,7 +12,7 @@ use x509_parser::der_parser::asn1_rs::Any;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// The rule for the CA, or for the certificate itself. Its value is a name that the login has already.
+/// The rule that names the trusted CA, or the pinned certificate. Its value must be among the login's names.
 const TRUSTED: &str = "certificate";
 const EXTENSIONS: &str = "required_extensions";
 
@@ -26,7 +27,8 @@ pub const CONSTRAINT_FIELDS: [&str; 7] = [
     EXTENSIONS,
 ];
 
-/// The names and common names of a role for certificates that have the name `trusted` and match `patterns`, each with its list.
+/// Encodes a combined role. Returns its names (the digest) and its common names (the rules). `trusted` names the CA or
+/// certificate, and `patterns` holds pairs of a Vault field and a pattern.
 #[must_use]
 pub fn role_names(trusted: &str, patterns: &[(&str, String)]) -> (Vec<String>, Vec<String>) {
     let others = patterns.iter().map(|(list, pattern)| (*list, pattern.as_str()));
@@ -35,7 +37,8 @@ pub fn role_names(trusted: &str, patterns: &[(&str, String)]) -> (Vec<String>, V
     (vec![digest(&rules)], rules)
 }
 
-/// The name by which a certificate matches `role`, if the role has rules and it meets them. `names` are those of its login.
+/// Returns the synthetic name of a combined `role` if the certificate meets all its rules. `names` are the names that the login
+/// already has.
 #[must_use]
 pub fn name_if_met(role: &CertRole, der: &[u8], names: &[String]) -> Option<String> {
     let rules = role.common_names.iter().map(|rule| rule.strip_prefix(SIGNED_BY)?.split_once('='));

@@ -1,13 +1,13 @@
-//! What a signed token has to say, as clients of Vault write it.
+//! Parses and encodes the bound claims of a JWT role, in the forms that Vault clients send.
 
 use node_domain::identity::GLOB_PREFIX;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
-/// Claims with what they have to be, as issuers hold them. The command line of Vault sends the object as its text.
+/// Parses `bound_claims` into the form that an issuer stores. The Vault CLI sends the object as a JSON string.
 ///
 /// # Errors
-/// When it is anything else: a condition that is not understood must not become none.
+/// If it has any other shape, because an unrecognized condition must not be dropped silently.
 pub fn parse_bound(value: &Value) -> Result<BTreeMap<String, String>, String> {
     let not_an_object = || r#"bound_claims has to be an object, such as {"project": "shop"}"#.to_owned();
     let wanted: Map<String, Value> = match value {
@@ -28,7 +28,7 @@ pub fn parse_bound(value: &Value) -> Result<BTreeMap<String, String>, String> {
     claims.collect()
 }
 
-/// One text as it is; several as issuers hold any one of them.
+/// Encodes the accepted values of a claim: a single value as it is, several as a JSON array.
 pub fn any_of(texts: &[String]) -> String {
     match texts {
         [only] => only.clone(),
@@ -36,13 +36,13 @@ pub fn any_of(texts: &[String]) -> String {
     }
 }
 
-/// The opposite of [`any_of`].
+/// Decodes the result of [`any_of`].
 #[must_use]
 pub fn alternatives(wanted: &str) -> Vec<String> {
     serde_json::from_str(wanted).unwrap_or_else(|_| vec![wanted.to_owned()])
 }
 
-/// The same bound value, with `*` standing for any text.
+/// Converts a bound value to glob patterns, in which `*` matches any text.
 #[must_use]
 pub fn as_patterns(wanted: &str) -> String {
     if wanted.contains('*') {

@@ -9,14 +9,14 @@ use node_domain::identity::{Grants, Issuer, IssuerKeys};
 use serde_json::json;
 use std::sync::Arc;
 
-/// Why an identity token opens no run.
+/// Why an identity token cannot start a pipeline run.
 #[derive(Debug)]
 pub enum Refusal {
-    /// It is wrong. The job is told why, because its log is where people look.
+    /// The token is invalid. The job receives the reason, because its log is where people look.
     Invalid(String),
     /// It may be valid, but the issuer's keys cannot be fetched.
     KeysUnavailable,
-    /// The same, because the issuer is overloaded.
+    /// The issuer's keys cannot be fetched, because it is overloaded.
     Busy,
 }
 
@@ -41,14 +41,15 @@ impl Authn {
         let job = pipeline
             .admit(&|name| jwt::claim(&verified, name).map(claims::texts).unwrap_or_default())
             .map_err(Refusal::Invalid)?;
-        // Without the signature: anyone can turn one ECDSA signature into another valid one.
+        // Hash the token without its signature, because anyone can turn one ECDSA signature into another valid one.
         let signed_part = text.rsplit_once('.').map_or(text, |(signed, _)| signed);
         let hash = blake3::hash(signed_part.as_bytes());
         Ok((IdentityToken { digest: std::array::from_fn(|index| hash.as_bytes()[index]), expires }, job))
     }
 }
 
-/// Names the two claims that are most often wrong, which the check of the signature would report only in general words.
+/// Checks `iss` and `aud` first, to give a specific error. They are the claims that are most often wrong, and signature
+/// verification reports only a generic one.
 fn check_iss_and_aud(pipeline: &Pipeline, text: &str) -> Result<(), String> {
     let unverified = jwt::unverified_claims(text);
     for (name, accepted) in [("iss", std::slice::from_ref(&pipeline.url)), ("aud", pipeline.audiences.as_slice())] {
@@ -59,7 +60,7 @@ fn check_iss_and_aud(pipeline: &Pipeline, text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// What the check of the signature needs of a pipeline.
+/// Builds the `Issuer` against which a pipeline's tokens are verified.
 fn issuer_of(pipeline: &Pipeline) -> Issuer {
     Issuer {
         name: pipeline.name.clone(),

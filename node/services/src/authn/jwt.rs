@@ -1,4 +1,4 @@
-//! Signed tokens of other issuers: signature, times, issuer, audience, bound claims.
+//! Verifies JWTs: signature, validity period, issuer, audience and bound claims.
 
 use super::claims::{alternatives, patterns, texts};
 use super::jwt_rules::{JwtRules, SUPPORTED_ALGS};
@@ -12,10 +12,10 @@ use node_domain::identity::{Issuer, LoginFailure};
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value};
 
-/// Largest token that is looked at, in bytes.
+/// Maximum size of a token.
 const BYTES_MAX: usize = 16 << 10;
 
-/// What a verified token says.
+/// The identity in a verified token.
 #[derive(Debug, PartialEq, Eq)]
 pub struct VerifiedJwt {
     pub subject: String,
@@ -23,17 +23,18 @@ pub struct VerifiedJwt {
     pub expires: ClockTime,
 }
 
-/// Why a token does not count: for the journal, and in words for this node's log. Whoever shows it is told neither.
+/// Why a token is invalid: a cause and a detailed message. A plain JWT login reveals neither to the client; OIDC browser logins
+/// and CI jobs receive the message.
 pub type JwtError = (LoginFailure, String);
 
 pub(super) fn reject<T>(cause: LoginFailure, why: impl Into<String>) -> Result<T, JwtError> {
     Err((cause, why.into()))
 }
 
-/// The id of the key that a token says it was signed with.
+/// Returns the `kid` in a token's header.
 ///
 /// # Errors
-/// When it is no token, or its algorithm does not count.
+/// If the token is too large or malformed, or its algorithm is unsupported.
 pub(crate) fn key_id(jwt: &str) -> Result<Option<String>, JwtError> {
     if jwt.len() > BYTES_MAX {
         return reject(LoginFailure::Signature, format!("the token is larger than {BYTES_MAX} bytes"));
@@ -51,7 +52,7 @@ pub fn verify(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: ClockTime) -> Resu
     verify_claims(issuer, &claims, expires)
 }
 
-/// What a token says that `issuer` has signed for its audience, and when it expires. Whom it is about makes no difference.
+/// Verifies a token's signature, issuer, audience and validity period, but not the bound claims. Returns its claims and expiry.
 pub(crate) fn verify_signed(
     issuer: &Issuer,
     rules: &JwtRules,
@@ -70,7 +71,7 @@ pub(crate) fn verify_signed(
     let mut claims = reject(LoginFailure::Keys, "the issuer has no such key");
     for key in keys_for(keys, key_id.as_deref()) {
         claims = decode_with_key(issuer, jwt, key);
-        // With another key the signature may be right.
+        // Another key may still verify the signature.
         if !matches!(claims, Err((LoginFailure::Signature | LoginFailure::Keys, _))) {
             break;
         }
@@ -80,7 +81,7 @@ pub(crate) fn verify_signed(
     Ok((claims, expires))
 }
 
-/// Who logs in with these claims, if they are those that `issuer` is bound to.
+/// Checks verified claims against the bound claims of `issuer`, and returns the identity.
 pub(crate) fn verify_claims(issuer: &Issuer, claims: &Map<String, Value>, expires: ClockTime) -> Result<VerifiedJwt, JwtError> {
     check_bound(issuer, claims)?;
     if !issuer.has_audience() && claims.get("aud").is_some_and(|audience| !audience.is_null()) {
@@ -94,7 +95,7 @@ pub(crate) fn verify_claims(issuer: &Issuer, claims: &Map<String, Value>, expire
     Ok(VerifiedJwt { subject, id: text("jti"), expires })
 }
 
-/// When a token expires by its own claims. One that is not valid at `now` is refused.
+/// Checks `exp` and `nbf` against `now`. Returns the expiry, including the leeway.
 fn check_validity(claims: &Map<String, Value>, rules: &JwtRules, now: ClockTime) -> Result<ClockTime, JwtError> {
     let now = now.as_ms() / 1000;
     let expires = seconds(claims, "exp").map_or_else(|| reject(LoginFailure::Claims, "the token has no expiry time"), Ok)?;
@@ -118,7 +119,7 @@ pub(super) fn check_time(jwt: &str, now: ClockTime) -> Result<(), JwtError> {
     check_validity(&unverified_claims(jwt), &JwtRules::default(), now).map(drop)
 }
 
-/// Refuses a token whose claims are not those that the issuer is bound to.
+/// Rejects a token that does not match the issuer's bound claims.
 pub(crate) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Result<(), JwtError> {
     for (name, wanted) in &issuer.bound_claims {
         let found = claim(claims, name);
@@ -136,7 +137,7 @@ fn header(jwt: &str) -> Result<Header, JwtError> {
     jsonwebtoken::decode_header(jwt).or_else(|_| reject(LoginFailure::Signature, "the token is not a signed JWT"))
 }
 
-/// What a token says that this key has signed for this issuer.
+/// Verifies the signature with one key, checks the issuer and audience, and returns the claims.
 fn decode_with_key(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Value>, JwtError> {
     let decoding =
         DecodingKey::from_jwk(key).or_else(|_| reject(LoginFailure::Keys, "the token's signing key cannot be used"))?;
@@ -152,7 +153,7 @@ fn decode_with_key(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, 
         required.extend(["iss", "sub"]);
     }
     validation.set_required_spec_claims(&required);
-    // By this node's clock, later: not by the one that the library reads.
+    // These are checked later against this node's clock, not the library's.
     (validation.validate_exp, validation.validate_nbf) = (false, false);
     let claims = jsonwebtoken::decode::<Map<String, Value>>(jwt, &decoding, &validation);
     claims.map(|signed| signed.claims).map_err(|error| {
@@ -168,7 +169,8 @@ fn decode_with_key(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, 
     })
 }
 
-/// The keys that may have signed a token: the one with the id that it names, or else those without an id; the only one, where it names none.
+/// Returns the candidate signing keys: the key with the token's `kid`, or the only key if the token has no `kid`. Falls back to
+/// all keys without an id.
 fn keys_for<'a>(keys: &'a JwkSet, id: Option<&str>) -> Vec<&'a Jwk> {
     let named = match (id, keys.keys.as_slice()) {
         (Some(id), _) => keys.find(id),
@@ -190,7 +192,7 @@ fn seconds(claims: &Map<String, Value>, name: &str) -> Option<u64> {
     value.as_u64().or_else(fraction)
 }
 
-/// A claim by its name, or by its place (RFC 6901) where the name starts with a slash: `/kubernetes.io/namespace`.
+/// Looks up a claim by name, or by JSON pointer (RFC 6901) if the name starts with a slash: `/kubernetes.io/namespace`.
 pub fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     let Some(path) = name.strip_prefix('/') else { return claims.get(name) };
     let mut parts = path.split('/').map(|part| part.replace("~1", "/").replace("~0", "~"));
@@ -198,7 +200,7 @@ pub fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value
     parts.try_fold(first, |value, part| value.get(&part))
 }
 
-/// Whether a claim is what it has to be. A list of texts, as JSON, stands for any one of them.
+/// Whether a claim matches a bound value, which may encode several alternatives or glob patterns.
 pub(super) fn claim_matches(found: &Value, wanted: &str) -> bool {
     match patterns(wanted) {
         Some(patterns) => texts(found).iter().any(|text| patterns.iter().any(|pattern| glob::is_match(pattern, text))),

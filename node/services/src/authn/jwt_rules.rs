@@ -19,7 +19,7 @@ pub(super) const SUPPORTED_ALGS: [Algorithm; 9] = [
     Algorithm::ES384,
     Algorithm::EdDSA,
 ];
-/// Those of an issuer that names none.
+/// The algorithms accepted if the mount names none.
 const DEFAULT_ALGS: [Algorithm; 4] = [Algorithm::RS256, Algorithm::ES256, Algorithm::ES384, Algorithm::EdDSA];
 /// How far the clocks of issuer and node may be apart by default, in seconds.
 pub const LEEWAY_SECONDS: u64 = 60;

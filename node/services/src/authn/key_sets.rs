@@ -1,4 +1,4 @@
-//! Key sets of issuers: parsed from the state, or fetched, kept for a while, and fetched again when a key is not in them.
+//! Issuers' key sets (JWKS): parsed from the state, or fetched and cached. An unknown key id triggers a new fetch.
 
 use super::providers::{Providers, RequestError, TIMEOUT};
 use super::queue::{Busy, Waiter};
@@ -11,26 +11,27 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The pause after a fetch that did not bring the key that was asked for: nobody makes this node ask others without end.
+/// Minimum delay after a fetch that did not yield the requested key, so that clients cannot cause unlimited requests to the
+/// issuer.
 const REFETCH_DELAY: Duration = Duration::from_secs(30);
-/// The same where logins wait for it: the issuer did not answer, and there is no set to go on with.
+/// The shorter delay that applies while logins fail: the issuer did not respond, and no cached set is usable.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
-/// A set that is older is fetched anew: a key that the issuer has withdrawn counts so long at most.
+/// An older set is fetched again. This bounds how long a withdrawn key is still accepted.
 const AGE_MAX: Duration = Duration::from_secs(600);
-/// The same while the issuer does not answer.
+/// Maximum age of a set while the issuer does not respond.
 const STALE_AGE_MAX: Duration = Duration::from_secs(3600);
-/// Addresses that are remembered.
+/// Maximum number of cached URLs.
 const ADDRESSES_MAX: usize = 1024;
 
 const _: () = assert!(RETRY_DELAY.as_secs() < REFETCH_DELAY.as_secs() && AGE_MAX.as_secs() < STALE_AGE_MAX.as_secs());
 
-/// The sets of issuers that publish them at an address.
+/// A cache of the key sets that issuers publish at a URL.
 pub struct KeySets {
     pub(super) providers: Providers,
     cache: Mutex<HashMap<String, Arc<CacheEntry>>>,
 }
 
-/// The key of a token is not known here, and the issuer cannot be asked for it now: the token may be good.
+/// A token's key is not cached and cannot be fetched now. The token may still be valid.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum FetchError {
     /// The issuer is slow, or has reported overload.
@@ -38,11 +39,11 @@ pub(crate) enum FetchError {
     Unreachable,
 }
 
-/// What is known of one address.
+/// The cache entry for one URL.
 #[derive(Default)]
 struct CacheEntry {
     cached: Mutex<CachedSet>,
-    /// Held by who fetches.
+    /// Held during a fetch.
     fetch_lock: tokio::sync::Mutex<()>,
 }
 
@@ -50,23 +51,23 @@ struct CacheEntry {
 struct CachedSet {
     set: Option<(Arc<JwkSet>, Instant)>,
     last_attempt: Option<Instant>,
-    /// Whether the last try brought nothing.
+    /// Whether the last fetch failed.
     failed: bool,
-    /// Whether overload was the cause of that.
+    /// Whether the last fetch failed because of overload or a timeout.
     busy: bool,
-    /// Whether the last try lacked the key that it was made for. Otherwise an unknown key may be new, and is fetched at once.
+    /// Whether the last fetch lacked the requested key. If not, an unknown key may be new, and is fetched immediately.
     missed: bool,
 }
 
 impl CachedSet {
-    /// The set, where it is no older than that and holds the key.
+    /// Returns the set if it is younger than `age_max` and contains the key.
     fn usable_set(&self, key: Option<&str>, now: Instant, age_max: Duration) -> Option<Arc<JwkSet>> {
         let (set, fetched) = self.set.as_ref()?;
         let is_usable = now.duration_since(*fetched) < age_max && key.is_none_or(|key| set.find(key).is_some());
         is_usable.then(|| set.clone())
     }
 
-    /// What there is to say without another fetch; nothing where it is time for one.
+    /// Returns the cached result, or `None` if a fetch is due.
     fn lookup(&self, key: Option<&str>, now: Instant) -> Option<Result<Arc<JwkSet>, FetchError>> {
         if let Some(set) = self.usable_set(key, now, AGE_MAX) {
             return Some(Ok(set));
@@ -77,7 +78,7 @@ impl CachedSet {
         if self.failed {
             return Some(stale.ok_or(if self.busy { FetchError::Busy } else { FetchError::Unreachable }));
         }
-        // The newest there is does not hold the key.
+        // The latest set does not contain the key.
         self.usable_set(None, now, AGE_MAX).map(Ok)
     }
 }
@@ -87,8 +88,8 @@ impl KeySets {
         KeySets { providers: Providers::new(outgoing), cache: Mutex::default() }
     }
 
-    /// The set at an address: one that holds the key asked for, or else the newest there is. While the issuer does not answer, the last set
-    /// goes on counting for an hour.
+    /// Returns a set that contains the requested key, or else the latest set. While the issuer does not respond, a cached set
+    /// stays valid until it is an hour old.
     ///
     /// `server` is its URL, and the only CAs to trust as PEM. Without any, the node's own apply.
     pub(crate) async fn fetch(&self, server: (&str, &str), key: Option<&str>, waiter: Waiter) -> Result<Arc<JwkSet>, FetchError> {
@@ -106,12 +107,12 @@ impl KeySets {
         now: Instant,
         deadline: Instant,
     ) -> Result<Arc<JwkSet>, FetchError> {
-        // What was fetched under one mount's authority is never used for another's.
+        // A set fetched under one mount's CAs is never used for a mount with other CAs.
         let entry = self.entry(&format!("{url} {}", blake3::hash(ca_pem.as_bytes())));
         if let Some(result) = entry.cached.lock().lookup(key, now) {
             return result;
         }
-        // One fetch of one address at a time. Nobody waits for it who can go on without.
+        // One fetch per URL at a time. Callers that can use the stale set do not wait for it.
         let _guard = match entry.fetch_lock.try_lock() {
             Ok(guard) => guard,
             Err(_) => {
@@ -121,7 +122,7 @@ impl KeySets {
                 tokio::time::timeout_at(deadline, entry.fetch_lock.lock()).await.map_err(|_| FetchError::Busy)?
             }
         };
-        // Whoever waited finds what it brought.
+        // Another fetch may have finished while this call waited for the lock.
         if let Some(result) = entry.cached.lock().lookup(key, now) {
             return result;
         }
@@ -149,10 +150,10 @@ impl KeySets {
         cache.entry(url.to_owned()).or_default().clone()
     }
 
-    /// What the issuer at this address says of itself (OpenID Connect Discovery), and where its keys are.
+    /// Fetches an issuer's OpenID Connect discovery document. Returns it with its `jwks_uri`.
     ///
     /// # Errors
-    /// When it does not answer, or is another.
+    /// If the request fails, or the document is invalid or names another issuer.
     pub async fn discover(&self, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
         let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let json = self.get(&url, ca_pem, Instant::now() + TIMEOUT).await.map_err(|why| why.to_string())?;
@@ -183,20 +184,20 @@ impl KeySets {
     }
 }
 
-/// A key set from its JSON. What is wrong with it is said by its place: a wrong file may hold what nobody wants in the journal.
+/// Parses a JWKS. Errors give only the position, because a wrong file may contain secrets that must not reach the journal.
 pub fn parse(json: &[u8]) -> Result<JwkSet, String> {
     let set: JwkSet = serde_json::from_slice(json)
         .map_err(|error| format!("it is not a JSON Web Key Set (line {}, column {})", error.line(), error.column()))?;
     if set.keys.is_empty() { Err("the key set contains no key".to_owned()) } else { Ok(set) }
 }
 
-/// What may be logged of an address: the rest of it may be a secret.
+/// Returns the host of a URL for logging. The rest may be secret.
 fn host_of(url: &str) -> String {
     let host = reqwest::Url::parse(url).ok().and_then(|url| url.host_str().map(ToOwned::to_owned));
     host.unwrap_or_else(|| "no host".to_owned())
 }
 
-/// Keys are fetched over TLS, or from this machine, and from nobody who wants a password: the address is kept and shown as it is.
+/// Requires HTTPS, or HTTP to a loopback host. Rejects credentials in the URL, because it is stored and displayed unredacted.
 pub fn check_address(url: &str) -> Result<(), String> {
     let url = reqwest::Url::parse(url).map_err(|error| format!("{error}"))?;
     if !url.username().is_empty() || url.password().is_some() {
@@ -214,7 +215,7 @@ fn is_loopback(url: &reqwest::Url) -> bool {
     host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-/// As `check_address`, for an address that an issuer names. One that is elsewhere has no business on this machine.
+/// Like `check_address`, for a URL from a discovery document. A remote issuer must not point to a loopback host.
 pub(super) fn check_discovered_url(issuer: &str, address: &str) -> Result<(), String> {
     check_address(address)?;
     let is_local = |text: &str| reqwest::Url::parse(text).is_ok_and(|url| is_loopback(&url));

@@ -37,7 +37,7 @@ const OTHER_AUDIENCE: &str = "a token with a custom audience cannot request its 
 pub(crate) struct Cluster {
     /// The URL of the API server.
     pub(crate) host: String,
-    /// The authorities of its certificate; may be empty.
+    /// The CAs trusted for its certificate; may be empty.
     pub(crate) ca_pem: String,
     pub(crate) reviewer: Option<Zeroizing<String>>,
     /// Whether `iss` must be the issuer's URL.
@@ -52,7 +52,7 @@ pub(crate) enum Failure {
     /// The API server cannot be asked now.
     Unavailable,
     Busy(Busy),
-    /// No token can log in until an administrator does what the text says.
+    /// No login can succeed until an administrator follows the advice in this message.
     Misconfigured(&'static str),
 }
 
@@ -108,7 +108,7 @@ impl Cluster {
         };
         let signed = keys.map(|keys| self.verify_signature(issuer, jwt, &keys, now)).transpose()?;
         let is_for_api = audiences(&claims).any(|audience| is_api_audience(audience, &claims));
-        // Otherwise only a review can tell whether the token is for the API server.
+        // If the audience is none of these, only a token review can tell whether the token is for the API server.
         let has_known_audience =
             self.audience.is_some() || is_for_api || audiences(&claims).any(|audience| audience == issuer.url);
         // Without a reviewer, a valid signature is enough where no review is possible.
@@ -121,7 +121,7 @@ impl Cluster {
         };
         let _slot = sets.providers.queues.wait(&self.host, waiter).await.map_err(Failure::Busy)?;
         let (signed, deadline) = match signed {
-            // A login ahead in the queue has found that out.
+            // A login ahead in the queue has found the API server unreachable.
             Some(signed) if is_optional && sets.was_unreachable(&self.host) => return unreviewed(signed),
             // A caller must not be able to skip the review by stating a short deadline.
             Some(signed) if is_optional => (Some(signed), Instant::now() + TIMEOUT),
@@ -168,7 +168,7 @@ impl Cluster {
     }
 }
 
-/// A flood of logins can cause this, so it is no reason to skip a review.
+/// Whether the API server returned 429. A flood of logins can cause that, so it is no reason to skip a review.
 fn is_throttled(cause: &RequestError) -> bool {
     matches!(cause, RequestError::Overloaded(status) if status.as_u16() == 429)
 }

@@ -1,4 +1,4 @@
-//! Directories (LDAP) of other people: a password that somebody shows is tried there.
+//! LDAP authentication: verifies a password against an external directory.
 
 use super::queue::{AttemptError, Busy, OVERLOAD_PAUSE, Waiter};
 use super::rate_limit::LoginLimiter;
@@ -10,18 +10,18 @@ use node_domain::limits;
 use serde_json::{Map, Value};
 use std::time::Duration;
 
-/// Setting of a mount: case counts in names of people and groups.
+/// The mount setting that makes user and group names case-sensitive.
 pub const CASE_SENSITIVE: &str = "case_sensitive_names";
 /// Setting of a user's entry: the groups that the mount itself lists for them, separated by commas.
 pub const LOCAL_GROUPS: &str = "groups";
-/// What finds people where clients of Vault say nothing else, or an empty text.
+/// The user search filter that applies if `userfilter` is unset or empty.
 pub const DEFAULT_USER_FILTER: &str = "({{.UserAttr}}={{.Username}})";
-/// The role that everybody has whom a directory knows, behind how the names of all its roles begin.
+/// The role that applies to every user of a directory, without the mount's role prefix.
 pub const ALL_USERS_ROLE: &str = "people";
-/// Digits of a hash behind a name that was cut.
+/// Hex digits of the hash that is appended to a truncated name.
 const HASH_DIGITS: usize = 12;
 
-/// How many passwords may be tried.
+/// Performs LDAP logins under a rate limit.
 pub(crate) struct LdapAuth(LoginLimiter);
 
 impl LdapAuth {
@@ -29,10 +29,10 @@ impl LdapAuth {
         LdapAuth(LoginLimiter::new("too many LDAP logins have failed"))
     }
 
-    /// Whom the directory of a mount knows by this name and password.
+    /// Authenticates a user against a mount's directory. `None` means that the credentials were rejected.
     ///
     /// # Errors
-    /// When too many are tried, or the directory cannot be asked.
+    /// If the rate limit is reached, or on overload. The inner error means that the directory could not be queried.
     pub(crate) async fn authenticate(
         &self,
         (mount, directory): (&str, Directory),
@@ -40,7 +40,7 @@ impl LdapAuth {
         waiter: Waiter,
     ) -> Result<Result<Option<LdapUser>, TargetError>, AttemptError> {
         let attempt = self.0.acquire(mount, waiter, Some((name, password))).await?;
-        // The authorities of the machine may be read for it.
+        // This may read the system's CA certificates from disk.
         let ready = raft::offload(move || (directory.servers(), directory)).await;
         let (routes, directory) = ready.map_err(|error| Rejection::NodeFault(error.to_string()))?;
         let found = match routes {
@@ -60,7 +60,8 @@ impl LdapAuth {
     }
 }
 
-/// The directory that these settings of Vault mean. They have all names, each with a value of its kind. `password` is that of `binddn`.
+/// Builds the directory client from Vault's LDAP settings, which must be complete and correctly typed. `password` belongs to
+/// `binddn`.
 pub fn directory(settings: &Map<String, Value>, password: Option<String>) -> Directory {
     let text = |name: &str| settings.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let flag = |name: &str| settings.get(name).and_then(Value::as_bool).unwrap_or(false);
@@ -87,15 +88,15 @@ pub fn directory(settings: &Map<String, Value>, password: Option<String>) -> Dir
     }
 }
 
-/// The name as a mount for a directory compares it. Servers take some names with spaces around them for the same.
+/// Normalizes a name for comparison. It is trimmed, because LDAP servers may ignore surrounding spaces.
 pub fn normalize_name(name: &str, is_case_sensitive: bool) -> String {
     if is_case_sensitive { name.trim().to_owned() } else { name.trim().to_lowercase() }
 }
 
-/// The role in Holdfast that is about a group or a person. `start` is how the names of such roles begin: `ldap.groups.`
+/// Returns the name of the Holdfast role for an LDAP group or user. `prefix` is, for example, `ldap.groups.`
 ///
-/// Directories allow more in a name than Holdfast, and longer names. Such a name is cut, and a hash of all of it follows. That holds for names that
-/// end as if they were cut, too: otherwise a group could be called so to be taken for another one.
+/// LDAP allows longer names and more characters than Holdfast. Such a name is sanitized and truncated, and a hash of the full
+/// name is appended. The same applies to names that only look truncated, so that one group cannot impersonate another.
 pub fn role_name(prefix: &str, name: &str) -> Option<IdentityName> {
     let max_len = limits::IDENTITY_NAME_BYTES_MAX.checked_sub(prefix.len())?;
     let is_legal = |character: char| character.is_ascii_alphanumeric() || "-_.@".contains(character);
@@ -112,7 +113,7 @@ pub fn role_name(prefix: &str, name: &str) -> Option<IdentityName> {
     IdentityName::parse(&format!("{prefix}{}-{}", truncated.collect::<String>(), &hash[..HASH_DIGITS])).ok()
 }
 
-/// The roles that may be about somebody and his groups. `start` is how the names of all roles of his mount begin.
+/// Returns the names of the roles that may apply to a user and their groups. `prefix` is the mount's role prefix.
 pub(crate) fn role_names(prefix: &str, name: &str, groups: &[String]) -> Vec<IdentityName> {
     let group_roles = groups.iter().filter_map(|group| role_name(&format!("{prefix}groups."), group));
     group_roles.chain(role_name(&format!("{prefix}users."), name)).collect()

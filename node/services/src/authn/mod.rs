@@ -1,4 +1,4 @@
-//! What proves who is calling, checked at the door: passwords, codes, certificates, signed tokens. What follows from it the domain decides.
+//! Authentication: verifies passwords, TOTP codes, certificates and JWTs. The domain decides what a verified credential grants.
 
 pub mod aws_iam;
 pub mod certificate;
@@ -35,20 +35,20 @@ use passwords::Passwords;
 use rustls::pki_types::CertificateDer;
 use std::sync::{Arc, OnceLock};
 
-/// Finds the keys by which this cluster signs identity tokens, as far as they are believed at a time.
+/// Returns the public keys for this cluster's own identity tokens that are valid at the given time.
 pub type OwnKeys = fn(&State, Stamp) -> JwkSet;
 
-/// What checking needs besides the state.
+/// The verifiers and caches that authentication needs besides the state.
 pub struct Authn {
     pub passwords: Passwords,
     pub key_sets: KeySets,
     pub(crate) ldap: LdapAuth,
     pub(crate) oidc: OidcAuth,
-    /// This node's clock: only for what has no place in the log, such as the times in a signed token.
+    /// This node's clock, for times that do not come from the log, such as those in a JWT.
     pub clock: Arc<dyn Clock>,
-    /// Set once there are clients.
+    /// Set once the node serves clients.
     client_tls: OnceLock<Arc<ClientTls>>,
-    /// Set once there are clients of Vault, who make these keys.
+    /// Set once the node serves the Vault API, through which these keys are created.
     own_keys: OnceLock<OwnKeys>,
 }
 
@@ -59,30 +59,30 @@ impl Authn {
         Authn { passwords, key_sets, ldap, oidc, clock, client_tls: OnceLock::new(), own_keys: OnceLock::new() }
     }
 
-    /// How the keys are found by which this cluster signs identity tokens.
+    /// Sets the lookup for the keys of this cluster's own identity tokens.
     pub fn set_own_keys(&self, find: OwnKeys) {
         self.own_keys.get_or_init(|| find);
     }
 
-    /// The keys by which this cluster signs identity tokens, as far as they are believed now.
+    /// Returns the currently valid public keys for this cluster's own identity tokens.
     pub(crate) fn own_keys(&self, state: &State) -> JwkSet {
         self.own_keys.get().map(|find| find(state, self.clock.log_time(state))).unwrap_or_default()
     }
 
-    /// Whose certificates clients may show.
+    /// Sets the TLS configuration that verifies client certificates.
     pub fn set_client_tls(&self, tls: Arc<ClientTls>) {
         self.client_tls.get_or_init(|| tls);
     }
 
-    /// Whose certificates clients may show; none where they show no certificates.
+    /// Returns the CAs trusted for client certificates. Empty without mTLS.
     pub fn client_authorities(&self) -> Vec<CertificateDer<'static>> {
         self.client_tls.get().map(|tls| tls.authorities()).unwrap_or_default()
     }
 
-    /// Makes sure that the certificate of a connection still counts: it was looked at when the connection was made, and revoked since maybe.
+    /// Verifies a connection's client certificate again, because it may have been revoked since the handshake.
     ///
     /// # Errors
-    /// Why it does not.
+    /// If it is no longer valid.
     pub(crate) fn check_certificate(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         self.client_tls.get().map_or(Err(rustls::Error::NoCertificatesPresented), |tls| tls.check(chain))
     }

@@ -1,8 +1,8 @@
-//! Logins in a browser (OpenID Connect): somebody goes to his issuer, and comes back with a code. A node trades the code for a signed token.
+//! OpenID Connect browser login (authorization code flow): a node exchanges the code from the identity provider for an ID token.
 //!
-//! No node keeps anything of a login that has begun, so any of them can end it. What it has to know comes back as the `state`, with a hash by a key
-//! that only nodes have. What shows that a code and a token belong to this login follows from the state by the same key. So nobody uses a code that
-//! he has seen on its way, or that was given for another login.
+//! Nodes store nothing about a pending login, so any node can complete it. Its details travel in the `state` parameter,
+//! authenticated by a keyed hash that only nodes can compute. The nonce and the PKCE verifier are derived from `state` with the
+//! same key, so an intercepted code, or one issued for another login, is useless.
 
 mod exchange;
 
@@ -22,51 +22,50 @@ use storage_crypto::password::hashes_equal;
 use url::{Url, form_urlencoded};
 use zeroize::Zeroizing;
 
-/// How long somebody may take in his browser, in seconds.
+/// Time allowed to complete a login in the browser.
 const LOGIN_TTL_SECONDS: u64 = 600;
-/// How far the clocks of issuer and node may be apart, in seconds.
+/// Allowed clock skew between the provider and this node.
 const LEEWAY_SECONDS: u64 = 60;
-/// Hosts that are the user's own machine.
 const LOOPBACK_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
-/// Where an issuer says that people log in, that codes are traded, and that it tells more of somebody.
+/// The endpoints that are read from the discovery document.
 const ENDPOINTS: [&str; 3] = ["authorization_endpoint", "token_endpoint", "userinfo_endpoint"];
-/// How a client shows its secret. Without a word of the issuer it is the first.
+/// Supported client authentication methods. The first is the default if the provider lists none.
 const AUTH_METHODS: [&str; 2] = ["client_secret_basic", "client_secret_post"];
-/// What is kept of these methods.
+/// The key under which the chosen method is stored.
 const AUTH_METHOD_KEY: &str = "token_endpoint_auth_method";
 
-/// What is kept of an issuer ([`places`]), with what was said of the mount.
+/// The key under which the result of [`parse_discovery`] is stored in the mount's configuration.
 pub const ENDPOINTS_KEY: &str = "found_places";
 
-/// The hash of a text by a key that only nodes have.
+/// A keyed hash function. Only nodes have the key.
 pub type KeyedHash<'a> = &'a dyn Fn(&str) -> [u8; 32];
 
-/// A login that has begun.
+/// A login in progress, as encoded in the `state` parameter.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct PendingLogin {
-    /// The path of the mount, and the role there.
+    /// The path of the auth mount.
     pub mount: String,
     pub role: String,
-    /// Where the browser comes back to.
+    /// The redirect URI.
     pub redirect: String,
-    /// What the client has to show at the end, as a hash; empty where it has shown nothing.
+    /// Hash of the client nonce, which the callback must present again. Empty if the client sent none.
     pub client: String,
-    /// When it began, in seconds.
+    /// Start time, in Unix seconds.
     pub at: u64,
-    /// Tells it from all others.
+    /// Makes each `state` unique.
     pub id: uuid::Uuid,
 }
 
 impl PendingLogin {
-    /// The text that goes to the issuer, and comes back from there.
+    /// Encodes and signs the login as the OAuth `state` parameter.
     pub fn state(&self, hash: KeyedHash<'_>) -> String {
         let text = URL_SAFE_NO_PAD.encode(json!(self).to_string());
         let mac = URL_SAFE_NO_PAD.encode(signature(&text, hash));
         format!("{text}.{mac}")
     }
 
-    /// Where somebody logs in, so that he comes back with a code for this login. `places` are those of his issuer ([`places`]), and `client` is how
-    /// this cluster is called there. He has to show who he is if he did so more than `max_age` seconds ago; 0 is no limit.
+    /// Builds the authorization URL. `endpoints` comes from [`parse_discovery`]. The user must authenticate again if they last
+    /// did so more than `max_age` seconds ago; 0 means no limit.
     pub fn auth_url(
         &self,
         endpoints: &Map<String, Value>,
@@ -95,7 +94,7 @@ impl PendingLogin {
         format!("{endpoint}{}{}", if endpoint.contains('?') { '&' } else { '?' }, encode_form(&params))
     }
 
-    /// The login of this state, if a node has written it a while ago.
+    /// Decodes a `state` parameter. Returns `None` if it is invalid or has expired.
     pub fn from_state(state: &str, now: ClockTime, hash: KeyedHash<'_>) -> Option<PendingLogin> {
         let (text, mac) = state.split_once('.')?;
         let mac: [u8; 32] = URL_SAFE_NO_PAD.decode(mac).ok()?.try_into().ok()?;
@@ -108,13 +107,13 @@ impl PendingLogin {
     }
 }
 
-// No token has a space in it, so these are the hashes of none.
+// Tokens contain no spaces, so these hashes cannot collide with a token's hash.
 
 fn signature(text: &str, hash: KeyedHash<'_>) -> [u8; 32] {
     hash(&format!("a login in a browser: {text}"))
 }
 
-/// What stands in the state for what a client shows when it begins a login, and has to show again.
+/// Hashes the nonce that a client sends when it starts a login and again in the callback. An empty nonce stays empty.
 pub fn client_nonce_hash(client_nonce: &str, hash: KeyedHash<'_>) -> String {
     if client_nonce.is_empty() {
         String::new()
@@ -123,23 +122,23 @@ pub fn client_nonce_hash(client_nonce: &str, hash: KeyedHash<'_>) -> String {
     }
 }
 
-/// What the signed token has to name, so that it is of this login.
+/// Derives the nonce that binds the ID token to this login.
 pub fn nonce(state: &str, hash: KeyedHash<'_>) -> String {
     URL_SAFE_NO_PAD.encode(hash(&format!("the nonce of {state}")))
 }
 
-/// What a node shows with the code, because only who asked for the code knows it (RFC 7636).
+/// Derives the PKCE code verifier (RFC 7636).
 fn verifier(state: &str, hash: KeyedHash<'_>) -> Zeroizing<String> {
     Zeroizing::new(URL_SAFE_NO_PAD.encode(hash(&format!("the code verifier of {state}"))))
 }
 
-/// What the issuer is told of the verifier before.
+/// Returns the PKCE `S256` challenge for a verifier.
 fn challenge(verifier: &str) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(verifier))
 }
 
-/// Whether a browser may come back to this address. It has to be one of these exactly. On the user's own machine the port makes no difference:
-/// programs listen at one that is free (RFC 8252).
+/// Whether a redirect URI exactly matches one of `allowed`. The port of a loopback URI is ignored, because native apps listen on
+/// any free port (RFC 8252).
 pub fn is_allowed_redirect(uri: &str, allowed: &[String]) -> bool {
     let without_port = |text: &str| {
         let mut url = Url::parse(text).ok()?;
@@ -156,10 +155,10 @@ fn encode_form(fields: &[(&str, &str)]) -> String {
     form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
-/// What is kept of what an issuer says of itself: where people log in, and how it knows its clients.
+/// Extracts the endpoints and the client authentication method from a discovery document.
 ///
 /// # Errors
-/// When nobody could log in so.
+/// If an endpoint URL is not allowed, or the provider does not support client secrets.
 pub fn parse_discovery(issuer: &str, discovery: &Map<String, Value>) -> Result<Map<String, Value>, String> {
     let mut stored = Map::new();
     for name in ENDPOINTS {
@@ -177,8 +176,7 @@ pub fn parse_discovery(issuer: &str, discovery: &Map<String, Value>) -> Result<M
     Ok(stored)
 }
 
-/// Refuses a signed token that is of another login, or was given to another client. `since` says from when on its holder had to show who he is, in
-/// seconds.
+/// Rejects an ID token that belongs to another login or client. `since` is the earliest acceptable `auth_time`, in Unix seconds.
 pub(crate) fn check_id_token(claims: &Map<String, Value>, nonce: &str, client: &str, since: Option<u64>) -> Result<(), JwtError> {
     let text = |name: &str| claims.get(name).and_then(Value::as_str);
     if text("nonce") != Some(nonce) {

@@ -1,6 +1,7 @@
-//! Rejections of the credential with which an auth mount logs in at its provider. Most of these have no readable expiry date.
+//! Raises alerts when an identity provider rejects an auth mount's own credential, such as an OIDC client secret or an LDAP bind
+//! password. Most such credentials have no readable expiry date.
 //!
-//! The alert is the only record, so that every node knows of a rejection that one has seen.
+//! The replicated alert is the only record of a rejection, so every node sees it.
 
 use node_core::alert::NodeAlert;
 use node_core::engine::Engine;
@@ -30,7 +31,8 @@ pub fn open_alert<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
     newest_alert(state, path).filter(|alert| alert.acknowledged.is_none())
 }
 
-/// Raises that alert, once. `state` is the one from which the credential was read.
+/// Raises an alert for a rejected credential, unless one is open or recent. `state` is the state from which the credential was
+/// read.
 pub(crate) async fn report_rejection(engine: &Engine, state: &State, path: &str, why: &str) {
     // Nodes of the first release cannot read this kind of alert.
     if state.check_level(Operation::ExpiryRotate).is_err() {
@@ -50,7 +52,7 @@ fn newest_alert<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
     state.guard().outbox.alerts().rfind(|alert| alert.kind == AlertKind::Expiry && alert.subject == subject).map(|alert| &**alert)
 }
 
-/// It names the version, so that a new credential starts afresh.
+/// Returns the alert's subject. It includes the credential's version, so that a replaced credential gets a separate alert.
 fn subject(state: &State, path: &str) -> Option<String> {
     let version = state.environment(&EnvironmentName::parse(VAULT_ENV).ok()?).ok()?.secrets.get(path)?.live()?.number;
     Some(limits::truncate(format!("credential v{version} of {}", mount_of(path)), limits::ALERT_SUBJECT_BYTES_MAX))

@@ -1,5 +1,5 @@
-//! Checking passwords: so costly that it must be bounded and give way to callers, or whoever asks often enough has the memory and the
-//! processors of the node.
+//! Password hashing and verification. Both are expensive, so they are bounded and run at low priority. Otherwise a flood of
+//! logins would exhaust the node's memory and CPU.
 
 use super::queue::{Busy, LoginQueues, Waiter};
 use node_core::config::LoginConfig;
@@ -11,18 +11,19 @@ use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::password::{self, PasswordCosts};
 use zeroize::Zeroizing;
 
-/// Checks of one network that are running or in the shared queue. Further ones wait before it, so that they delay no other network.
+/// Maximum checks per network that are running or in the shared queue. Further ones wait outside it, so they delay no other
+/// network.
 const PER_NETWORK_MAX: usize = 8;
-/// When it makes sense to come again.
+/// Retry delay suggested to a throttled client.
 const RETRY_MS: u64 = 1000;
-/// Fewest characters of a password.
+/// Minimum length of a password.
 const CHARACTERS_MIN: usize = 12;
-/// Most bytes of one.
+/// Maximum size of a password.
 const BYTES_MAX: usize = 1024;
-/// Fewest characters that differ.
+/// Minimum number of distinct characters.
 const DISTINCT_MIN: usize = 5;
 
-/// Checks passwords, a few at once.
+/// Hashes and verifies passwords with limited concurrency.
 pub struct Passwords {
     costs: PasswordCosts,
     queue: LoginQueues,
@@ -37,12 +38,12 @@ impl Passwords {
         Passwords { costs: config.costs(), queue, by_network, allows_weak: config.weak_passwords }
     }
 
-    /// Minimum length of a secret id or token that somebody chooses, in characters.
+    /// Minimum length of a user-chosen secret id or token, in characters.
     pub fn characters_min(&self) -> usize {
         if self.allows_weak { 1 } else { CHARACTERS_MIN }
     }
 
-    /// The hash of a new password that keeps the rules.
+    /// Validates a new password and hashes it.
     pub async fn hash(&self, name: &str, text: &str, entropy: &dyn Entropy, waiter: Waiter) -> Result<PasswordHash, Rejection> {
         if !self.allows_weak {
             check_strength(name, text)?;
@@ -61,9 +62,9 @@ impl Passwords {
         PasswordHash { salt: INVITATION_SALT, hash: invitation, memory_kib, passes, lanes }
     }
 
-    /// Whether `text` is the password. Where there is none to compare with it takes as long, and is not.
+    /// Verifies a password. Without a stored hash it fails, but takes as long, so that timing does not reveal which users exist.
     pub async fn verify(&self, text: &str, stored: Option<&PasswordHash>, waiter: Waiter) -> Result<bool, Rejection> {
-        // Longer texts are no passwords; so long a wait would tell nobody anything either.
+        // Longer input cannot be a valid password, so it is truncated to bound the work.
         let text = &text[..text.floor_char_boundary(BYTES_MAX + 1)];
         let Some(stored) = stored else {
             self.stretch(text, [0; 16], self.costs, waiter).await?;
@@ -80,7 +81,7 @@ impl Passwords {
         let slot = self.queue.wait("passwords", waiter).await.map_err(busy)?;
         let text = Zeroizing::new(text.as_bytes().to_vec());
         let stretched = threads::spawn_blocking(move || {
-            // Whoever asked may go away: the turn lasts as long as the memory is taken.
+            // The caller may disconnect, but the slot must be held for as long as the memory is in use.
             let _slot = slot;
             password::hash(&text, &salt, costs)
         });
@@ -98,7 +99,7 @@ fn busy(Busy: Busy) -> Rejection {
     Rejection::Throttled { what: "this node is checking too many passwords at once".into(), retry_ms: RETRY_MS }
 }
 
-/// The rules for a new password. The error never quotes it.
+/// Checks the strength of a new password. The error never quotes it.
 fn check_strength(name: &str, text: &str) -> Result<(), Rejection> {
     let lower = text.to_lowercase();
     let mut distinct: Vec<char> = lower.chars().collect();

@@ -15,9 +15,10 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-/// The time limit for connecting, and for a request that a login can do without.
+/// The timeout for connecting, and for optional requests, without which a login can still succeed.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
-/// After this much silence, a reused connection may be dead. It leaves most of [`TIMEOUT`] for a new one.
+/// How long to wait on a reused connection, which may be dead, before also trying a new one. Most of [`TIMEOUT`] remains for
+/// that.
 const HEDGE_AFTER: Duration = Duration::from_secs(2);
 /// Logins that one Kubernetes API or STS endpoint verifies at the same time.
 const REQUESTS_MAX: usize = 64;
@@ -32,7 +33,7 @@ const BYTES_MAX: usize = 256 << 10;
 pub(super) struct Providers {
     outgoing: Outgoing,
     pools: Mutex<HashMap<PoolKey, Arc<Pool>>>,
-    /// For the logins that each need a request.
+    /// Per-server queues for the logins that need a request each (Kubernetes and AWS IAM).
     pub(super) queues: LoginQueues,
 }
 
@@ -42,7 +43,7 @@ type PoolKey = (String, blake3::Hash, Option<blake3::Hash>);
 struct Pool {
     created: Instant,
     client: OnceCell<Client>,
-    /// Until then it has no connection to reuse.
+    /// Whether a response has been received. Before that, the pool has no connection to reuse.
     has_answered: AtomicBool,
 }
 
@@ -168,7 +169,7 @@ impl Providers {
             return pool.clone();
         }
         let pool = Arc::new(Pool { created: Instant::now(), client: OnceCell::new(), has_answered: AtomicBool::new(false) });
-        // Beyond the limit, it serves one request.
+        // Beyond the limit, the pool is not cached and serves only this request.
         if pools.len() < POOLS_MAX {
             pools.insert(key, pool.clone());
         }
@@ -188,12 +189,12 @@ async fn new_client(outgoing: Outgoing, authorities: Vec<Certificate>) -> Result
     raft::offload(move || outgoing.client(adapt)).await.map_err(|error| error.to_string())?
 }
 
-/// The body of an error is read too, or its connection could not be reused.
+/// Sends a request and reads the response. An error's body is read too, so that the connection can be reused.
 async fn exchange(request: RequestBuilder) -> Result<HttpReply, String> {
     let response = request.send().await.map_err(describe)?;
     let status = response.status();
     let received = read_body(response).await;
-    // A refusal remains one if its body is cut off.
+    // Keep an error status even if its body cannot be read.
     let bytes = if status.is_success() { received? } else { received.unwrap_or_default() };
     Ok(HttpReply { status, body: Zeroizing::new(bytes) })
 }

@@ -17,26 +17,27 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-/// The deadline of a login whose caller states none. It is hvac's timeout, and half of the Vault CLI's.
+/// The deadline of a login whose client sets none. It equals hvac's timeout, and is half of the Vault CLI's.
 pub const LOGIN_DEADLINE: Duration = Duration::from_secs(30);
 /// How long a login keeps its slot after the provider has reported overload. It limits the rate of retries there.
 pub(super) const OVERLOAD_PAUSE: Duration = Duration::from_millis(250);
-/// Logins that wait in one queue. It leaves connections for the clients of other providers.
+/// The maximum number of logins waiting in one queue. It leaves connections for the clients of other providers.
 const WAITING_MAX: usize = CONNECTIONS_MAX * 5 / 6;
-/// Those from one network.
+/// Maximum number of waiting logins from one network.
 const PER_NETWORK_MAX: usize = CONNECTIONS_MAX * 2 / 3;
 
 /// Limits the log to one line in five seconds for each provider and cause.
 static LOG_LIMITER: LazyLock<Mutex<Buckets<String>>> =
     LazyLock::new(|| Mutex::new(Buckets::new(Rate { burst: 1.0, per_second: 0.2 }, 1024)));
 
-/// Who waits, and until when.
+/// The network and deadlines of a queued login.
 #[derive(Clone, Copy, Debug)]
 pub struct Waiter {
     pub(super) network: Network,
-    /// Work that started later would probably be abandoned, and under sustained overload none would finish.
+    /// The latest time to start the check. The client would probably abandon a later one, so under sustained overload no login
+    /// would finish.
     pub(super) start_by: Instant,
-    /// Leaves time to commit the login, or to tell the caller why not.
+    /// The latest time to finish the check. It leaves time to commit the login, or to return an error.
     pub(super) finish_by: Instant,
 }
 
@@ -48,12 +49,12 @@ impl Waiter {
     }
 }
 
-/// This node or a provider is overloaded. That says nothing about the credential, so it is no failed login and has no audit record.
+/// This node or a provider is overloaded. The credential was not checked, so this is not a failed login and has no audit record.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Busy;
 
 impl Busy {
-    /// Counts it, and logs the cause. Of a URL only the origin is logged: the rest may be a secret.
+    /// Counts a shed login, and logs the cause. Only the origin of a URL is logged, because the rest may be secret.
     pub(super) fn report(provider: &str, cause: &str) -> Busy {
         metrics::counter!("holdfast_logins_shed_total").increment(1);
         let provider = url::Url::parse(provider).map_or_else(|_| provider.to_owned(), |url| url.origin().ascii_serialization());
@@ -115,7 +116,7 @@ impl From<Busy> for AttemptError {
 pub(super) struct LoginQueues {
     /// How many logins of one queue are checked at once.
     slots: usize,
-    /// Those that are in use.
+    /// The queues that are in use.
     queues: Mutex<HashMap<String, Arc<Queue>>>,
 }
 
@@ -135,7 +136,7 @@ impl LoginQueues {
         LoginQueues { slots, queues: Mutex::default() }
     }
 
-    /// Waits for a slot, in the order of arrival. In a full queue, the network with the most logins loses its oldest.
+    /// Waits for a slot, in order of arrival. A full queue evicts the oldest login of the network that has the most.
     pub(super) async fn wait(&self, name: &str, waiter: Waiter) -> Result<QueuePermit, Busy> {
         let queue = self.queue(name);
         let (entry, slots) = (queue.waiting.acquire(waiter.network), queue.slots.clone());

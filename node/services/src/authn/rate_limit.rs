@@ -1,5 +1,5 @@
-//! What strangers have this node ask another server: whether a password or a code is right. Each answer costs that server work, and tells whoever
-//! tries something. So there are few.
+//! Rate limits for login attempts that an external server verifies (LDAP passwords, OIDC codes). Each attempt costs that server
+//! work and gives an attacker a guess.
 
 use super::queue::{AttemptError, LoginQueues, QueuePermit, Waiter};
 use node_core::network::{Network, network};
@@ -12,56 +12,57 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-/// Tries that do not let anybody in. One that does gives back what it took.
+/// Limits on failed attempts. A successful attempt is refunded.
 const FAILURE_LIMITS: NetworkLimits = NetworkLimits {
     global: Rate { burst: 200.0, per_second: 5.0 },
     per_network: Rate { burst: 50.0, per_second: 0.2 },
     reserve: Rate { burst: 50.0, per_second: 1.0 },
     reserve_per_network: Rate { burst: 5.0, per_second: 0.05 },
 };
-/// Those for one name in a network: half of what the network has. So a program with an old password leaves enough for all others there.
+/// The limit per user name and network. It is half of the network's, so a client with an outdated password does not block the
+/// others there.
 const PER_NAME: Rate = Rate { burst: 25.0, per_second: 0.1 };
-/// Networks remembered from which somebody was let in.
+/// Maximum number of remembered networks with a successful login.
 const NETWORKS_MAX: usize = 4096;
-/// People remembered who were let in, and names that are counted.
+/// Maximum number of remembered users, and of per-name buckets.
 const USERS_MAX: usize = 16_384;
-/// Wrong passwords of somebody that a server is not asked about: fewer than servers allow before they lock him.
+/// Wrong passwords rejected locally before a remembered user is forgotten. It is below the usual lockout thresholds of servers.
 const LOCAL_FAILURES_MAX: u8 = 3;
-/// Maximum number of questions to one server that this node waits for at the same time.
+/// Maximum number of concurrent requests to one server.
 const CONCURRENCY_MAX: usize = 16;
 
-// Logins in progress hold a try each, and must not use them up.
+// Each login in progress holds a token of the bucket, and together they must not exhaust it.
 const _: () = assert!(CONCURRENCY_MAX < PER_NAME.burst as usize);
 
-/// How often other servers may be asked.
+/// Limits the login attempts that are sent to external servers.
 pub(super) struct LoginLimiter {
-    /// Why somebody has to wait.
+    /// The message for a throttled client.
     refusal: &'static str,
     state: Mutex<LimiterState>,
     queues: LoginQueues,
 }
 
-/// Somebody by where he comes from, and a hash of his name at a server.
+/// A client's network, and a hash of the server and user name.
 type UserKey = (Network, blake3::Hash);
 
-/// Who somebody says he is, and a part of a hash of his password: too little to find the password by it.
+/// A user and 16 bits of their password's hash, which are too few to recover the password.
 type CredentialTag = (UserKey, u16);
 
-/// What is remembered of somebody who was let in.
+/// A user who has logged in successfully.
 struct KnownUser {
-    /// The part of the hash of his password.
+    /// The truncated password hash.
     password: u16,
-    /// Wrong passwords since then that no server was asked about.
+    /// Wrong passwords since that login that were not sent to the server.
     local_failures: u8,
 }
 
-/// What is left of the tries. However many networks strangers have, they use up nothing that networks have from which somebody was let in.
+/// The token buckets. Networks with a successful login have their own budget, which no number of unknown networks can exhaust.
 ///
-/// Callers and strangers may share an address, behind a balancer or in one office. So whoever was let in there needs no try of that network when he
-/// shows the same password again. Strangers do not learn by this who was let in.
+/// Users and attackers may share an address, behind a load balancer or in an office. So a known user who presents the same
+/// password again is admitted even if the network's budget is exhausted. This does not reveal who has logged in.
 ///
-/// A server locks people for whom many wrong passwords are shown. Those that are refused here it does not see. So after a few of them somebody
-/// needs a try of his network again, and all further ones are for the server to count.
+/// Attempts rejected here do not count towards the server's account lockout. So after a few of them the user loses that
+/// exemption, and further guesses have to go to the server.
 struct LimiterState {
     unknown: NetworkLimiter,
     known: NetworkLimiter,
@@ -75,10 +76,11 @@ impl LimiterState {
         if self.networks.contains(&network) { &mut self.known } else { &mut self.unknown }
     }
 
-    /// Takes a try. The answer says whether it is one of the network.
+    /// Charges one attempt. Returns whether the network's budget was charged.
     fn take(&mut self, from: Network, credential: Option<&CredentialTag>, now: Instant) -> Result<bool, Exhausted> {
         if let Some((user, _)) = credential {
-            // Even where the network has none left. Otherwise somebody could try passwords without end, and see by the answer which one lets in.
+            // Charged even if the network's budget is exhausted. Otherwise the exemption below would allow unlimited password
+            // guessing.
             self.names.take(user, 1.0, now).map_err(Exhausted::Network)?;
         }
         let taken = self.limiter_for(from).take(from, 1.0, now);
@@ -88,7 +90,7 @@ impl LimiterState {
         taken.map(|()| true)
     }
 
-    /// Whether somebody shows the password by which he was let in last. A wrong one counts.
+    /// Whether the password matches that of the user's last successful login. Counts a mismatch.
     fn matches_last_login(&mut self, (user, password): &CredentialTag) -> bool {
         let Some(known) = self.users.get_mut(user) else { return false };
         if known.password == *password {
@@ -101,17 +103,17 @@ impl LimiterState {
         false
     }
 
-    /// Gives back a try of a network, and remembers that somebody was let in there.
+    /// Refunds a network's attempt, and marks the network as known.
     fn remember_network(&mut self, from: Network, now: Instant) {
         self.limiter_for(from).refund(from, 1.0, now);
-        // Where there are too many, each is known again as soon as somebody is let in there.
+        // After the set is cleared, each network is added again on its next successful login.
         if self.networks.len() >= NETWORKS_MAX && !self.networks.contains(&from) {
             self.networks.clear();
         }
         self.networks.insert(from);
     }
 
-    /// Gives back a try for a name, and remembers by which password somebody was let in.
+    /// Refunds a name's attempt, and stores the truncated hash of the accepted password.
     fn remember_user(&mut self, (user, password): CredentialTag, now: Instant) {
         self.names.refund(&user, 1.0, now);
         if self.users.len() >= USERS_MAX && !self.users.contains_key(&user) {
@@ -121,11 +123,10 @@ impl LimiterState {
     }
 }
 
-/// Lasts as long as the question.
+/// An admitted login attempt. It holds a slot in the server's queue until it is dropped.
 pub(super) struct AttemptPermit {
     from: Network,
     credential: Option<CredentialTag>,
-    /// Whether it took a try of the network.
     charged_network: bool,
     _slot: QueuePermit,
 }
@@ -138,10 +139,10 @@ impl LoginLimiter {
         LoginLimiter { refusal, state: Mutex::new(state), queues: LoginQueues::new(CONCURRENCY_MAX) }
     }
 
-    /// Waits for a turn at this server, and only then takes a try. `shown` are the name and password, if there are any.
+    /// Waits for a slot for this server, and only then charges an attempt. `credential` is the name and password, if any.
     ///
     /// # Errors
-    /// When too many are asked about.
+    /// If the rate limit is reached, or the queue is overloaded.
     pub(super) async fn acquire(
         &self,
         server: &str,
@@ -155,7 +156,7 @@ impl LoginLimiter {
         Ok(AttemptPermit { from, credential, charged_network, _slot: slot })
     }
 
-    /// Returns a try that the server was too busy to check.
+    /// Refunds an attempt that the server was too busy to check.
     pub(super) fn refund(&self, attempt: &AttemptPermit) {
         let (now, mut state) = (Instant::now(), self.state.lock());
         if let Some((user, _)) = &attempt.credential {
@@ -166,7 +167,7 @@ impl LoginLimiter {
         }
     }
 
-    /// Gives back what has let somebody in, and remembers him.
+    /// Refunds a successful attempt, and remembers the user.
     pub(super) fn record_success(&self, attempt: &AttemptPermit) {
         let (now, mut state) = (Instant::now(), self.state.lock());
         if let Some(credential) = attempt.credential {
@@ -177,7 +178,7 @@ impl LoginLimiter {
         }
     }
 
-    /// As `let_in`, for somebody from there who has shown no password.
+    /// Like `record_success`, for a login without a password.
     pub(super) fn record_success_from(&self, from: Option<IpAddr>) {
         self.state.lock().remember_network(from.map(network), Instant::now());
     }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 /// Where a cluster publishes its keys, and where it reviews tokens.
 const JWKS_PATH: &str = "/openid/v1/jwks";
 const REVIEWS_PATH: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
-/// How names of service accounts begin.
+/// Prefix of a service account's user name.
 const ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 /// How long a review is valid, in milliseconds. The login follows at once.
 const REVIEW_TTL_MS: u64 = 60_000;
@@ -36,7 +36,8 @@ pub(crate) fn host_of(keys: &str) -> Option<&str> {
     keys.strip_suffix(JWKS_PATH)
 }
 
-/// Has the API server at `host` review `jwt`, for `audience` or else for its own. Returns the `status` of the review.
+/// Sends a `TokenReview` of `jwt` to the API server at `host`. Without `audience`, the server's own audience applies. Returns the
+/// review's `status`.
 pub(super) async fn review(
     keys: &KeySets,
     (host, ca_pem): (&str, &str),
@@ -75,7 +76,7 @@ pub(super) fn check_authenticated(status: &Value) -> Result<(), JwtError> {
     )
 }
 
-/// Who logs in by a reviewed token, if the role allows that service account.
+/// Returns the identity of a reviewed token, if the role allows that service account.
 pub(super) fn verify_review(
     issuer: &Issuer,
     audience: Option<&str>,

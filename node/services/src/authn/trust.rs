@@ -1,4 +1,5 @@
-//! Tells the two-person rule when the encrypted configuration of an OIDC or LDAP mount changes who a login is.
+//! Digests the settings of an OIDC or LDAP mount that determine a user's identity. The configuration is encrypted, so the
+//! two-person rule detects changes through this digest.
 
 use node_domain::limits;
 use node_domain::state::AuthMount;
@@ -7,19 +8,20 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 use serde_json::{Map, Value};
 
-/// The provider's URL, keys and client id are missing here, because each role stores them.
+/// The settings in the digest. The provider's URL, keys and client id are left out, because each role stores them.
 const SETTINGS: [&str; 6] = ["oidc_discovery_ca_pem", "certificate", "userdn", "userattr", "userfilter", "upndomain"];
 
-/// The value of `AuthMount::TRUST` for a configuration that replaces `before`, whose value was `stored`.
+/// Returns the value of `AuthMount::TRUST` when the configuration `after` replaces `before`. `stored` is the previous value.
 ///
-/// Earlier releases stored none. It stays empty while nothing changes, because its appearance counts as a change.
+/// Earlier releases stored no digest. The value then stays empty until a setting changes, because adding a digest would itself
+/// look like a change.
 #[must_use]
 pub fn updated_digest(stored: Option<String>, before: Option<&Map<String, Value>>, after: &Map<String, Value>) -> String {
     let new = digest(after);
     if stored.is_none() && before.is_some_and(|before| digest(before) == new) { String::new() } else { new }
 }
 
-/// The metadata from which a confirmation shows these settings. Certificates appear as their fingerprints.
+/// Returns these settings as metadata entries, for display when a change is confirmed. Certificates appear as their fingerprints.
 #[must_use]
 pub fn details(config: &Map<String, Value>) -> Vec<(String, String)> {
     const TRUNCATED: &str = " (truncated: read the mount's configuration)";

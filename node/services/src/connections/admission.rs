@@ -1,4 +1,4 @@
-//! In front of the services: looks up who calls before the body of a call is read, and bounds the calls of strangers.
+//! Middleware that looks up a request's token before its body is read, and limits unauthenticated requests.
 
 use super::chunks::split_response;
 use super::request_body::{BodyKind, BodyReader, ReadOutcome, error_body};
@@ -25,7 +25,7 @@ use tonic::codegen::http::header::{AUTHORIZATION, CONNECTION, CONTENT_TYPE};
 use tonic::codegen::http::{HeaderMap, HeaderValue, Request, Response, Uri, Version};
 use zeroize::Zeroizing;
 
-/// Services that strangers log in by: a connection is no stranger's any more once one of them has given what was asked for.
+/// Path prefixes of the calls that authenticate their connection when they succeed.
 const LOGIN_PATHS: [&str; 5] = [
     "/holdfast.v1.Login/",
     "/holdfast.v1.Wrapping/",
@@ -34,19 +34,19 @@ const LOGIN_PATHS: [&str; 5] = [
     "/holdfast.v1.Pipelines/Begin",
 ];
 
-/// Where clients of Vault show their token.
+/// The token header of Vault clients.
 const VAULT_TOKEN: &str = "x-vault-token";
 
-/// The server looks for it before anybody else does.
+/// The server acts on this header before any service sees the request.
 const GRPC_TIMEOUT: &str = "grpc-timeout";
 
-/// Calls of gRPC whose messages are answered one by one.
+/// Streaming gRPC calls, in which each message gets its own response.
 const STREAMS: [&str; 2] = ["/grpc.reflection.", "/holdfast.v1.Secrets/GetStream"];
 
-/// What takes more memory than other calls: streams, and descriptions of the services.
+/// Calls that use more memory than others: streams and API descriptions.
 const EXPENSIVE_PATHS: [&str; 3] = [STREAMS[0], STREAMS[1], "/api/openapi.json"];
 
-/// What a request speaks.
+/// The protocol of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
     Grpc,
@@ -59,18 +59,18 @@ impl Protocol {
         let kind = request.headers().get(CONTENT_TYPE);
         let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
         match request.version() {
-            // Its answers end with trailers, which older versions do not carry.
+            // gRPC needs trailers, which older HTTP versions do not carry.
             Version::HTTP_2 if is_grpc => Protocol::Grpc,
             version => Protocol::Http(version),
         }
     }
 
-    /// Whether this request itself makes its caller known, where it succeeds. Plain HTTP does so by the calls that it leads to.
+    /// Whether this request authenticates its connection on success. Plain HTTP does so through the internal calls that it makes.
     fn authenticates(self, path: &str) -> bool {
         self == Protocol::Grpc && is_login_path(path)
     }
 
-    /// What the body of a request to this address is.
+    /// Returns the kind of body that a request to `uri` has.
     fn body_kind(self, uri: &Uri) -> BodyKind {
         match self {
             Protocol::Grpc if STREAMS.iter().any(|prefix| uri.path().starts_with(prefix)) => BodyKind::Stream,
@@ -79,30 +79,30 @@ impl Protocol {
         }
     }
 
-    /// An answer that says what `status` does.
+    /// Builds the error response for `status` in this protocol.
     pub(super) fn error_response(self, status: &Status) -> Response<Body> {
         if self == Protocol::Grpc { status.clone().into_http() } else { problem(status) }
     }
 }
 
-/// Whether a call of this path makes its caller known, where it succeeds.
+/// Whether a successful call to this path authenticates its connection.
 pub fn is_login_path(path: &str) -> bool {
     LOGIN_PATHS.iter().any(|service| path.starts_with(service))
 }
 
-/// What the calls at one port have in common.
+/// State shared by all requests on one port.
 struct AdmissionState {
     /// Where tokens are looked up; `None` on a node that is not unsealed.
     services: Option<Arc<ServiceContext>>,
     calls: Arc<SlotPool>,
-    /// For those that take much.
+    /// Slots for calls to `EXPENSIVE_PATHS`.
     streams: Arc<SlotPool>,
     responses: Mutex<NetworkLimiter>,
-    /// Limits how many calls of strangers are worked on at the same time.
+    /// Limits how many unauthenticated calls are polled at the same time.
     pollers: PollLimiter,
 }
 
-/// Services behind the desk.
+/// Wraps a service with the token lookup and the limits for unauthenticated requests.
 #[derive(Clone)]
 pub struct Admission<S> {
     inner: S,
@@ -112,7 +112,7 @@ pub struct Admission<S> {
 impl<S> Admission<S> {
     pub fn new(inner: S, services: Option<Arc<ServiceContext>>) -> Admission<S> {
         let responses = Mutex::new(NetworkLimiter::new(RESPONSES, Instant::now()));
-        // Where nobody shows a token, there is nobody to make way for.
+        // A sealed node has no authenticated traffic to prioritize.
         let pollers = PollLimiter::new(if services.is_some() { 1 } else { CALLS_MAX });
         let (calls, streams) = (slot_pool(CALLS_MAX), slot_pool(STREAMS_MAX));
         Admission { inner, shared: Arc::new(AdmissionState { services, calls, streams, responses, pollers }) }
@@ -152,11 +152,11 @@ where
             request.extensions_mut().insert(tls);
         }
         if protocol != Protocol::Grpc {
-            // Calls of the node's own services, which this request leads to, may make its caller known.
+            // The internal calls that this request makes may authenticate the connection.
             request.extensions_mut().insert(client.clone());
             normalize_auth_header(request.headers_mut());
             if request.headers().contains_key(GRPC_TIMEOUT) {
-                // The server would answer by itself once that has passed, as gRPC does: with 200.
+                // On timeout the server would send a gRPC-style response, with HTTP status 200.
                 let refusal = Status::invalid_argument("the header grpc-timeout is valid only for gRPC: remove it");
                 request = request.map(|_| error_body(refusal));
             }
@@ -173,7 +173,7 @@ where
         let pool = if is_expensive { self.shared.streams.clone() } else { self.shared.calls.clone() };
         let (guard, is_login) = (pool.acquire(client.network()), protocol.authenticates(path));
         let call = Call { protocol, is_login, client, auth, address, pool, guard };
-        // The one that is ready.
+        // Takes the instance that `poll_ready` was called on.
         let spare = self.inner.clone();
         let inner = std::mem::replace(&mut self.inner, spare);
         Either::Right(Box::pin(serve_unauthenticated(self.shared.clone(), inner, call, request)))
@@ -181,22 +181,22 @@ where
 }
 
 impl AdmissionState {
-    /// Counts one more call by a stranger; whether that is too much for one connection.
+    /// Counts an unauthenticated call. Returns whether the connection has exceeded its limit.
     fn exceeds_limit(&self, client: &ClientState) -> bool {
         client.count_tokenless_call() >= TOKENLESS_CALLS_MAX && !self.try_charge(client)
     }
 
-    /// Takes one from the measure of answers; whether there was one.
+    /// Charges one response to the rate limit. Returns whether that was allowed.
     fn try_charge(&self, client: &ClientState) -> bool {
         self.responses.lock().take(client.network(), 1.0, Instant::now()).is_ok()
     }
 }
 
-/// A call that its caller may give up before it is answered. It has cost as much, and so it counts, too.
+/// Counts a call that the client cancels before its response, because it has cost just as much.
 struct CancelGuard(Option<(Arc<AdmissionState>, Arc<ClientState>)>);
 
 impl CancelGuard {
-    /// It is answered, or its caller is no stranger.
+    /// Called once the call has a response, or turns out to be authenticated.
     fn disarm(mut self) {
         self.0 = None;
     }
@@ -210,7 +210,7 @@ impl Drop for CancelGuard {
     }
 }
 
-/// A call by a stranger.
+/// An unauthenticated call.
 struct Call {
     protocol: Protocol,
     is_login: bool,
@@ -221,7 +221,7 @@ struct Call {
     guard: SlotGuard,
 }
 
-/// Plain HTTP has other ways to show a token: that of Vault's clients, and a scheme in small letters.
+/// Rewrites `X-Vault-Token`, or a bearer scheme in any case, to the `Authorization: Bearer` header that gRPC uses.
 fn normalize_auth_header(headers: &mut HeaderMap) {
     let bearer = |value: &HeaderValue| {
         let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
@@ -235,7 +235,7 @@ fn normalize_auth_header(headers: &mut HeaderMap) {
     }
 }
 
-/// Answers a stranger, unless others need its place before.
+/// Serves an unauthenticated call, unless it is evicted first.
 async fn serve_unauthenticated<S>(
     shared: Arc<AdmissionState>,
     mut inner: S,
@@ -245,13 +245,13 @@ async fn serve_unauthenticated<S>(
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
 {
-    // Half messages are answered late, so many at once count when they come.
+    // Incomplete messages are answered late, so on a connection with many calls in flight they are charged on arrival.
     let is_counted = call.client.has_many_calls();
     if is_counted && !shared.try_charge(&call.client) {
         call.client.close_with_penalty();
     }
     if call.client.is_closed() {
-        // Other calls of this connection were too many, and had it closed after this one came in. Nobody would get the answer.
+        // The connection was closed for making too many calls, so no response would reach the client.
         return Ok(call.protocol.error_response(&evicted_error()));
     }
     let in_flight = call.client.begin();
@@ -280,7 +280,7 @@ where
         client.mark_authenticated();
     } else if !is_counted && shared.exceeds_limit(&client) {
         match protocol {
-            // This one would not get its answer otherwise.
+            // Closing the connection now would lose this response.
             Protocol::Http(version) if version < Version::HTTP_2 => {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
@@ -290,7 +290,8 @@ where
     Ok(response.map(|body| GuardedBody { body, guards: (guard, in_flight), client, pool }.into_body()))
 }
 
-/// Reads what a stranger sends, and looks closer at its token, before anything is decoded: the request, with what is known now.
+/// Reads an unauthenticated request's body within the limits and rechecks its token, before anything is decoded. Returns the
+/// request and the updated token status.
 async fn receive(services: Option<&ServiceContext>, call: &Call, request: Request<Body>) -> (Request<Body>, TokenStatus) {
     let kind = call.protocol.body_kind(request.uri());
     let (mut parts, body) = request.into_parts();
@@ -322,7 +323,7 @@ async fn receive(services: Option<&ServiceContext>, call: &Call, request: Reques
     (Request::from_parts(parts, body), auth)
 }
 
-/// Whether a service of gRPC did what was asked: a call that fails is answered by headers alone.
+/// Whether a gRPC call succeeded. A failed call has its status in the headers.
 pub fn is_success(response: &Response<Body>) -> bool {
     response.status().is_success()
         && Status::from_header_map(response.headers()).is_none_or(|status| status.code() == tonic::Code::Ok)

@@ -1,8 +1,8 @@
-//! Splits messages of gRPC, so that HTTP/2 sends each answer in one write.
+//! Splits gRPC messages so that HTTP/2 sends each response in one write.
 //!
-//! An answer is headers, a message and trailers. The HTTP library copies frames shorter than [`PIECE_BYTES`] into one buffer. A longer frame is
-//! written by itself, and the trailers behind it cost another write, another TLS record and another wake-up of the client. So a message that is
-//! not much longer goes in several short frames.
+//! A response consists of headers, a message and trailers. The HTTP library copies frames shorter than [`CHUNK_BYTES`] into one
+//! buffer. A longer frame is written separately, so the trailers cost another write, TLS record and client wake-up. A message
+//! that is not much longer is therefore sent as several short frames.
 
 use http_body::{Frame, SizeHint};
 use std::pin::Pin;
@@ -12,12 +12,13 @@ use tonic::body::Body;
 use tonic::codegen::Bytes;
 use tonic::codegen::http::Response;
 
-/// Length of the shortest frame that the library does not copy. It holds for streams without vectored writes, such as `Seated`.
+/// Length of the shortest frame that the library does not copy. Applies to streams without vectored writes, such as
+/// `EvictableStream`.
 const CHUNK_BYTES: usize = 1024;
 /// Maximum length of a message that is split. A longer one is not worth the copy.
 const SPLIT_BYTES_MAX: usize = 8 << 10;
 
-/// An answer whose message goes in pieces.
+/// Wraps a response so that medium-sized messages are sent in chunks.
 pub(super) fn split_response(response: Response<Body>) -> Response<Body> {
     response.map(|body| Body::new(ChunkedBody { body, rest: Bytes::new() }))
 }

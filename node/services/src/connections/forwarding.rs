@@ -38,7 +38,7 @@ use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 const NODE_HEADER: HeaderName = HeaderName::from_static(proto::NODE_METADATA);
 /// The caller's IP address. It is read only on a member's connection.
 const CLIENT_HEADER: HeaderName = HeaderName::from_static("holdfast-client");
-/// Shows that the forwarding member holds the cluster's keyring. It is valid only on its own connection.
+/// Carries the proof that the forwarding member holds the cluster's keyring. The proof is bound to its TLS connection.
 const PROOF_HEADER: HeaderName = HeaderName::from_static("holdfast-proof");
 /// Derives the challenge of that proof from the TLS session (RFC 5705).
 const PROOF_LABEL: &[u8] = b"EXPORTER-holdfast-forward-1";
@@ -56,7 +56,8 @@ struct Node {
     /// `None` on a node that is not unsealed.
     keyring: Option<Arc<KeyringProof>>,
     gate: Option<Gate>,
-    /// Each forwarded request costs a handshake, so unauthenticated clients are limited as for their own handshakes.
+    /// Rate-limits the forwarded requests of unauthenticated clients like their TLS handshakes, because forwarding costs one
+    /// handshake each.
     handshakes: Mutex<NetworkLimiter>,
 }
 
@@ -137,7 +138,8 @@ impl Node {
         let client = client.ok_or_else(|| Status::internal("the request has no client address"))?;
         match self.connect(id, client, is_authenticated).await {
             Ok(link) => Ok(Some(link)),
-            // Nothing was sent. This node's own answer lets a client with several addresses find the right one.
+            // Nothing was sent, so handle the request here. This node's response lets a client with several addresses retry at
+            // the right one.
             Err(_) if route == Route::Leader => Ok(None),
             Err(status) if status.code() == tonic::Code::Unimplemented && route != Route::Named(id) => Ok(None),
             Err(status) => Err(status),

@@ -1,22 +1,22 @@
-//! Callers who speak HTTP without TLS: a balancer's check, or `http://` in some settings. They get an answer that says what is wrong. And
-//! balancers that put a line of their own before what a client says.
+//! Detects connections that do not start with TLS. Plaintext HTTP (a load balancer's check, or a mistaken `http://` URL) gets an
+//! explanatory response. An unexpected PROXY protocol header is logged.
 
 use std::io;
 use std::sync::Once;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// How requests of HTTP/1 begin. A handshake begins with a byte that is no letter.
+/// The first bytes of HTTP/1 requests. A TLS handshake never starts with a letter.
 const METHODS: [&[u8]; 8] = [b"GET ", b"HEAD", b"POST", b"PUT ", b"DELE", b"OPTI", b"PATC", b"LIST"];
-/// How the PROXY protocol begins, in its two versions. The log names it, because the balancer sees only that its connections end.
+/// The first bytes of PROXY protocol versions 1 and 2. A match is logged, because the load balancer sees only closed connections.
 const PROXY_SIGNATURES: [&[u8]; 2] = [b"PROX", b"\r\n\r\n"];
-/// More of a request need not be read before it is answered.
+/// Maximum bytes of a request that are read before responding.
 const REQUEST_BYTES_MAX: usize = 4096;
 const RESPONSE: &[u8] =
     b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\ncontent-length: 56\r\n\r\n\
     this port speaks TLS: write https:// instead of http://\n";
 
-/// Answers a caller who does not speak TLS, and tells so by an error. Nothing is taken from the stream of others.
+/// Fails if the client sends plaintext HTTP, which gets a 400 response, or a PROXY header. Consumes nothing from other streams.
 pub(super) async fn reject_non_tls(stream: &mut TcpStream) -> io::Result<()> {
     let mut first = [0; 4];
     let length = stream.peek(&mut first).await?;
@@ -33,7 +33,7 @@ pub(super) async fn reject_non_tls(stream: &mut TcpStream) -> io::Result<()> {
     if !METHODS.contains(&&first[..length]) {
         return Ok(());
     }
-    // What was not read when the connection ends would take the answer along.
+    // Closing a socket with unread data resets it, which could discard the response.
     let _ = stream.read(&mut vec![0; REQUEST_BYTES_MAX]).await?;
     stream.write_all(RESPONSE).await?;
     stream.shutdown().await?;

@@ -8,7 +8,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
 const V1_SIGNATURE: &[u8] = b"PROXY ";
-/// With the line end, by the specification.
+/// The specification's maximum length of a version 1 header, including the line ending.
 const V1_BYTES_MAX: usize = 107;
 const V2_SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 const V2_FIXED_BYTES: usize = 16;

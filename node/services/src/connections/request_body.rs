@@ -1,5 +1,5 @@
-//! Messages of strangers, read whole and bounded before anybody decodes them: the server would take the memory that a message announces,
-//! and a message that is all small parts takes a hundred times its bytes when it is decoded.
+//! Buffers and limits the bodies of unauthenticated requests before they are decoded. Otherwise the server would allocate any
+//! length that a message declares, and a message of many tiny fields grows a hundredfold when decoded.
 
 use futures::{StreamExt, stream};
 use http_body::Frame;
@@ -11,34 +11,33 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
 
-/// What stands before each message of gRPC: whether it is compressed, and its length.
+/// Size of the gRPC message prefix: a compression flag and a length.
 const PREFIX_BYTES: usize = 5;
 
-/// What the body of a call is.
+/// The format of a request body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BodyKind {
-    /// One message of gRPC.
+    /// A single gRPC message.
     Unary,
-    /// Messages of gRPC that are answered one by one.
+    /// A stream of gRPC messages, each with its own response.
     Stream,
-    /// That of plain HTTP, mostly JSON, behind an address with so many parameters.
+    /// A plain HTTP body, usually JSON. `parameters` is the number of query parameters.
     Document { parameters: usize },
 }
 
-/// How far the body of a call has come.
+/// The result of reading a request body.
 #[derive(Debug)]
 pub(super) enum ReadOutcome {
-    /// To its end, or to that of a message which is answered by itself.
+    /// The body, or the next message of a stream, is complete.
     Complete,
-    /// There is more in it than a stranger may send.
+    /// It exceeds the limits for unauthenticated requests.
     TooLarge,
-    /// It takes too long.
     TimedOut,
     Failed(Status),
 }
 
 impl ReadOutcome {
-    /// Why a stranger gets no further; none where it does.
+    /// Returns the error for an unauthenticated client, or `None` if the request may proceed.
     pub(super) fn into_error(self) -> Option<Status> {
         match self {
             ReadOutcome::Complete => None,
@@ -57,14 +56,14 @@ impl ReadOutcome {
     }
 }
 
-/// The body of a call, as it comes.
+/// Reads a request body within size and time limits.
 pub(super) struct BodyReader {
     body: Body,
     kind: BodyKind,
     deadline: Instant,
-    /// What was not handed on yet. Copied: a piece of one byte would keep all that was read from the connection with it.
+    /// Bytes not yet passed on. They are copied, because a one-byte frame would pin the connection's whole read buffer.
     buffer: Vec<u8>,
-    /// All that came.
+    /// Total bytes received.
     bytes: usize,
     framing: FrameTracker,
     is_finished: bool,
@@ -76,7 +75,7 @@ impl BodyReader {
         BodyReader { body, kind, deadline, buffer: Vec::new(), bytes: 0, framing: FrameTracker::default(), is_finished: false }
     }
 
-    /// Reads on until it is whole, or is known to be none that a stranger may send.
+    /// Reads until the body or the next streamed message is complete, or a limit is exceeded.
     pub(super) async fn read(&mut self) -> ReadOutcome {
         loop {
             let frame = match tokio::time::timeout_at(self.deadline, self.body.frame()).await {
@@ -88,7 +87,7 @@ impl BodyReader {
                 }
                 Err(_) => return ReadOutcome::TimedOut,
             };
-            // What else there may be, nobody reads.
+            // Trailers are ignored.
             let Ok(bytes) = frame.into_data() else { continue };
             self.buffer.extend_from_slice(&bytes);
             self.bytes = self.bytes.saturating_add(bytes.len());
@@ -104,7 +103,7 @@ impl BodyReader {
         }
     }
 
-    /// What is whole may have more parts than a stranger may send.
+    /// Checks the number of fields or values in the buffered data.
     fn check_complete(&self) -> ReadOutcome {
         let is_small = match self.kind {
             BodyKind::Document { parameters } => {
@@ -115,7 +114,7 @@ impl BodyReader {
         if is_small { ReadOutcome::Complete } else { ReadOutcome::TooLarge }
     }
 
-    /// What has come, and the rest as it comes: nothing is bounded any more.
+    /// Returns the buffered bytes followed by the rest of the body, with no further limits.
     pub(super) fn into_body(self) -> Body {
         let buffered = Bytes::from(self.buffer);
         if self.is_finished {
@@ -124,7 +123,7 @@ impl BodyReader {
         Body::new(StreamBody::new(stream::once(ready(Ok(Frame::data(buffered)))).chain(BodyStream::new(self.body))))
     }
 
-    /// The messages of a stranger, each once it is whole, up to one that may not be sent.
+    /// Returns a body that yields each message once it is complete, and fails at the first that exceeds a limit.
     pub(super) fn into_messages(self) -> Body {
         let messages = stream::unfold(Some(self), |reader| async {
             let mut reader = reader.filter(|reader| !reader.is_finished)?;
@@ -137,15 +136,15 @@ impl BodyReader {
     }
 }
 
-/// A body that says why there is none: whoever reads it answers so.
+/// Returns a body that fails with `refusal`, so that the service that reads it responds with that error.
 pub(super) fn error_body(refusal: Status) -> Body {
     Body::new(StreamBody::new(stream::once(ready(Err::<Frame<Bytes>, _>(refusal)))))
 }
 
-/// What messages of gRPC have announced.
+/// Tracks gRPC message boundaries by their length prefixes.
 #[derive(Default)]
 struct FrameTracker {
-    /// What has come of the prefix of the next message.
+    /// The bytes of the next prefix received so far.
     prefix: Vec<u8>,
     /// Bytes of the current message that are still to come.
     missing: usize,
@@ -167,13 +166,13 @@ impl FrameTracker {
         }
     }
 
-    /// Whether all that was announced has come.
+    /// Whether no message is partially received.
     fn is_at_boundary(&self) -> bool {
         self.missing == 0 && self.prefix.is_empty()
     }
 }
 
-/// The messages of gRPC in these bytes.
+/// Splits `bytes` into gRPC messages.
 fn messages(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let (&[_, a, b, c, d], rest) = bytes.split_first_chunk::<PREFIX_BYTES>()?;
@@ -183,8 +182,8 @@ fn messages(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// `left`, less the fields of a message and of all that may be messages in it; none where there are more. A text may look like a message:
-/// so a few too many may be counted, and never too few.
+/// Subtracts a message's fields, including nested ones, from `budget`. Returns `None` if they exceed it. A string can look like a
+/// nested message, so the count may be too high, but never too low.
 fn subtract_fields(mut budget: usize, mut message: &[u8]) -> Option<usize> {
     while let Ok(tag) = prost::decode_length_delimiter(&mut message) {
         budget = budget.checked_sub(1)?;

@@ -1,4 +1,4 @@
-//! Answers to strangers, until their callers have taken them: who reads none would keep in this node all that he asks for.
+//! Bounds unsent responses to unauthenticated clients. A client that never reads would otherwise pin all of them in memory.
 
 use super::ClientState;
 use futures::stream;
@@ -12,13 +12,13 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
 
-/// The answer to a call.
+/// The body of a response to an unauthenticated call.
 pub(super) struct GuardedBody {
     pub(super) body: Body,
-    /// Kept until its end: a stream may last long.
+    /// Held until the body ends, because a stream may be long-lived.
     pub(super) guards: (SlotGuard, BusyGuard),
     pub(super) client: Arc<ClientState>,
-    /// Where each part of it takes a place, too, until it is taken.
+    /// Each data frame also occupies a slot in this pool until it is sent.
     pub(super) pool: Arc<SlotPool>,
 }
 
@@ -42,24 +42,25 @@ impl GuardedBody {
     }
 }
 
-/// What a call is told whose place is needed for another.
+/// Returns the error for a call that was evicted to free its slot.
 pub(super) fn evicted_error() -> Status {
     Status::resource_exhausted("too many unauthenticated requests are in progress, so this one was dropped: try again")
 }
 
-/// Bytes on their way to their caller; they are dropped once they have left this node.
+/// Response bytes, which are dropped once they have been sent.
 struct UnsentBytes {
     bytes: Bytes,
     watchdog: AbortHandle,
 }
 
-/// Closes the connection of a stranger who does not take these bytes in time, or while others need the place.
+/// Wraps `bytes` so that an unauthenticated connection is closed if they are not sent before the timeout or the eviction of their
+/// slot.
 fn track_until_sent(bytes: Bytes, client: &Arc<ClientState>, pool: &Arc<SlotPool>) -> Bytes {
     let (client, guard) = (client.clone(), pool.acquire(client.network()));
-    // As a call at work, which only gives way where nothing rests.
+    // Marked busy, so that idle slots are evicted first.
     guard.slot().stay_busy();
     let watchdog = tokio::spawn(async move {
-        // Late or displaced, it comes to the same.
+        // Timeout and eviction are handled alike.
         let _ = tokio::time::timeout(RESPONSE_TIMEOUT, guard.closed()).await;
         client.close_if_unauthenticated();
     });

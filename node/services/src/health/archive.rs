@@ -1,10 +1,10 @@
-//! Whether old records leave for the backup store.
+//! The health indicator for archiving old audit records to the backup store.
 
 use super::Indicator;
 use super::indicators::{pass, warn};
 use node_core::archive::Archive;
 
-/// How far the archive has come.
+/// The progress and errors of archiving.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ArchiveHealth {
     is_enabled: bool,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use storage::Disk;
 use url::Url;
 
-/// In the data directory: the path of the backup directory that was last seen on another file system.
+/// A marker file in the data directory. It holds the backup directory's path once that has been seen on a separate file system.
 const MARKER: &str = "backup-volume";
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 

@@ -1,4 +1,4 @@
-//! What lies around the node and is looked at on a thread of its own, because a disk that hangs would keep whoever looks.
+//! Samples disk space and file permissions on a blocking thread, so that a hung disk does not block health checks.
 
 use super::{disk_space::DiskSpace, file_permissions};
 use node_core::config::Config;
@@ -9,29 +9,28 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often it is looked.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The pace at which the disk fills up is that of the last day …
+/// The period over which the disk's fill rate is measured.
 const RATE_WINDOW: Duration = Duration::from_secs(86_400);
-/// … known after most of it: what a node writes in its first hours says little …
+/// Minimum history for a forecast, because a node's first hours are not representative.
 const RATE_WINDOW_MIN: Duration = Duration::from_secs(20 * 3600);
-/// … from looks that lie so far apart.
+/// Minimum time between the samples kept for the fill rate.
 const RATE_INTERVAL: Duration = Duration::from_secs(600);
 
-/// What was seen, and when.
+/// The result of one disk check.
 #[derive(Clone, Debug)]
 pub(super) struct DiskSample {
     pub(super) taken_at: Instant,
-    /// Where the data lies.
+    /// Space on the data directory's file system. `None` if it is inaccessible.
     pub(super) space: Option<DiskSpace>,
-    /// Days until it is full, where it fills up.
+    /// Projected days until the disk is full, if usage is growing.
     pub(super) days_left: Option<f64>,
-    /// Files of the node that every user of its machine may read.
+    /// The node's private paths that are world-readable.
     pub(super) exposed: Vec<PathBuf>,
 }
 
-/// Where to look, and what was seen last.
+/// The paths to check, and the latest sample.
 pub(super) struct DiskMonitor {
     data: PathBuf,
     private: Vec<PathBuf>,
@@ -42,12 +41,12 @@ pub(super) struct DiskMonitor {
 /// How fast the disk fills up.
 #[derive(Default)]
 struct FillRate {
-    /// When it was looked, and how many bytes were free, oldest first.
+    /// Sample times and free bytes, oldest first.
     samples: VecDeque<(Instant, u64)>,
 }
 
 impl FillRate {
-    /// Days until `free` bytes are used, by the pace of the last day.
+    /// Records a sample, and returns the days until `free` bytes are used up at the last day's rate.
     fn days_left(&mut self, now: Instant, free: u64) -> Option<f64> {
         if self.samples.back().is_none_or(|(last, _)| now.duration_since(*last) >= RATE_INTERVAL) {
             self.samples.push_back((now, free));
@@ -72,7 +71,7 @@ impl DiskMonitor {
         self.newest.lock().clone()
     }
 
-    /// Looks again and again. A look that never ends leaves the last one standing, which gets old.
+    /// Samples periodically. If a check hangs, the previous sample remains and its age reveals that.
     pub(super) async fn run(self: Arc<Self>) {
         let mut ticker = tokio::time::interval(SAMPLE_INTERVAL);
         ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

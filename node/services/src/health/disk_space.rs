@@ -1,27 +1,27 @@
-//! How much room there is where the data lies: for bytes, and for files.
+//! Free bytes and inodes on the data directory's file system.
 
 use super::Grade;
 use std::io;
 use std::path::Path;
 
-/// Free bytes below which somebody should look, and below which writes will soon fail.
+/// Free bytes below which the indicator warns, and below which it fails because writes soon will.
 const BYTES_WARN: u64 = 2 << 30;
 const BYTES_FAIL: u64 = 256 << 20;
-/// Files that can still be made, below which somebody should look. At none, the system says that no space is left, whatever is free.
+/// Free inodes below which the indicator warns. With none left, the system reports a full disk regardless of free bytes.
 const INODES_WARN: u64 = 10_000;
 
-/// Of one file system.
+/// The free space of one file system.
 #[derive(Clone, Copy, Debug)]
 pub struct DiskSpace {
-    /// Bytes free and in all.
+    /// Available bytes.
     pub free: u64,
     pub(crate) total: u64,
-    /// Files that can still be made, where their number is limited.
+    /// Available inodes, if the file system limits them.
     pub inodes: Option<u64>,
 }
 
 impl DiskSpace {
-    /// That of the file system with this directory.
+    /// Measures the file system that contains `directory`.
     pub fn measure(directory: &Path) -> io::Result<DiskSpace> {
         let stats = rustix::fs::statvfs(directory)?;
         let inodes = (stats.f_files > 0).then_some(stats.f_favail);
@@ -36,7 +36,7 @@ impl DiskSpace {
         }
     }
 
-    /// What to say besides how many bytes are free; nothing where there is room for many files.
+    /// Returns a message suffix if inodes are low, and an empty string otherwise.
     pub fn inode_warning(&self) -> String {
         let inodes = self.inodes.filter(|_| self.is_low_on_inodes());
         inodes.map_or_else(String::new, |inodes| format!("; only {inodes} inodes are free: see `df -i`"))

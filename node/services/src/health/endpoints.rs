@@ -1,7 +1,7 @@
-//! Health over plain HTTP, for load balancers, orchestrators and people: on a port of its own, and on the one for clients.
+//! HTTP health endpoints, served on the client port and, if configured, on a dedicated port.
 //!
-//! `/health/live` is 200 unless a restart would help; `/health/ready` is 200 while the node answers requests; `/health` says everything, as
-//! JSON, and is 200 if the node is ready and nothing fails. Where nothing else is said there is no port of its own.
+//! `/health/live` returns 200 unless a restart would help. `/health/ready` returns 200 while the node serves requests. `/health`
+//! returns the report as JSON, with 200 if the node is ready and no indicator fails.
 
 use super::{Grade, Health, Report, gauges, indicators};
 use crate::evictable_stream::EvictableStream;
@@ -25,11 +25,11 @@ use std::sync::{Arc, OnceLock};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-/// What clients and health checks are told by a node whose disk is full.
+/// The message for clients and health checks while the node's disk is full.
 pub const PAUSED: &str = "this node is paused because its disk is full; it resumes by itself when space is freed: enlarge the \
                           volume, or archive audit records (setting journal.archive_on_low_space)";
 
-/// Whom to ask: the running node, or the desk of its seal while there is none.
+/// The source of health reports: the running node, or the seal status while there is none.
 #[derive(Clone)]
 pub struct HealthState {
     running: Arc<ArcSwapOption<Health>>,
@@ -44,7 +44,7 @@ impl HealthState {
         HealthState { running: Arc::default(), paused: Arc::default(), fenced: Arc::default(), seal, zone: zone.into() }
     }
 
-    /// A board that shows the same pauses, and never a running node.
+    /// Returns a handle that shares the paused and fenced flags, but has no running node.
     #[must_use]
     pub fn without_node(&self) -> HealthState {
         HealthState { running: Arc::default(), ..self.clone() }
@@ -70,12 +70,12 @@ impl HealthState {
         self.fenced.get().map(String::as_str)
     }
 
-    /// The node that runs from now on, or none.
+    /// Sets or clears the running node.
     pub fn set(&self, running: Option<Arc<Health>>) {
         self.running.store(running);
     }
 
-    /// For strangers: nobody shows a token here.
+    /// Returns the redacted report, because these endpoints are unauthenticated.
     async fn report(&self) -> Report {
         if let Some(health) = self.running.load_full() {
             return health.report().await.redacted();
@@ -92,7 +92,7 @@ impl HealthState {
     }
 }
 
-/// Connections to the port; the oldest gives way to a newcomer, so that nobody takes the files that the node needs.
+/// A listener that evicts old connections for new ones, so that clients cannot exhaust the node's file descriptors.
 struct LimitedListener {
     listener: TcpListener,
     pool: Arc<SlotPool>,
@@ -113,7 +113,7 @@ impl Listener for LimitedListener {
     }
 }
 
-/// What is answered from the board. `/healthz` and `/readyz` are the names that orchestrators know.
+/// Returns the health routes. `/healthz` and `/readyz` are aliases for orchestrators.
 pub fn routes(health_state: HealthState) -> Router {
     Router::new()
         .route("/health", get(full_report))
@@ -124,7 +124,7 @@ pub fn routes(health_state: HealthState) -> Router {
         .with_state(health_state)
 }
 
-/// What was counted, and how this node is, for Prometheus.
+/// Serves the Prometheus metrics, including the node's health.
 pub async fn serve_metrics(State(health_state): State<HealthState>) -> Response {
     gauges::export_report(&health_state.report().await);
     if let Some(health) = health_state.running.load_full() {
@@ -134,7 +134,7 @@ pub async fn serve_metrics(State(health_state): State<HealthState>) -> Response 
     ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], prometheus::render()).into_response()
 }
 
-/// Serves the board until `stop`.
+/// Serves the health endpoints and `/metrics` until `stop`.
 pub async fn serve(listener: TcpListener, health_state: HealthState, stop: CancellationToken) {
     let routes = routes(health_state.clone()).merge(Router::new().route("/metrics", get(serve_metrics)).with_state(health_state));
     let limited = LimitedListener { listener, pool: slot_pool(HEALTH_CONNECTIONS_MAX) };

@@ -1,19 +1,19 @@
-//! Files of this node that every user of its machine may read: its seal, its keys, its data.
+//! Detects whether the node's seal, keys or data are world-readable.
 
 use node_core::config::Config;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-/// What only the node's own user should reach.
+/// Returns the paths that only the node's own user should be able to access.
 pub fn private_paths(config: &Config) -> Vec<PathBuf> {
     let (seal, tls) = (&config.seal, &config.tls);
     let paths = [&config.node.data, &seal.file, &seal.key_file, &tls.peer_key, &tls.client_key];
     paths.into_iter().cloned().chain(tls.public_files().map(|[_, key]| key)).collect()
 }
 
-/// Whether every user of this machine may read a file, or enter a directory. What members of its group may is the operator's choice.
+/// Whether every local user can read the file or enter the directory. Group permissions are left to the operator.
 pub fn is_world_readable(path: &Path) -> bool {
-    // What is not there is open to nobody.
+    // A missing file exposes nothing.
     let Ok(path) = path.canonicalize() else { return false };
     let allows = |path: &Path, bit: u32| path.metadata().is_ok_and(|found| found.permissions().mode() & bit != 0);
     let (enter, read) = (0o001, 0o004);

@@ -1,4 +1,4 @@
-//! Numbers of a node that nobody counts as they happen: its health, log, state and process, as they are when somebody asks.
+//! Metrics that are sampled at scrape time: health, Raft log, state and process.
 
 use super::{Grade, Health, HealthSources, Indicator, Report};
 use node_domain::State;
@@ -7,10 +7,10 @@ use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 use std::collections::BTreeSet;
 
-/// Indicators that this process has shown. One that is not there any more is as it should be, and has to be shown so.
+/// The indicators exported so far. One that has disappeared from the report must be reset to `Pass`.
 static EXPORTED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 
-/// Sets what the report says.
+/// Sets the gauges for a health report.
 pub(super) fn export_report(report: &Report) {
     let flag = |is_set: bool| f64::from(u8::from(is_set));
     metrics::gauge!("holdfast_ready").set(flag(report.ready));
@@ -30,7 +30,7 @@ pub(super) fn export_report(report: &Report) {
 }
 
 impl Health {
-    /// Sets what is known of the running node besides its indicators.
+    /// Sets the membership, log and state metrics of the running node.
     pub(super) fn export_metrics(&self) {
         let HealthSources { engine, replica, wal, .. } = &self.sources;
         let (status, log) = (replica.status(), wal.stats());
@@ -61,7 +61,7 @@ fn export_state(state: &State) {
     }
 }
 
-/// Sets what the system knows of this process, where it tells (`/proc`).
+/// Sets the process metrics, mostly from `/proc`. Skips those that are unavailable.
 pub(super) fn export_process() {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     if let Some(bytes) = resident_bytes(&status) {
@@ -78,8 +78,8 @@ pub(super) fn export_process() {
     }
 }
 
-/// Processor time of a process in seconds, from its `/proc/PID/stat`. Fields 14 and 15 count hundredths in user space and in the kernel. The
-/// name of the program, field 2, stands in brackets and may hold blanks and brackets itself.
+/// Parses the CPU time in seconds from `/proc/PID/stat`. Fields 14 and 15 are user and kernel time, in hundredths of a second.
+/// Field 2, the program name, is in parentheses and may itself contain spaces and parentheses.
 fn cpu_seconds(stat: &str) -> Option<u64> {
     let mut ticks = stat.rsplit(')').next()?.split_whitespace().skip(11).map(str::parse::<u64>);
     Some((ticks.next()?.ok()? + ticks.next()?.ok()?) / 100)

@@ -1,4 +1,4 @@
-//! The indicators: each a judgement of what was seen.
+//! Computes the health indicators from observations of the node.
 
 use super::{
     Grade, Indicator, archive::ArchiveHealth, disk_monitor::DiskSample, integrity::IntegrityHealth, recovery::RecoveryHealth,
@@ -13,27 +13,27 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use storage::journal::JournalHead;
 
-/// A node that has heard nobody for so long is on its own: longer than an election takes.
+/// After this long without contact, a node is considered cut off. Longer than an election takes.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// Facts of the disk that are older than this say that the disk does not answer.
+/// An older disk sample means that the disk is unresponsive.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(15);
-/// Days after which the disk may be full.
+/// Warn if the disk is projected to be full within this many days.
 const DISK_DAYS_WARN: f64 = 7.0;
 /// How far the log's time may be ahead of the clocks.
 const AHEAD_WARN: Duration = Duration::from_secs(5);
 
-/// What was seen of a node, all at about one time.
+/// Observations of a node, all taken at about the same time.
 pub(super) struct Observations {
     pub(super) status: ReplicaStatus,
-    /// How long nobody was heard.
+    /// Time since the last contact with the cluster.
     pub(super) silence: Option<Duration>,
     pub(super) log_failure: Option<String>,
-    /// How long the write under way has taken.
+    /// How long the current log write has taken.
     pub(super) stalled_for: Option<Duration>,
     pub(super) is_stalled: bool,
     pub(super) learner_lag_max: u64,
     pub(super) is_initialized: bool,
-    /// Whether this node has applied its own announcement, which was written after it joined.
+    /// Whether this node has applied the record that announces its build, which is written after it joins.
     pub(super) is_announced: bool,
     pub(super) sealed_environments: usize,
     pub(super) journal: JournalHead,
@@ -41,10 +41,10 @@ pub(super) struct Observations {
     /// How far log time is ahead of the clock.
     pub(super) log_ahead: Duration,
     pub(super) now: Stamp,
-    /// How far this node's clock is ahead of the other members', where it is wrong.
+    /// How far this node's clock is ahead of the other members', if it is skewed.
     pub(super) clock_ahead_s: Option<f64>,
     pub(super) draining: bool,
-    /// Without the standbys.
+    /// The members, excluding standbys.
     pub(super) members: Vec<MemberState>,
     pub(super) standbys: BTreeSet<u64>,
     pub(super) recovery: RecoveryHealth,
@@ -253,12 +253,12 @@ pub fn fail(name: &'static str, message: impl Into<String>) -> Indicator {
 }
 
 impl Indicator {
-    /// With what not everybody is told.
+    /// Adds details, which unauthenticated callers do not see.
     pub fn with_details(self, why: String) -> Indicator {
         Indicator { why: Some(why), ..self }
     }
 
-    /// With the command that fixes it, which `holdfast posture` shows.
+    /// Adds the command that fixes the problem, which `holdfast posture` shows.
     pub fn with_fix(self, command: String) -> Indicator {
         Indicator { fix: Some(command), ..self }
     }

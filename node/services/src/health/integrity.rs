@@ -1,4 +1,4 @@
-//! Whether what lies on the disk is what was written: how far it was read, and what is damaged.
+//! Health indicators for on-disk data integrity: scrub progress and known damage.
 
 use super::Indicator;
 use super::indicators::{fail, pass, warn};
@@ -11,7 +11,7 @@ pub(super) struct IntegrityHealth {
     scrubbed: Progress,
     /// Parts that are being repaired.
     repairing: Vec<&'static str>,
-    /// Parts that could not be, and why.
+    /// Parts that could not be repaired, with the reason.
     failed: Vec<(&'static str, String)>,
 }
 

@@ -1,8 +1,7 @@
-//! How this node is, for load balancers, for people and for alarms: indicators, each with a grade, a sentence and a number.
+//! Node health for load balancers, operators and monitoring: indicators, each with a grade, a message and an optional value.
 //!
-//! Nothing here names anybody or costs much: it is looked at once in a quarter of a second, however often it is asked for, and is not on
-//! the journal. The same report goes out over HTTP ([`port`]) and gRPC. Callers without a valid token get general words; the rest is in the
-//! node's log.
+//! Reports name no users, are cheap (cached for 250 ms), and are not recorded in the journal. HTTP ([`endpoints`]) and gRPC serve
+//! the same report. Unauthenticated callers get only summaries; the details are in the node's log.
 
 mod archive;
 mod backup_volume;
@@ -47,18 +46,18 @@ use std::time::Duration;
 use storage::wal::Wal;
 use tokio::time::Instant;
 
-/// A report is given again for so long.
+/// How long a report is cached.
 const CACHE_TTL: Duration = Duration::from_millis(250);
 
-/// How something is.
+/// The status of an indicator or a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Grade {
-    /// As it should be.
+    /// Healthy.
     Pass,
-    /// It works; somebody should look.
+    /// Working, but needs attention.
     Warn,
-    /// It does not work.
+    /// Not working.
     Fail,
 }
 
@@ -72,20 +71,20 @@ impl Grade {
     }
 }
 
-/// One thing that was looked at.
+/// The result of one health check.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Indicator {
     pub name: &'static str,
     pub status: Grade,
-    /// For people, whoever they are: no path, no key, nothing that the system said.
+    /// A summary that is safe for any caller: no paths, keys or system error messages.
     pub(crate) says: String,
-    /// The rest, for the log and for callers with a valid token.
+    /// Details, for the log and for authenticated callers.
     #[serde(skip)]
     pub(crate) why: Option<String>,
     /// The command that fixes it.
     #[serde(skip)]
     pub fix: Option<String>,
-    /// For machines.
+    /// The measured value, in `unit`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value: Option<f64>,
     #[serde(skip_serializing_if = "str::is_empty")]
@@ -97,7 +96,7 @@ pub trait IndicatorSource: Send + Sync {
     fn indicators(&self, state: &State, now: Stamp) -> Vec<Indicator>;
 }
 
-/// How a node is.
+/// A node's health report.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Report {
     pub node: u64,
@@ -105,17 +104,17 @@ pub struct Report {
     pub role: &'static str,
     /// The worst of the indicators.
     pub status: Grade,
-    /// Whether it answers requests now: a load balancer should send some.
+    /// Readiness: whether the node serves requests, and so should receive traffic.
     pub ready: bool,
-    /// Whether restarting it would help nobody: it works, or waits for others.
+    /// Liveness: false only if a restart would help. A node that waits for other nodes is live.
     pub(crate) live: bool,
-    /// Empty for strangers.
+    /// Empty for unauthenticated callers.
     pub version: &'static str,
     pub indicators: Vec<Indicator>,
 }
 
 impl Indicator {
-    /// All that is known of it.
+    /// Returns the summary followed by the details.
     pub fn full_message(&self) -> String {
         self.why.as_ref().map_or_else(|| self.says.clone(), |why| format!("{}: {why}", self.says))
     }
@@ -127,12 +126,12 @@ impl Report {
         self.indicators.iter().filter(|item| item.status != Grade::Pass).map(|item| (item.name, item.status))
     }
 
-    /// For a caller with a valid token.
+    /// Returns the report with details, for an authenticated caller.
     pub(crate) fn with_details(&self) -> Report {
         self.map_messages(Indicator::full_message)
     }
 
-    /// For everybody else.
+    /// Returns the report without details or version, for an unauthenticated caller.
     pub(crate) fn redacted(&self) -> Report {
         let hint = "; for details, see this node's log or request its health with a token";
         let message = |indicator: &Indicator| format!("{}{}", indicator.says, indicator.why.as_ref().map_or("", |_| hint));
@@ -144,7 +143,7 @@ impl Report {
         Report { indicators: indicators.collect(), ..self.clone() }
     }
 
-    /// Writes down what has come up since the report before.
+    /// Logs the problems that have details and are new since the previous report.
     fn log_new_problems(&self, before: Option<&Report>) {
         let is_problem = |item: &Indicator| item.status != Grade::Pass && item.why.is_some();
         let was_known =
@@ -154,7 +153,7 @@ impl Report {
         }
     }
 
-    /// A node without its keys answers nobody, and restarting it does not help.
+    /// Returns the report of a sealed node: not ready, but live, because a restart would not help.
     pub fn sealed(node: u64, zone: &str, phase: &str) -> Report {
         let message = format!("the node is {phase}: holdfast operator status says what it waits for");
         let keys = indicators::fail("keys", message);
@@ -171,7 +170,7 @@ impl Report {
     }
 }
 
-/// What of a node is looked at.
+/// The node components that health checks read.
 pub struct HealthSources {
     pub engine: Arc<Engine>,
     pub replica: Replica,
@@ -188,7 +187,7 @@ pub struct HealthSources {
     pub features: Arc<dyn IndicatorSource>,
 }
 
-/// Looks at one running node.
+/// Produces the health reports of a running node.
 pub struct Health {
     sources: HealthSources,
     zone: String,
@@ -209,12 +208,12 @@ impl Health {
         &self.sources.standbys
     }
 
-    /// Looks at what lies around the node, until it is dropped by whoever runs it.
+    /// Monitors the node's files and the backup volume until the future is dropped.
     pub async fn monitor_disks(self: Arc<Self>, disk: Arc<dyn storage::Disk>) {
         futures::future::join(Arc::clone(&self.disk_monitor).run(), self.backup_volume.watch(disk)).await;
     }
 
-    /// How the node is now, or was a moment ago.
+    /// Returns the node's health, from the cache if that is fresh.
     pub async fn report(&self) -> Arc<Report> {
         if let Some((when, report)) = &*self.cached.lock()
             && when.elapsed() < CACHE_TTL

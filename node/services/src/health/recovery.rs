@@ -1,4 +1,4 @@
-//! Whether the cluster could be brought back: how old the newest snapshot is, and what the last drill found.
+//! Health indicators for disaster recovery: the age of the newest snapshot, and the result of the last restore drill.
 
 use super::indicators::{pass, warn};
 use super::{Grade, Indicator};
@@ -11,18 +11,18 @@ use std::time::Duration;
 /// From this age on, the result of a check is shown with its age.
 const CHECK_AGE_SHOWN: Duration = Duration::from_secs(2);
 
-/// What the journal knows of snapshots and drills, and how often one is due.
+/// The recorded snapshots and drills, and their configured intervals.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RecoveryHealth {
-    /// How often a snapshot is due; none where nothing saves them.
+    /// The snapshot interval. `None` if `backup.to` is not set.
     snapshot_every: Option<Duration>,
     saved_at: Option<Stamp>,
-    /// Others save snapshots, and this node is not told where: none are saved while it leads.
+    /// The cluster saves snapshots, but this node lacks `backup.to`, so none are saved while it is the leader.
     lacks_location: bool,
     failing: bool,
     /// When the last drill was, and whether it passed.
     drill: Option<(Stamp, bool)>,
-    /// How often a drill is due; none where nothing saves snapshots, or nobody asks for drills.
+    /// The drill interval. `None` if backups or drills are not configured.
     drill_every: Option<Duration>,
     /// The record that the last drill restored.
     drilled_revision: u64,
@@ -60,7 +60,7 @@ impl RecoveryHealth {
         [self.with_location(self.backup(now), now), self.drill(now)]
     }
 
-    /// Adds what the leader found in the backup location to what the journal says.
+    /// Adds the results of the leader's check of the backup location to the indicator.
     fn with_location(&self, mut indicator: Indicator, now: Stamp) -> Indicator {
         let (restorable, failure) = (self.progress.restorable.as_ref(), self.progress.failure());
         let failure = failure.or_else(|| self.progress.location_warning.clone()).or_else(|| self.progress.owner_warning.clone());

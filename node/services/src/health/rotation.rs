@@ -1,4 +1,4 @@
-//! Whether secrets that change by themselves do.
+//! The health indicator for automatic rotation.
 
 use super::Indicator;
 use super::indicators::{fail, pass, warn};
@@ -6,23 +6,23 @@ use crate::rotation::Heartbeat;
 use node_domain::{State, quantity};
 use std::time::Duration;
 
-/// The leader looks several times a second. After so long it has stopped, or hangs.
+/// The scheduler runs several times a second. After this long without a run, it has stopped or hangs.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How rotations go.
+/// The state of the scheduler, and counts of rotation problems.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RotationHealth {
-    /// How long ago the leader's work looked, where this node leads.
+    /// Time since the scheduler last ran, if this node is the leader.
     silence: Option<Duration>,
     /// Rotations whose last try failed.
     failing: usize,
-    /// Those that are late for their schedule.
+    /// Overdue rotations.
     late: usize,
-    /// Old values that could not be shut out when their grace had ended.
+    /// Old values that could not be revoked after their grace period.
     unrevoked: usize,
-    /// Connections that wait for somebody after a restore.
+    /// Connections that are paused until an operator checks them.
     paused: usize,
-    /// Secrets whose time has come.
+    /// Secrets that are due and queued.
     waiting: usize,
 }
 

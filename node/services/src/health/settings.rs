@@ -1,4 +1,4 @@
-//! Whether the members agree on the common settings, and the backup has them.
+//! The health indicator for settings: whether all members have the same shared settings, and whether those are backed up.
 
 use super::Indicator;
 use super::indicators::warn;

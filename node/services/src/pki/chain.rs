@@ -1,14 +1,14 @@
-//! Who stands above a certificate, as far as its authority knows.
+//! Builds an issuer's certificate chain from the other issuers of its CA.
 
 use bytes::Bytes;
 use node_domain::areas::pki::{Authority, Issuer};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 
-/// Longer chains are refused by who checks them.
+/// Verifiers reject longer chains.
 const CHAIN_LENGTH_MAX: usize = 10;
 
-/// The certificate itself and those above it, as DER.
+/// Returns the issuer's certificate followed by its known ancestors, as DER.
 pub fn chain(authority: &Authority, issuer: &Issuer) -> Vec<Bytes> {
     let mut chain = vec![issuer.certificate.clone()];
     while chain.len() < CHAIN_LENGTH_MAX {
@@ -20,7 +20,7 @@ pub fn chain(authority: &Authority, issuer: &Issuer) -> Vec<Bytes> {
     chain
 }
 
-/// A certificate whose subject has signed this one.
+/// Finds the certificate of the issuer that signed `der`.
 fn find_parent(authority: &Authority, der: &[u8]) -> Option<Bytes> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let is_parent = |other: &Issuer| {

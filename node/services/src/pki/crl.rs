@@ -1,17 +1,17 @@
-//! Lists of revoked certificates, signed when somebody asks for them first.
+//! A cache of certificate revocation lists (CRLs), each signed on its first request.
 
 use bytes::Bytes;
 use moka::sync::Cache;
 use node_domain::ids::{EnvironmentName, PkiName, Stamp};
 use std::sync::Arc;
 
-/// Which list: what it says follows from its number and the moment when it begins.
+/// Identifies a CRL. Its number and start time determine its content.
 type CrlKey = (EnvironmentName, PkiName, PkiName, u64, Stamp);
 
-/// Most bytes of all lists that are kept.
+/// Maximum total size of the cached CRLs.
 const BYTES_MAX: u64 = 64 << 20;
 
-/// Signed lists, as DER. Strangers may ask for them again and again: each is signed once.
+/// Signed CRLs as DER, cached because unauthenticated clients can request them repeatedly.
 pub struct CrlCache(Cache<CrlKey, Bytes>);
 
 impl Default for CrlCache {
@@ -22,10 +22,10 @@ impl Default for CrlCache {
 }
 
 impl CrlCache {
-    /// The list, or what `sign` makes of it. Other callers wait meanwhile.
+    /// Returns the cached CRL, or creates it with `sign` while concurrent callers wait.
     ///
     /// # Errors
-    /// Those of `sign`.
+    /// If `sign` fails.
     pub(crate) fn cached_or_sign(&self, key: CrlKey, sign: impl FnOnce() -> Result<Bytes, String>) -> Result<Bytes, Arc<String>> {
         self.0.try_get_with(key, sign)
     }

@@ -1,4 +1,5 @@
-//! What a new certificate for an existing certificate authority must repeat, so that the certificates below it still verify.
+//! The subject and key identifier that a renewed or cross-signed CA certificate must preserve, so that the certificates it has
+//! issued still verify.
 
 use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, KeyIdMethod};
 use x509_parser::der_parser::asn1_rs::Tag;

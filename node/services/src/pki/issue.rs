@@ -1,4 +1,4 @@
-//! Certificates, requests and lists, signed.
+//! Builds and signs certificates, CSRs and CRLs.
 
 use super::keys::Key;
 use super::parse::ParsedRequest;
@@ -19,7 +19,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 use x509_parser::prelude::FromDer;
 
-/// In the order of `KEY_USAGES`.
+/// In the bit order of the domain's key usage mask.
 const KEY_USAGES: [KeyUsagePurpose; 9] = [
     KeyUsagePurpose::DigitalSignature,
     KeyUsagePurpose::ContentCommitment,
@@ -32,7 +32,7 @@ const KEY_USAGES: [KeyUsagePurpose; 9] = [
     KeyUsagePurpose::DecipherOnly,
 ];
 
-/// In the order of `PURPOSES`.
+/// In the bit order of the domain's extended key usage mask.
 const PURPOSES: [ExtendedKeyUsagePurpose; 7] = [
     ExtendedKeyUsagePurpose::ServerAuth,
     ExtendedKeyUsagePurpose::ClientAuth,
@@ -45,7 +45,7 @@ const PURPOSES: [ExtendedKeyUsagePurpose; 7] = [
 
 /// Authority information access (RFC 5280, 4.2.2.1).
 const AIA_OID: [u64; 9] = [1, 3, 6, 1, 5, 5, 7, 1, 1];
-/// The two kinds of it, as DER: where to ask about a certificate, and who has signed it.
+/// The OIDs of its two access methods, as DER: the OCSP responder and the CA issuers.
 const OCSP: [u8; 10] = [6, 8, 0x2B, 6, 1, 5, 5, 7, 0x30, 1];
 const CA_ISSUERS: [u8; 10] = [6, 8, 0x2B, 6, 1, 5, 5, 7, 0x30, 2];
 
@@ -61,7 +61,7 @@ fn sign_error(error: rcgen::Error) -> String {
     }
 }
 
-/// A serial number by chance, of 20 bytes as RFC 5280 allows at most, and positive.
+/// Generates a random positive serial number of 20 bytes, the maximum in RFC 5280.
 pub(crate) fn random_serial(entropy: &dyn Entropy) -> SerialNumber {
     let mut bytes: [u8; 20] = random(entropy);
     bytes[0] = (bytes[0] & 0x3F) | 0x40;
@@ -74,12 +74,12 @@ fn rcgen_serial(serial: &SerialNumber) -> rcgen::SerialNumber {
     bytes.collect::<Vec<u8>>().into()
 }
 
-/// Since 1970. The library counts by itself from there.
+/// Returns the whole seconds since the Unix epoch.
 fn seconds(stamp: Stamp) -> Duration {
     Duration::from_secs(stamp.0 / 1_000_000)
 }
 
-/// Stands in URLs for the id of the certificate that signs.
+/// The placeholder in URLs for the id of the signing issuer.
 const ISSUER_ID: &str = "{{issuer_id}}";
 
 /// The same settings, with `change` applied to each list of URLs.
@@ -92,10 +92,10 @@ fn with_urls(settings: &PkiSettings, change: impl Fn(&Vec<String>) -> Vec<String
     }
 }
 
-/// A certificate that its own key has signed, as DER.
+/// Creates a self-signed certificate, as DER.
 ///
 /// # Errors
-/// When the draft has characters that no certificate has.
+/// If the draft contains characters that a certificate cannot encode.
 pub(crate) fn self_sign(
     draft: &CertificateDraft,
     key: &Key,
@@ -106,7 +106,8 @@ pub(crate) fn self_sign(
     Ok(signed.der().to_vec())
 }
 
-/// As [`root`], with the key identifier and the exact subject of an earlier certificate, so that what that has signed still verifies.
+/// Like [`self_sign`], but keeps the key identifier and exact subject of an earlier root, so that the certificates it issued
+/// still verify.
 pub(crate) fn renew_root(
     draft: &CertificateDraft,
     (old, key): (&ParsedRequest, &Key),
@@ -119,15 +120,15 @@ pub(crate) fn renew_root(
 }
 
 fn root_params(draft: &CertificateDraft, settings: &PkiSettings, serial: &SerialNumber) -> PkiResult<CertificateParams> {
-    // The id of a root follows from its whole certificate, so its own URLs cannot contain it.
+    // A root's id is derived from its whole certificate, so its own URLs cannot contain it.
     let without_id = |urls: &Vec<String>| urls.iter().filter(|url| !url.contains(ISSUER_ID)).cloned().collect();
     base_params(draft, &with_urls(settings, without_id), serial)
 }
 
-/// A certificate for this key, as DER.
+/// Issues a certificate for `subject_key`, as DER.
 ///
 /// # Errors
-/// When the draft has characters that no certificate has, or the issuer is damaged.
+/// If the draft contains characters that a certificate cannot encode, or the issuer's certificate cannot be parsed.
 pub fn sign(
     draft: &CertificateDraft,
     subject_key: &impl PublicKeyData,
@@ -140,7 +141,8 @@ pub fn sign(
     Ok(signed.der().to_vec())
 }
 
-/// As [`sign`], for the key of a request. The certificate of an authority keeps the request's key identifier and the encoding of its subject.
+/// Like [`sign`], for the key of a CSR. A CA certificate keeps the CSR's key identifier and, if the subject is unchanged, its
+/// encoding.
 pub(crate) fn sign_request(
     draft: &CertificateDraft,
     request: &ParsedRequest,
@@ -172,20 +174,20 @@ fn signer<'a>(issuer: &Issuer, key: &'a Key) -> PkiResult<rcgen::Issuer<'static,
         .map_err(|_| "the subject of the CA certificate cannot be parsed".to_owned())
 }
 
-/// A request that another authority signs, as DER.
+/// Creates a CSR for another CA to sign, as DER.
 ///
 /// # Errors
-/// When the draft has characters that no certificate has.
+/// If the draft contains characters that a certificate cannot encode.
 pub(crate) fn create_csr(draft: &CertificateDraft, key: &Key) -> PkiResult<Vec<u8>> {
     let mut params = CertificateParams::default();
     (params.distinguished_name, params.subject_alt_names) = (subject_name(&draft.subject)?, alt_names(draft)?);
     Ok(params.serialize_request(key.pair()).map_err(sign_error)?.der().to_vec())
 }
 
-/// Makes sure that what this authority signs will be held for its own: it names it as its certificate does, and the key is the right one.
+/// Signs a test certificate to check that it chains to `issuer`.
 ///
 /// # Errors
-/// When it would not.
+/// If the issuer's subject cannot be reproduced exactly, or `key` does not match its certificate.
 pub(crate) fn check_issuer(issuer: &Issuer, key: &Key) -> PkiResult<()> {
     let draft = CertificateDraft {
         subject: Subject::new(),
@@ -206,10 +208,10 @@ pub(crate) fn check_issuer(issuer: &Issuer, key: &Key) -> PkiResult<()> {
     is_signed_by(&signed, ca.public_key()).then_some(()).ok_or_else(|| "the key does not belong to the certificate".to_owned())
 }
 
-/// The list of revoked certificates that this one has signed, as DER.
+/// Signs the CRL of the revoked certificates that `issuer` has issued, as DER.
 ///
 /// # Errors
-/// When the certificate may not sign lists.
+/// If the issuer may not sign CRLs.
 pub(crate) fn sign_crl(authority: &Authority, issuer: &Issuer, key: &Key) -> PkiResult<Bytes> {
     let (settings, epoch) = (authority.settings(), date_time_ymd(1970, 1, 1));
     let revoked = authority.certificates.values().filter(|signed| signed.issuer == issuer.id && !settings.crl_off);
@@ -234,7 +236,7 @@ pub(crate) fn sign_crl(authority: &Authority, issuer: &Issuer, key: &Key) -> Pki
     Ok(Bytes::copy_from_slice(signed.der()))
 }
 
-/// The identifier that the certificate has for its key.
+/// Returns the certificate's subject key identifier, or the SHA-256 method if it has none.
 fn key_identifier(certificate: &[u8]) -> KeyIdMethod {
     let parsed = X509Certificate::from_der(certificate).ok();
     let found = parsed.and_then(|(_, parsed)| {
@@ -281,7 +283,7 @@ fn select_by_mask<T: Clone>(all: &[T], mask: u16) -> Vec<T> {
     all.iter().enumerate().filter(|(index, _)| mask & 1 << index != 0).map(|(_, item)| item.clone()).collect()
 }
 
-/// A value with its tag and its length, which fits two bytes.
+/// Encodes a DER tag, length and value. The length must fit in two bytes.
 fn der(tag: u8, content: &[u8]) -> Vec<u8> {
     let [.., high, low] = content.len().to_be_bytes();
     let mut value = match content.len() {
@@ -297,7 +299,7 @@ fn subject_name(subject: &Subject) -> PkiResult<DistinguishedName> {
     let mut name = DistinguishedName::new();
     for (part, text) in subject.iter().filter(|(_, text)| !text.is_empty()) {
         let oid_arc = SubjectPart::ALL.iter().find(|(known, ..)| known == part).map_or(0, |(.., oid_arc)| *oid_arc);
-        // These two are limited to plain characters (RFC 5280, appendix A).
+        // These two must be a `PrintableString` (RFC 5280, appendix A).
         let value = match part {
             SubjectPart::Country | SubjectPart::SerialNumber => {
                 DnValue::PrintableString(PrintableString::try_from(text.as_str()).map_err(sign_error)?)

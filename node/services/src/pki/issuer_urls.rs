@@ -30,7 +30,7 @@ pub fn with_cluster_paths(mount: &Settings, url: &str) -> String {
     })
 }
 
-/// `terms` with the issuer's own URLs, if it has any.
+/// Returns `settings` with the issuer's own URLs, if it has any.
 pub(crate) fn settings_for_issuer(settings: PkiSettings, mount: &Settings, issuer: &str) -> PkiSettings {
     let lists = issuer_urls(mount, issuer);
     if lists.iter().all(Vec::is_empty) {

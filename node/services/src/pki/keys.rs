@@ -1,4 +1,4 @@
-//! Keys of certificates, and the ids that follow from them.
+//! Certificate key pairs, and the ids derived from them.
 
 use crate::transit::pem;
 use node_domain::areas::pki::{KeyFamily, PkiKeyKind};
@@ -12,14 +12,14 @@ use x509_parser::prelude::FromDer;
 use x509_parser::public_key::RSAPublicKey;
 use zeroize::Zeroizing;
 
-/// A key with its secret half.
+/// A key pair, including the private key.
 pub struct Key(Zeroizing<KeyPair>);
 
 impl Key {
-    /// A new one.
+    /// Generates a key pair.
     ///
     /// # Errors
-    /// When the library could not make one.
+    /// If the crypto library fails.
     pub fn generate(kind: PkiKeyKind) -> Result<Key, String> {
         let generated = match (kind.family, kind.bits) {
             (KeyFamily::Ed25519, _) => KeyPair::generate_for(&PKCS_ED25519),
@@ -33,22 +33,22 @@ impl Key {
         generated.map(|pair| Key(Zeroizing::new(pair))).map_err(|_| "the key could not be generated".to_owned())
     }
 
-    /// One from elsewhere, or as it was kept. Nothing of it is repeated in the error.
+    /// Parses an imported or stored private key. The error never quotes it.
     ///
     /// # Errors
-    /// When it is no key that signs certificates.
+    /// If it is malformed, or of an unsupported type.
     pub fn from_der(der: &[u8]) -> Result<Key, String> {
         let invalid = "the private key is damaged, or of a kind that is not known here";
         let der = PrivateKeyDer::try_from(der).map_err(|_| invalid.to_owned())?;
         KeyPair::try_from(&der).map(|pair| Key(Zeroizing::new(pair))).map_err(|_| invalid.to_owned())
     }
 
-    /// What signs.
+    /// Returns the key pair for signing.
     pub(crate) fn pair(&self) -> &KeyPair {
         &self.0
     }
 
-    /// The secret half, as it is kept.
+    /// Returns the private key as DER, the form in which it is stored.
     pub fn der(&self) -> &[u8] {
         self.0.serialized_der()
     }
@@ -57,28 +57,30 @@ impl Key {
         derive_id(&self.0.subject_public_key_info())
     }
 
+    /// Returns the key's algorithm and size.
+    ///
     /// # Errors
-    /// When it is of no kind that signs certificates.
+    /// If its type is unsupported.
     pub fn kind(&self) -> Result<PkiKeyKind, String> {
         key_kind(self.pair())
     }
 
-    /// The secret half as PKCS #8, for whoever may have it. Only a key that was made here has that form.
+    /// Returns the private key as PKCS #8 PEM. Only a generated key is certain to be in that format.
     pub fn pem(&self) -> Zeroizing<String> {
         pem("PRIVATE KEY", self.der())
     }
 }
 
-/// An id that follows from the thing itself, in the form that clients of Vault know.
+/// Derives an id from `bytes`, formatted as a UUID as Vault clients expect.
 pub(crate) fn derive_id(bytes: &[u8]) -> PkiName {
     let digest = blake3::hash(bytes);
     let id = uuid::Builder::from_custom_bytes(std::array::from_fn(|index| digest.as_bytes()[index])).into_uuid();
     PkiName::parse(&id.to_string()).expect("a UUID is a name")
 }
 
-/// The kind of a key, by its public half.
+/// Determines a key's algorithm and size from its public key.
 pub(super) fn key_kind(key: &impl PublicKeyData) -> Result<PkiKeyKind, String> {
-    // A point says by its length of which curve it is.
+    // The length of an encoded point identifies its curve.
     let (family, bits) = match key.der_bytes().len() {
         32 => (KeyFamily::Ed25519, 0),
         65 => (KeyFamily::Ec, 256),
@@ -92,7 +94,7 @@ pub(super) fn key_kind(key: &impl PublicKeyData) -> Result<PkiKeyKind, String> {
     Ok(PkiKeyKind { family, bits })
 }
 
-/// A certificate as text.
+/// Encodes a DER certificate as PEM.
 pub fn certificate_pem(der: &[u8]) -> String {
     pem("CERTIFICATE", der).to_string()
 }

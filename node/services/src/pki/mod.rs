@@ -1,6 +1,6 @@
-//! Certificates in memory: read, drafted and signed, by `rcgen` and `aws-lc-rs`.
+//! Parses, builds and signs X.509 certificates in memory, using `rcgen` and `aws-lc-rs`.
 //!
-//! Times come with what is to be signed. No function here reads a clock.
+//! Callers supply all times. No function here reads a clock.
 
 mod chain;
 mod crl;

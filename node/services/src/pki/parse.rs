@@ -1,4 +1,4 @@
-//! What comes in: certificates, keys and requests from elsewhere.
+//! Parses certificates, private keys and certificate signing requests (CSRs).
 
 use super::cross_signing::IssuerIdentity;
 use super::keys::{Key, derive_id, key_kind};
@@ -18,15 +18,15 @@ use x509_parser::prelude::FromDer;
 use x509_parser::time::ASN1Time;
 use x509_parser::x509::X509Name;
 
-/// A request for a certificate, as far as it can be followed.
+/// The supported contents of a CSR, or of a CA certificate that is to be signed again.
 pub(crate) struct ParsedRequest {
-    /// What it says.
+    /// The requested attributes.
     pub(crate) spec: CertificateSpec,
-    /// The key that the certificate is about.
+    /// The subject's public key.
     pub(crate) key: SubjectPublicKeyInfo,
-    /// What it says and no certificate from here has.
+    /// Describes a requested attribute that Holdfast cannot put into a certificate, if there is one.
     pub(crate) unsupported: Option<String>,
-    /// What a certificate of an authority repeats.
+    /// The subject and key identifier that a CA certificate must preserve.
     pub(super) identity: IssuerIdentity,
 }
 
@@ -43,10 +43,10 @@ fn normalize_pem(text: &str) -> zeroize::Zeroizing<String> {
     OLD_LABELS.iter().fold(text, |text, (old, standard)| text.replace(old, standard).into())
 }
 
-/// The sections of a PEM text: certificates as DER, and keys.
+/// Parses a PEM bundle into DER certificates and private keys.
 ///
 /// # Errors
-/// When it is none, or a key in it cannot be read. Nothing of it is repeated.
+/// If the PEM or a key is invalid, or there is neither a certificate nor a key. The error never quotes the input.
 pub(crate) fn parse_bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
     let (mut certificates, mut keys) = (Vec::new(), Vec::new());
     let text = normalize_pem(text);
@@ -66,10 +66,10 @@ pub(crate) fn parse_bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), Strin
     Ok((certificates, keys))
 }
 
-/// The only certificate of a text, as DER.
+/// Returns the single certificate in a PEM text, as DER.
 ///
 /// # Errors
-/// When there is another number of them.
+/// If there is not exactly one.
 pub fn parse_certificate(text: &str) -> Result<Vec<u8>, String> {
     let (mut certificates, _) = parse_bundle(text)?;
     match (certificates.pop(), certificates.len()) {
@@ -114,7 +114,7 @@ pub fn serial_of(der: &[u8]) -> Result<SerialNumber, String> {
 pub fn is_key_of(text: &str, der: &[u8]) -> bool {
     let Ok((_, keys)) = parse_bundle(text) else { return false };
     let [key] = keys.as_slice() else { return false };
-    // A signature proves it. The public half in the text proves nothing.
+    // Only a signature proves it. The public key embedded in the PEM could be forged.
     let proof = rcgen::CertificateParams::default().self_signed(key.pair());
     proof.is_ok_and(|proof| {
         parse_der(proof.der()).is_ok_and(|proof| parse_der(der).is_ok_and(|cert| is_signed_by(&proof, cert.public_key())))
@@ -127,10 +127,10 @@ pub fn is_root(der: &[u8]) -> bool {
     parse_der(der).is_ok_and(|cert| cert.subject() == cert.issuer() && is_signed_by(&cert, cert.public_key()))
 }
 
-/// A certificate of an authority, as the state keeps it.
+/// Parses a CA certificate into the `Issuer` that the state stores.
 ///
 /// # Errors
-/// When it is damaged, or may not sign others.
+/// If it is malformed, or not a CA certificate.
 pub(crate) fn parse_issuer(der: &[u8], name: &str) -> Result<Issuer, String> {
     let certificate = parse_der(der)?;
     if !certificate.is_ca() {
@@ -161,7 +161,7 @@ fn public_key(der: &[u8]) -> Result<SubjectPublicKeyInfo, String> {
         .map_err(|_| "the key is of a kind that is not known here: use rsa, ec or ed25519".to_owned())
 }
 
-/// A serial number as people see it, without the sign that DER puts before some.
+/// Formats a serial number as colon-separated hex, without DER's leading sign byte.
 fn serial_text(raw: &[u8]) -> Result<SerialNumber, String> {
     let bytes = if raw.len() > 1 { raw.strip_prefix(&[0]).unwrap_or(raw) } else { raw };
     let text: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -172,10 +172,10 @@ fn stamp(time: ASN1Time) -> Stamp {
     Stamp(u64::try_from(time.timestamp()).unwrap_or(0).saturating_mul(1_000_000))
 }
 
-/// A request for a certificate, signed by the key that it is about.
+/// Parses a PEM CSR and verifies its signature.
 ///
 /// # Errors
-/// When it is none, or signed by another key.
+/// If it is malformed, or not signed by its own key.
 pub(crate) fn parse_csr(text: &str) -> Result<ParsedRequest, String> {
     let der =
         request_der(text).ok_or("csr contains no data: expected PEM that starts with -----BEGIN CERTIFICATE REQUEST-----")?;
@@ -187,7 +187,7 @@ pub(crate) fn parse_csr(text: &str) -> Result<ParsedRequest, String> {
     let mut unsupported = copy_subject(&mut spec.subject, &info.subject);
     for extension in request.requested_extensions().into_iter().flatten() {
         match extension {
-            // Who signs says whether it is an authority's.
+            // The signer, not the CSR, decides whether the certificate is a CA.
             ParsedExtension::BasicConstraints(_) | ParsedExtension::SubjectKeyIdentifier(_) => {}
             other => unsupported = copy_extension(&mut spec, other).or(unsupported),
         }
@@ -210,10 +210,10 @@ fn request_der(text: &str) -> Option<Vec<u8>> {
     sections.find_map(|(kind, der)| (kind == SectionKind::Csr).then_some(der))
 }
 
-/// The certificate of an authority that has signed itself, to be signed by another: for the same key and time.
+/// Parses a self-issued CA certificate for cross-signing, with the same key and validity period.
 ///
 /// # Errors
-/// When it is none.
+/// If it is not a self-issued CA certificate.
 pub(crate) fn parse_self_issued(text: &str) -> Result<ParsedRequest, String> {
     let der = parse_certificate(text)?;
     let certificate = parse_der(&der)?;
@@ -246,7 +246,7 @@ fn permitted_domains(certificate: &X509Certificate<'_>) -> Option<Vec<String>> {
         .collect()
 }
 
-/// Without `domains`, any name constraints count as left out.
+/// Builds a request from a CA certificate. If `domains` is empty, any name constraints are reported as unsupported.
 fn request_from_ca(certificate: &X509Certificate<'_>, domains: Vec<String>) -> Result<ParsedRequest, String> {
     let has_domains = !domains.is_empty();
     let key = public_key(certificate.public_key().raw)?;
@@ -272,7 +272,7 @@ fn request_from_ca(certificate: &X509Certificate<'_>, domains: Vec<String>) -> R
     Ok(ParsedRequest { spec, key, unsupported, identity })
 }
 
-/// Takes over whom something is about; what there is no place for, where there is something.
+/// Copies the attributes of `name` into `subject`. Returns a description of an unsupported one, if any.
 fn copy_subject(subject: &mut Subject, name: &X509Name<'_>) -> Option<String> {
     let mut unsupported = None;
     for attribute in name.iter_attributes() {
@@ -304,7 +304,7 @@ fn copy_extension(spec: &mut CertificateSpec, extension: &ParsedExtension<'_>) -
     }
 }
 
-/// In the order of `PURPOSES`.
+/// Returns the extended key usages as a bit mask, in the order of `PURPOSES`.
 fn purposes(usage: &ExtendedKeyUsage<'_>) -> u16 {
     let all = [
         usage.server_auth,
@@ -318,7 +318,7 @@ fn purposes(usage: &ExtendedKeyUsage<'_>) -> u16 {
     all.into_iter().enumerate().filter(|(_, is_set)| *is_set).fold(0, |mask, (bit, _)| mask | 1 << bit)
 }
 
-/// Whether there is a place for a name.
+/// Adds a subject alternative name to `spec`. Returns whether its type is supported.
 fn copy_name(spec: &mut CertificateSpec, name: &GeneralName<'_>) -> bool {
     match name {
         GeneralName::DNSName(name) | GeneralName::RFC822Name(name) => spec.names.push((*name).to_owned()),

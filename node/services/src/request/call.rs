@@ -1,4 +1,4 @@
-//! What handlers take and give, whichever protocol a request came by.
+//! The protocol-independent input and output types of handlers.
 
 use crate::request::caller::{Oversized, TokenStatus};
 use crate::request::warnings::Warnings;
@@ -10,31 +10,31 @@ use rustls_pki_types::CertificateDer;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// What a handler gives: the answer, or what there is instead.
+/// A handler's result.
 pub type Reply<T> = Result<T, Refused>;
 
-/// A message for a handler, and how it came.
+/// A request message with its transport metadata.
 pub struct Call<T> {
     pub message: T,
-    /// They name the token, the request's id and its deadline.
+    /// Carry the token, the request id and the deadline.
     pub(crate) headers: HeaderMap,
-    /// Where it comes from, where that is known.
+    /// The client's address, if known.
     pub address: Option<IpAddr>,
-    /// Those that the client has shown on its connection.
+    /// The client's TLS certificate chain.
     pub certificates: Option<Arc<Vec<CertificateDer<'static>>>>,
-    /// Whether its caller knows no other node to go on to.
+    /// Whether the client knows only one address, and so cannot fail over to another node.
     pub(crate) has_one_address: bool,
-    /// Its token, where that was looked up already.
+    /// The token's status, if it was already looked up.
     pub(crate) auth: Option<TokenStatus>,
     /// Why the message was not decoded, if it was too large.
     pub(crate) oversized: Option<Oversized>,
-    /// The request to the Vault API that it is part of. Only this process can set it.
+    /// The Vault API request that this call is part of. Only this process can set it.
     pub(crate) vault: Option<Arc<AclRequest>>,
-    /// Set when the effect of its command is wanted.
+    /// Set if the caller wants a report of the command's effect.
     pub(crate) edit: Option<Arc<super::Edit>>,
-    /// How it relates to the client's request. Only this process can set it.
+    /// Retry information that ties this call to the client's original request. Only this process can set it.
     pub(crate) attempt: Attempt,
-    /// What the handler has to say besides its answer.
+    /// Warnings that the handler adds to the response.
     pub warnings: Warnings,
 }
 
@@ -48,12 +48,12 @@ impl<T> Call<T> {
         bearer_token(&self.headers)
     }
 
-    /// A call by the node itself for whoever shows this token, from there.
+    /// Creates an internal call on behalf of the client with this token and address.
     pub fn on_behalf_of(auth: TokenStatus, address: Option<IpAddr>, message: T) -> Call<T> {
         Call::from_http(HeaderMap::new(), Some(auth), address, message)
     }
 
-    /// A call that a door for plain HTTP hands on, with these headers of its request.
+    /// Creates a call from a plain HTTP request with these headers.
     pub fn from_http(headers: HeaderMap, auth: Option<TokenStatus>, address: Option<IpAddr>, message: T) -> Call<T> {
         Call {
             message,

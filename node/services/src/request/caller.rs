@@ -1,4 +1,4 @@
-//! Who asks, and until when.
+//! The caller of a request: its token, request id and deadline.
 
 use crate::authn::queue::Waiter;
 use crate::request::grpc::Messages;
@@ -19,66 +19,68 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a call may take when its caller does not say.
+/// The timeout of a call that specifies none.
 pub(crate) const DEADLINE_DEFAULT: Duration = Duration::from_secs(10);
 /// How long a call may take at most.
 pub(crate) const DEADLINE_MAX: Duration = Duration::from_secs(60);
 
-/// What a call showed, looked up before its message was read.
+/// The result of looking up a call's token, before its message is read.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TokenStatus {
     /// Keyed hash of its token.
     pub credential: Option<TokenHash>,
     /// Whether that is valid, as far as this node knows.
     pub is_valid: bool,
-    /// Whether this node has waited in vain for news of it, and may say so.
+    /// Whether this node has already waited for the token to replicate, and so may report it as invalid.
     pub has_waited: bool,
 }
 
-/// With a call: whoever asks knows one address, and cannot go on to another node.
+/// Request extension: the client knows only one address, and cannot fail over to another node.
 #[derive(Clone, Copy, Debug)]
 pub struct OneAddress;
 
-/// With a call: its message exceeded a limit and was not decoded. The handler gets only the names in it, and records this refusal.
+/// Request extension: the message exceeded a limit and was not decoded. The handler gets only the names in it, and records this
+/// rejection.
 #[derive(Clone, Debug)]
 pub struct Oversized(pub Box<Rejection>);
 
-/// Who asks, and until when.
+/// The identity, deadline and other context of one request.
 #[derive(Clone, Debug)]
 pub struct Caller {
     pub(crate) meta: RequestMeta,
     pub(crate) clock: Arc<dyn Clock>,
-    /// What is asked: records, measures and fingerprints name it.
+    /// The requested operation, as used in audit records, metrics and fingerprints.
     pub operation: Operation,
     pub(crate) deadline: Instant,
-    /// How long a leader is looked for.
+    /// How long to wait for a leader.
     pub(crate) leader_timeout: Duration,
-    /// Its trace, where somebody wants one.
+    /// The trace context, if the request is traced.
     pub(crate) trace: Option<ActiveTrace>,
     /// What this node knew of the token when the call came in.
     pub(crate) auth: TokenStatus,
-    /// What is wrong with the call's metadata; its command is refused for it.
+    /// Set if the call is oversized or has invalid metadata. Its command is rejected with this error.
     pub(crate) error: Option<Rejection>,
-    /// Set when it asks too much: nothing is done for it.
+    /// Set if the call exceeded a rate limit. No work is done for it.
     pub(crate) throttled: Option<Box<Throttled>>,
     /// Whether the call arrived before this node knew its cluster, and so before it could know any token.
     pub(crate) is_early: bool,
     /// The request to the Vault API that the call is part of.
     pub(crate) vault: Option<Arc<AclRequest>>,
-    /// Set when the effect of its command is wanted.
+    /// Set if the caller wants a report of the command's effect.
     pub(crate) edit: Option<Arc<super::Edit>>,
     pub(crate) attempt: Attempt,
-    /// The newest record that this node had applied when the call arrived. `None` for a further step under an id of the node's own.
+    /// The newest record that this node had applied when the call arrived. `None` for a follow-up request, whose id the node
+    /// generated.
     pub(crate) revision_at_arrival: Option<u64>,
     pub(crate) warnings: Warnings,
 }
 
 impl Caller {
-    /// The same caller asking something else: another request id, and as long again as a call has by default.
+    /// Returns the same caller for a follow-up request, with a new request id and the default deadline.
     pub fn follow_up(&self) -> Caller {
         let mut caller = self.clone();
         caller.meta.request = uuid::Uuid::new_v4().into_bytes();
-        // The journal shows the id: nobody else can ask the same, whatever he asks under it.
+        // The id is visible in the journal. A random fingerprint keeps any other request with that id from passing as a retry.
         caller.meta.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
         caller.deadline = Instant::now() + DEADLINE_DEFAULT;
         caller.auth.is_valid = false;
@@ -96,37 +98,37 @@ impl Caller {
         self.warnings.add(text.into());
     }
 
-    /// Where it comes from.
+    /// Returns the client's network.
     pub fn network(&self) -> Network {
         self.meta.address.map(network)
     }
 
-    /// The caller as one who waits for an identity provider or a password check.
+    /// Returns the caller's network and deadlines for a login queue.
     pub fn waiter(&self) -> Waiter {
         Waiter::new(self.meta.address, self.deadline.saturating_duration_since(Instant::now()))
     }
 
-    /// Whether anything is done for this call before it is decided.
+    /// Checks that work may be done for this call before it is decided.
     ///
     /// # Errors
-    /// When it asks too much, or will be refused for its size or its metadata.
+    /// If it is throttled, oversized, or has invalid metadata.
     pub fn check_admitted(&self) -> Result<(), Rejection> {
         let refusal = self.throttled.as_ref().map(|throttled| &throttled.rejection).or(self.error.as_ref());
         refusal.cloned().map_or(Ok(()), Err)
     }
 
-    /// The caller's token, as `view` knows it.
+    /// Authenticates the caller's token against `view`.
     ///
     /// # Errors
-    /// When it does not count, or not any more.
+    /// If it is missing, invalid or expired.
     pub fn token<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
         Ok(view.state.authenticate(self.meta.credential.as_ref(), self.meta.address, view.state.stamp())?)
     }
 
-    /// As `token`, for what has just been decided: a token whose last use that was counts for its answer still.
+    /// Like `token`, for building a response: also accepts a token that has just spent its last use.
     ///
     /// # Errors
-    /// When it does not count, or not any more.
+    /// If it is missing, invalid or expired.
     pub fn token_for_reply<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
         let stored = self.meta.credential.as_ref().and_then(|hash| view.state.token(hash));
         match stored.filter(|token| token.terms.uses_left == Some(0)) {
@@ -135,14 +137,14 @@ impl Caller {
         }
     }
 
-    /// Who asks, from where, at the stamp of `view`.
+    /// Returns the context for authorizing this caller at the time of `view`.
     pub fn access<'a>(&'a self, view: &View, token: &'a Token) -> AccessContext<'a> {
         let now = view.state.stamp();
         let clock = self.clock.now().min(now.as_clock_time());
         AccessContext { token, address: self.meta.address, now, clock, vault: self.vault.as_deref() }
     }
 
-    /// The command as the leader gets it: with the request to the Vault API that it is part of.
+    /// Wraps a command for the leader with the Vault API request that it is part of, if any.
     pub(crate) fn wrap_command(&self, command: Command) -> Command {
         match self.vault.clone() {
             Some(request) => Command::Vault { request, command: Box::new(command) },
@@ -151,7 +153,7 @@ impl Caller {
     }
 }
 
-/// What a request is about, for the record of its refusal when it cannot be parsed.
+/// Describes a request message for rate limiting, and for the audit record if it cannot be parsed.
 pub trait RequestScope {
     fn environment(&self) -> &str {
         ""
@@ -161,7 +163,7 @@ pub trait RequestScope {
         ""
     }
 
-    /// The subject as records of the operation name it. Areas have paths for what is done, and a message has only the name in them.
+    /// Returns the subject as the operation's audit records name it. An area may record a path where the message has only a name.
     fn recorded_subject(&self, _operation: Operation) -> String {
         self.subject().to_owned()
     }
@@ -188,13 +190,13 @@ pub trait RequestScope {
         }
     }
 
-    /// As how many requests it counts.
+    /// How many requests this counts as for rate limiting.
     fn weight(&self) -> usize {
         1
     }
 }
 
-/// Each message of a stream is asked by itself.
+/// Each message of a stream is treated as a separate request.
 impl<T> RequestScope for Messages<T> {}
 
 /// The program that the `User-Agent` header names. Empty if there is none, or if it would put a token into the journal.

@@ -74,7 +74,8 @@ impl ChangeFeed {
         }
     }
 
-    /// Decides under the lock, so that nobody subscribes to a feed that has ended.
+    /// Stops the feed if the node has stopped or no subscriber is left. Holds the lock, so that no watch subscribes to a stopped
+    /// feed.
     fn stop_if_done(&self, sender: &watch::Sender<RecentRecords>, is_stopped: bool) -> bool {
         let mut running = self.0.lock();
         let is_done = is_stopped || sender.is_closed();
@@ -102,7 +103,7 @@ impl RecentRecords {
         (cursor >= self.after).then(|| (self.records.range(first..).cloned().collect(), cursor.max(self.through)))
     }
 
-    /// Returns whether watches have to look.
+    /// Appends the relevant records. Returns whether there were any, so that watches must be woken.
     fn append(&mut self, records: Vec<StoredRecord>) -> bool {
         let mut is_relevant = false;
         for record in records {

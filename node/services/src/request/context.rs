@@ -1,4 +1,4 @@
-//! Where every call comes in: who asks, under which request id, until when; and where its outcome goes out.
+//! The context shared by all handlers: identifies the caller of a request, submits its command and returns the outcome.
 
 use crate::authn::Authn;
 use crate::outgoing::Outgoing;
@@ -38,39 +38,39 @@ use std::time::Duration;
 use storage::injected_bugs;
 use tokio::time::Instant;
 
-/// How often this node looks for a change that another node has just made.
+/// How often this node polls for a change that was just made through another node.
 pub(super) const REPLICATION_POLL: Duration = Duration::from_millis(25);
-/// How long a request that needs a feature level waits on a node that has just started, and has no state yet.
+/// How long a request that needs a feature level waits for a newly started node to load its state.
 const JOIN_WAIT: Duration = Duration::from_secs(3);
 const NOT_JOINED: &str = "this node has not joined its cluster yet; try again in a moment";
 
-/// What all handlers share. It takes a call in, and brings its command to a committed outcome. A feature keeps its own state elsewhere.
+/// State shared by all handlers. It receives calls and commits their commands. Features keep their own state outside it.
 pub struct ServiceContext {
     pub engine: Arc<Engine>,
-    /// Where records lie that this node has let go of.
+    /// The archive of journal records that this node has pruned.
     pub archive: Arc<Archive>,
-    /// Where values come from that are damaged here.
+    /// Fetches locally damaged values from other members.
     pub value_repair: Arc<ValueRepair>,
-    /// Rules for values, compiled.
+    /// Compiled value rules.
     pub rules: RuleChecker,
-    /// How much may be asked.
+    /// Request rate limits.
     pub throttle: Throttle,
-    /// How many streams may be open.
+    /// Limits on open streams.
     pub streams: Streams,
-    /// How many refusals of callers without a valid token are recorded.
+    /// Limits the audit records for refused unauthenticated requests.
     pub refusals: RefusalLimiter,
-    /// Wrappings that are being opened.
+    /// Locks for the wrapping tokens that are being unwrapped.
     pub unwrap_locks: UnwrapLocks,
-    /// What is told of requests to a collector.
+    /// Exports request traces to a collector.
     pub traces: Traces,
     pub authn: Authn,
-    /// How servers outside the cluster are asked.
+    /// Creates clients for servers outside the cluster.
     pub outgoing: Outgoing,
-    /// Whether secrets that change by themselves are looked after.
+    /// The rotation scheduler's heartbeat.
     pub rotation: Arc<Heartbeat>,
     /// Closed when the node is drained or stops: streams end then.
     pub gate: Gate,
-    /// Lists of revoked certificates.
+    /// Signed certificate revocation lists.
     pub crls: CrlCache,
     /// The public URL and the trusted proxies.
     pub http: HttpConfig,
@@ -95,13 +95,13 @@ impl Deref for ServiceContext {
 }
 
 impl ServiceContext {
-    /// Takes a call in: its caller and its message. Before anything else it takes from the measure of what may be asked.
+    /// Splits a call into its caller and message, and charges the rate limits before any other work.
     pub fn receive<T: RequestScope>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
         let (caller, message) = self.split_call(call, operation);
         (self.apply_rate_limit(caller, &message), message)
     }
 
-    /// As `receive`, without the token that may have been shown: logging in needs none, and uses none up.
+    /// Like `receive`, but ignores any token: a login needs none, and must not consume one of its uses.
     pub fn receive_login<T: RequestScope>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
         let (mut caller, message) = self.split_call(call, operation);
         (caller.meta.credential, caller.vault) = (None, None);
@@ -109,13 +109,14 @@ impl ServiceContext {
         (self.apply_rate_limit(caller, &message), message)
     }
 
-    /// The caller, admitted to ask this or not.
+    /// Charges the rate limits, and marks the caller as throttled if one is exceeded.
     pub(crate) fn apply_rate_limit(&self, mut caller: Caller, request: &dyn RequestScope) -> Caller {
         caller.throttled = self.throttle.check(&self.view(), &caller, request).err();
         caller
     }
 
-    /// Whether the caller shows a valid token, as far as this node knows: for what is told more to some, and is on no journal.
+    /// Whether the call has a valid token, according to this node. For unaudited endpoints that give authenticated callers more
+    /// detail.
     pub(crate) fn is_authenticated<T>(&self, call: &Call<T>) -> bool {
         self.token_status(call).is_valid
     }
@@ -139,7 +140,7 @@ impl ServiceContext {
         (self.caller_from_call(rest, operation), message)
     }
 
-    /// Who makes a call, and how long he waits.
+    /// Builds the `Caller` from a call's metadata.
     fn caller_from_call(&self, call: Call<()>, operation: Operation) -> Caller {
         let auth = self.token_status(&call);
         let Call { headers, address, has_one_address, oversized, vault, edit, attempt, warnings, .. } = call;
@@ -167,7 +168,7 @@ impl ServiceContext {
         }
     }
 
-    /// Who shows this token, from there.
+    /// Builds a `Caller` with default timeouts for this token and address.
     pub(crate) fn caller(
         &self,
         auth: TokenStatus,
@@ -203,9 +204,9 @@ impl ServiceContext {
         }
     }
 
-    /// The caller's token, looked up.
+    /// Returns the status of the call's token, looking it up if necessary.
     fn token_status<T>(&self, call: &Call<T>) -> TokenStatus {
-        // Callers in this process have no connection, on which it would have been done.
+        // In-process calls bypass the connection middleware, which normally does the lookup.
         call.auth.unwrap_or_else(|| self.lookup_token(&call.headers, call.address))
     }
 
@@ -216,23 +217,23 @@ impl ServiceContext {
         TokenStatus { credential, is_valid, has_waited: false }
     }
 
-    /// Whether a token is valid from there, as far as this node knows.
+    /// Whether a token is valid from `address`, according to this node's state.
     pub fn is_valid_token(&self, credential: Option<&TokenHash>, address: Option<IpAddr>) -> bool {
         let view = self.view();
         view.state.authenticate(credential, address, view.state.stamp()).is_ok()
     }
 
-    /// Why the leader would refuse a command, as far as this node knows. Nothing is recorded.
+    /// Predicts from this node's state why the leader would reject a command. Nothing is recorded.
     pub fn predict_rejection(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
         let view = self.view();
         let now = self.authn.clock.times(&view.state);
         node_domain::decide(&view.state, &caller.meta.context_at(now), caller.wrap_command(command.clone())).err()
     }
 
-    /// Whether the holder of a token may see the cluster, as far as this node knows: for what is looked at just when nobody can record it.
+    /// Checks the `cluster` capability against this node's state, for diagnostics that must work when nothing can be recorded.
     ///
     /// # Errors
-    /// The refusal.
+    /// If the token is invalid, or lacks the capability.
     pub fn check_cluster_access(&self, credential: Option<&TokenHash>, address: Option<IpAddr>) -> Result<(), Rejection> {
         let view = self.view();
         let now = self.authn.clock.log_time(&view.state);
@@ -251,10 +252,10 @@ impl ServiceContext {
         self.view().state.check_feature(level, what)
     }
 
-    /// Brings a command, or the refusal of what could not become one, to its committed outcome.
+    /// Submits a command, or the rejection of a request that could not be parsed, and waits for the committed outcome.
     ///
     /// # Errors
-    /// The refusal, or that there is no outcome.
+    /// If the request is rejected, or has no outcome.
     pub fn submit(
         &self,
         caller: &Caller,
@@ -264,14 +265,14 @@ impl ServiceContext {
         async move { self.try_submit(caller, request, command).await?.map_err(|rejection| self.refusal(caller, rejection)) }
     }
 
-    /// As `submit`, for who goes on from a refusal: the outer error is that there is no outcome.
+    /// Like `submit`, but returns a rejection as the inner error. The outer error means that there is no outcome.
     pub async fn try_submit(
         &self,
         caller: &Caller,
         request: &(dyn RequestScope + Sync),
         command: Result<Command, Rejection>,
     ) -> Result<Result<Committed, Rejection>, Refused> {
-        // Without a state, this node would refuse what its cluster supports.
+        // The call arrived before this node had the cluster's state, so its local rejection may be wrong. Let the client retry.
         if caller.is_early && command.is_err() {
             return Err(Refused::unavailable(NOT_JOINED));
         }
@@ -279,11 +280,12 @@ impl ServiceContext {
             let started = tokio::time::timeout(JOIN_WAIT, self.forwarder.published().wait_started()).await;
             started.map_err(|_| Refused::unavailable(NOT_JOINED))?;
         }
-        // Older members could not read the record, and the leader may be one.
+        // Reject operations above the feature level here: older members could not read their records, and the leader may be such
+        // a member.
         let view = self.view();
         let command = command.and_then(|command| view.state.check_level(caller.operation).map(|()| command));
         let operation = caller.operation.for_level(view.state.members().level());
-        // It would keep everything alive that changes while this call waits.
+        // Holding the view while this call waits would keep superseded state in memory.
         drop(view);
         let malformed = |rejection| {
             let subject = request.quotable_subject(caller.operation);
@@ -294,7 +296,7 @@ impl ServiceContext {
                 Some(edit) => return self.decide_edit(edit, caller, request, command).await,
                 None => command,
             },
-            // A login has no token, so as a malformed request it would be refused for that instead.
+            // A login has no token, so as a `Malformed` command it would be refused as unauthenticated, hiding the real error.
             (Some(error), Ok(Command::Login(_))) => {
                 Command::Login(Box::new(LoginCommand::Flawed { operation, subject: String::new(), rejection: error.clone() }))
             }
@@ -309,7 +311,7 @@ impl ServiceContext {
         self.submit_instrumented(caller, operation, command).await
     }
 
-    /// Submits the command that `decided` has chosen, and measures and traces it.
+    /// Submits the command that `try_submit` has chosen, and records its metrics and trace.
     async fn submit_instrumented(
         &self,
         caller: &Caller,
@@ -345,7 +347,7 @@ impl ServiceContext {
         Ok(reply.map(|reply| Committed { index: decided.index, reply, view }))
     }
 
-    /// Brings a command to its outcome, unless its caller has no valid token and too many of those were refused.
+    /// Submits a command to the leader, unless the caller is unauthenticated and too many such requests were refused.
     pub(crate) fn submit_for(
         &self,
         caller: &Caller,
@@ -364,7 +366,7 @@ impl ServiceContext {
         }
     }
 
-    /// The environment with this name. One that this node does not know may be new: it catches up once before it says no.
+    /// Looks up an environment. An unknown one may be new, so this node catches up once before it fails.
     pub async fn environment(
         &self,
         caller: &Caller,
@@ -380,7 +382,8 @@ impl ServiceContext {
         Ok((name, metadata))
     }
 
-    /// A view that is not older than this call. It costs a record, though no use of a counted token, so it is asked for in doubt only.
+    /// Returns a view at least as new as this call, or the local view if that fails. It costs an audit record (but no use of a
+    /// limited-use token), so call it only when in doubt.
     pub fn catch_up(&self, caller: &Caller) -> impl Future<Output = Arc<View>> + Send {
         async move {
             let mut caller = caller.clone().with_operation(Operation::CatchUp);
@@ -392,7 +395,8 @@ impl ServiceContext {
         }
     }
 
-    /// Waits for the system key, which comes with the founding of the cluster: a node may take calls before it has applied that.
+    /// Waits for the system key, which is created at cluster bootstrap. A node may accept calls before it has applied that
+    /// record.
     ///
     /// # Errors
     /// `Unavailable` if the node still does not know its cluster.
@@ -403,13 +407,12 @@ impl ServiceContext {
         Err(Refused::unavailable(NOT_JOINED))
     }
 
-    /// Whether the caller may have work done before the leader has decided: it may not ask too much, and its token must be one that
-    /// this node knows, or the leader.
+    /// Checks that the caller is admitted and has a valid token, before work is done ahead of the leader's decision.
     pub async fn check_authenticated(&self, caller: &Caller) -> Result<(), Rejection> {
         self.check_with_catch_up(caller, |view| caller.token(view).map(drop)).await
     }
 
-    /// As `check_known`, for work that only holders of a capability may have done, or be told about. No environment is the system.
+    /// Like `check_authenticated`, but also requires a capability. Without an environment, `subject` is a system path.
     pub async fn authorize(
         &self,
         caller: &Caller,
@@ -423,7 +426,7 @@ impl ServiceContext {
         self.check_with_catch_up(caller, check).await
     }
 
-    /// As `check_may`, for something in an environment.
+    /// Like `authorize`, for a subject in an environment.
     pub async fn authorize_in(
         &self,
         caller: &Caller,
@@ -438,7 +441,7 @@ impl ServiceContext {
         self.check_with_catch_up(caller, check).await
     }
 
-    /// As `check_may`, for whoever governs a connection.
+    /// Like `authorize`, for the permission to manage a connection.
     pub(crate) async fn authorize_connection(
         &self,
         caller: &Caller,
@@ -452,7 +455,7 @@ impl ServiceContext {
         self.check_with_catch_up(caller, check).await
     }
 
-    /// What `check` says of this node's view. One that refuses may be old: it counts after this node has caught up.
+    /// Runs `check` on this node's view. The view may be stale, so a failed check is repeated after catching up.
     pub(crate) async fn check_with_catch_up(
         &self,
         caller: &Caller,
@@ -464,13 +467,14 @@ impl ServiceContext {
 }
 
 fn malformed_command(operation: Operation, (environment, subject): (&str, &str), rejection: Rejection) -> Command {
-    // `KEY=c2VjcmV0/` is a valid folder, but may just have been refused as a path.
+    // Redact a subject that was rejected as a path: a misplaced secret such as `KEY=c2VjcmV0/` is a valid folder, so it has not
+    // been redacted yet.
     let is_refused = !subject.is_empty() && SecretPath::parse(subject).is_err_and(|error| Rejection::from(error) == rejection);
     Command::Malformed {
         operation,
         environment: environment_or_placeholder(environment).to_owned(),
         subject: if is_refused { PLACEHOLDER } else { subject }.to_owned(),
-        // Cut here already, because it travels to the leader.
+        // Truncated here, before it is sent to the leader.
         rejection: rejection.sanitize(),
     }
 }

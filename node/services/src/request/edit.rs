@@ -1,4 +1,4 @@
-//! Decides an edit on a copy of the state before it is submitted, to report its effect, and to stop a dry run.
+//! Previews a configuration edit on a copy of the state, to report its effect. Dry runs and unconfirmed risky edits stop there.
 
 use super::{Caller, Committed, RequestScope, ServiceContext};
 use futures::future::BoxFuture;
@@ -50,12 +50,12 @@ impl Transition {
 /// Reports what differs between two states.
 pub type Describe = Box<dyn Fn(&Transition) -> v1::EditReport + Send + Sync>;
 
-/// With a call: its command is an edit whose effect is wanted. Only this process can set it.
+/// Request extension: the command is an edit, and its effect must be reported. Only this process can set it.
 pub struct Edit {
     pub options: v1::EditOptions,
-    /// For an update: the view whose object the request was merged with.
+    /// For a partial update: the view that supplied the fields which the request left unchanged.
     pub merged_with: Option<Arc<View>>,
-    /// It is an update that only adds policies or roles to a login.
+    /// Whether this is an update that only adds policies or roles to a login.
     pub only_adds_grants: bool,
     pub describe: Describe,
     pub outcome: Mutex<Option<EditOutcome>>,
@@ -74,7 +74,7 @@ impl std::fmt::Debug for Edit {
 }
 
 impl Edit {
-    /// Comparing every identity takes too long for a thread that serves requests.
+    /// Builds the report on a blocking thread, because it compares the access of every identity.
     async fn report(self: &Arc<Edit>, caller: &Caller, before: &Arc<View>, after: &Arc<View>) -> Result<v1::EditReport, Refused> {
         let (edit, transition) =
             (self.clone(), Transition { before: before.clone(), after: after.clone(), caller: caller.clone() });
@@ -111,7 +111,8 @@ impl ServiceContext {
         risks.await.map_err(|error| Refused::fault("describing a change request", &error))
     }
 
-    /// As `decided`. An edit that is not applied is recorded as refused, and its handler gets the view that it would have led to.
+    /// Like `try_submit`. An edit that is not applied is recorded as refused, and its handler gets the view that it would have
+    /// produced.
     pub(super) fn decide_edit<'a>(
         &'a self,
         edit: &'a Arc<Edit>,

@@ -1,23 +1,26 @@
-//! Receives a change, with the keyed hashes by which the leader recognizes its other attempts.
+//! Fingerprints mutating requests with keyed hashes, by which the leader recognizes retries.
 
 use super::{Call, Caller, RequestScope, ServiceContext};
 use node_domain::operation::Operation;
 
 impl ServiceContext {
-    /// Takes a call in that changes something: the same id with another content is not the same request.
+    /// Like `receive`, for a mutating call. Adds a fingerprint, so that the same id with different content is not treated as a
+    /// retry.
     pub fn receive_change<T: prost::Message + RequestScope>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
         let (caller, message) = self.receive(call, operation);
         (self.add_fingerprint(caller, &message), message)
     }
 
-    /// As `receive_change`, for what holds a password: `without` takes it out, so that no fast hash of it is kept in log and receipts.
+    /// Like `receive_change`, for a message with a password. `redact` removes it, so that no fast hash of it is stored in the log
+    /// or in receipts.
     pub fn receive_sensitive<T: prost::Message + Clone + RequestScope>(
         &self,
         call: Call<T>,
         operation: Operation,
         redact: impl FnOnce(&mut T),
     ) -> (Caller, T) {
-        // A corrected password is another request. The token's text is stored nowhere, so a hash that includes it reveals nothing.
+        // The request hash includes the password, so that a corrected password is not taken for a retry. It also includes the
+        // token's text, which is stored nowhere, so it cannot be used to guess the password.
         let token = call.bearer_token().map(|token| zeroize::Zeroizing::new(token.to_owned()));
         let (mut caller, message) = self.receive(call, operation);
         if let Some(token) = token {
@@ -29,8 +32,8 @@ impl ServiceContext {
     }
 
     fn add_fingerprint<T: prost::Message>(&self, mut caller: Caller, message: &T) -> Caller {
-        // Two methods may take the same message: which one was called is part of what was asked. Nodes of earlier releases have patches
-        // under this number, and the same request may come to them and to this one.
+        // Two methods may share a message type, so the operation is part of the fingerprint. Earlier releases fingerprint a patch
+        // as `SecretSetMetadata`, and retries of one request may reach both old and new nodes.
         let operation = match caller.operation {
             Operation::SecretPatch => Operation::SecretSetMetadata,
             operation => operation,
@@ -45,8 +48,8 @@ impl ServiceContext {
         caller
     }
 
-    /// Identifies a request by more than its fingerprint covers, unless an outer call has done so. A confirmed edit is another request than
-    /// the unconfirmed one.
+    /// Sets the request hash, which covers more than the fingerprint, unless an outer call has set it. It includes the edit
+    /// options, so that a confirmed edit is not taken for a retry of the unconfirmed one.
     fn set_request_hash(&self, caller: &mut Caller, content: &[&[u8]]) {
         let options = caller.edit.as_ref().map(|edit| prost::Message::encode_to_vec(&edit.options)).unwrap_or_default();
         let call: [&[u8]; 3] = [&caller.meta.request, caller.operation.word().as_bytes(), &options];

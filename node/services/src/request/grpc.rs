@@ -1,4 +1,4 @@
-//! gRPC in front of the handlers: the one place that makes its services of them.
+//! Adapts the protocol-independent handlers to gRPC services.
 
 use crate::request::call::Call;
 use crate::request::caller::OneAddress;
@@ -15,18 +15,18 @@ pub use tonic::service::Routes;
 
 /// The largest message that a client may send: a whole transaction.
 pub const RECEIVE_BYTES_MAX: usize = 8 << 20;
-/// The largest answer: 256 values of the largest size do not fit, and a client that asks so much is told.
+/// The largest response. 256 values of the maximum size exceed it, and such a request gets an error.
 pub const SEND_BYTES_MAX: usize = 64 << 20;
 
 const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX < RECEIVE_BYTES_MAX);
 
-/// Messages that a client sends one after another.
+/// A stream of client messages.
 pub type Messages<T> = tonic::Streaming<T>;
 
-/// An answer that is still to come, as gRPC takes it.
+/// The future that a tonic service method returns.
 pub type ResponseFuture<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
 
-/// A stream of answers, as gRPC takes it.
+/// A response stream with its errors converted to `Status`.
 pub type StatusStream<S> = MapErr<S, fn(Refused) -> Status>;
 
 pub fn status_stream<S: TryStream<Error = Refused>>(responses: S) -> StatusStream<S> {
@@ -35,7 +35,7 @@ pub fn status_stream<S: TryStream<Error = Refused>>(responses: S) -> StatusStrea
 }
 
 impl Warnings {
-    /// Adds them to the metadata of a response.
+    /// Adds the warnings to the metadata of a response.
     pub fn write_to(&self, metadata: &mut MetadataMap) {
         self.for_each(|text| {
             metadata.append_bin(proto::WARNING_METADATA, MetadataValue::from_bytes(text.as_bytes()));
@@ -66,8 +66,8 @@ impl<T> From<Request<T>> for Call<T> {
     }
 }
 
-/// Makes a service of the contract of methods with the same names. Each call is one line: the message that it takes and the one that it
-/// gives, or the stream of those.
+/// Implements a generated gRPC service trait by delegating to inherent methods of the same names. Each line declares one RPC with
+/// its request type and its response type or stream.
 #[macro_export]
 macro_rules! served {
     (
@@ -90,7 +90,7 @@ macro_rules! served {
     };
 }
 
-/// One method of a gRPC service, as `async_trait` would write it. `$wrap` turns the handler's answer into that of gRPC.
+/// One method of a gRPC service, as `async_trait` would write it. The last argument converts the handler's result for gRPC.
 ///
 /// The future is boxed in a function without bounds. Under the bounds of the method, the compiler proves anew for each service that all
 /// of the node is `Send`, which doubles the time that this crate takes to build.
@@ -131,7 +131,7 @@ macro_rules! sized {
     };
 }
 
-/// A service that sends its callers to another node while this one's gate is closed.
+/// Wraps a service so that it tells callers to use another node while this node is drained or stopping.
 #[macro_export]
 macro_rules! gated {
     ($gate:expr, $server:expr) => {

@@ -74,7 +74,7 @@ impl JsonLimits {
     /// # Errors
     /// The first limit that the documents exceed.
     pub fn add(&self, json: &[u8], counts: &mut Counts) -> Result<(), Excess> {
-        // For each open bracket: how many more entries it may have, and what it is to have more.
+        // For each open bracket: how many more entries it may have, and the error for exceeding that.
         let mut open: Vec<(usize, Excess)> = Vec::new();
         let mut at = 0;
         counts.values += 1;

@@ -16,7 +16,7 @@ thread_local! {
 }
 
 pub(super) fn record_metrics(operation: Operation, began: Instant, refusal: Option<&Rejection>) {
-    // A handle from before the recorder was installed would never count.
+    // A handle created before the recorder is installed would discard all samples.
     if prometheus::exporter().is_none() {
         return;
     }

@@ -1,4 +1,5 @@
-//! Confirms for all watches of a node that it is up to date. Clients take a heartbeat to mean that nothing has changed.
+//! A check that this node is up to date with a quorum, shared by all its watches. It is needed because clients take a heartbeat
+//! to mean that nothing has changed.
 
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ type Check = (Instant, Arc<OnceCell<bool>>);
 pub(crate) struct QuorumCheck(Arc<Mutex<Option<Check>>>);
 
 impl QuorumCheck {
-    /// Whether `is_current` succeeds in time, for this caller or for one just before.
+    /// Whether `is_current` succeeds within `WAIT_MAX`. Callers within `RESULT_TTL` share one result.
     pub(crate) async fn passes<F: Future<Output = bool>>(&self, is_current: impl Fn() -> F) -> bool {
         let attempts = async move {
             while !is_current().await {

@@ -1,8 +1,8 @@
-//! How much one principal, and one environment, may ask of this node: token buckets at the door, before anything costs a record.
+//! Request rate limits per principal and per environment: token buckets that are checked before a request costs an audit record.
 //!
-//! Callers without a valid token share one bucket for each network, so that making tokens up buys nothing.
-//! It is asked once for each call, before anything of it is parsed, looked up or checked.
-//! The first refusal in each minute is a record and an alert; the others are only counted, or the journal would be the victim.
+//! Unauthenticated callers share one bucket per network, so inventing tokens gains nothing. Each call is checked once, before its
+//! fields are parsed or validated. A caller's first refusal in each minute is recorded and raises an alert. The others are only
+//! counted, so that they cannot flood the journal.
 
 use crate::request::{Caller, RequestScope};
 use node_core::config::LimitsConfig;
@@ -16,12 +16,12 @@ use std::hash::Hash;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Buckets kept; beyond that those that are full again are forgotten.
+/// Maximum number of buckets. Beyond it, those that have refilled are evicted.
 const BUCKETS_MAX: usize = 100_000;
-/// One refusal a minute is recorded of each caller.
+/// One refusal per caller and minute is recorded.
 const RECORD_RATE: Rate = Rate { burst: 1.0, per_second: 1.0 / 60.0 };
 
-/// Whose bucket it is.
+/// The client that a limit applies to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ClientKey {
     Principal(PrincipalName),
@@ -29,11 +29,11 @@ pub(crate) enum ClientKey {
     Network(Network),
 }
 
-/// A refusal for asking too much.
+/// A rate limit rejection.
 #[derive(Clone, Debug)]
 pub struct Throttled {
     pub(crate) rejection: Rejection,
-    /// Whether it is the one of this minute that stands in the journal.
+    /// Whether it is recorded in the journal, as the caller's first in this minute.
     pub is_recorded: bool,
 }
 
@@ -42,7 +42,7 @@ pub struct Throttled {
 pub struct Throttle {
     principals: Option<Mutex<Buckets<ClientKey>>>,
     environments: Option<Mutex<Buckets<String>>>,
-    /// What one caller may take of an environment's: half, so that nobody is alone there.
+    /// Limits each caller to half of an environment's rate, so that none can starve the others.
     shares: Option<Mutex<Buckets<(ClientKey, String)>>>,
     recorded: Option<Mutex<Buckets<ClientKey>>>,
 }
@@ -65,8 +65,7 @@ impl Throttle {
         }
     }
 
-    /// Takes one call, of as many requests as it holds, out of the buckets of its caller and its environment, or says when there will
-    /// be room for it.
+    /// Charges the request's weight to the buckets of its caller and environment. The error says when to retry.
     pub fn check(&self, view: &View, caller: &Caller, request: &dyn RequestScope) -> Result<(), Box<Throttled>> {
         if self.recorded.is_none() {
             return Ok(());
@@ -76,8 +75,8 @@ impl Throttle {
         if let Some(wait) = self.principals.as_ref().and_then(|buckets| take(buckets, &client, weight)) {
             return Err(self.throttled(&client, format!("{} exceeded the rate limit", client.name()), wait));
         }
-        // A name that no environment has has no bucket: names are made up for nothing. Nor does who may do nothing there take from
-        // those who may.
+        // Unknown environments get no bucket, because names are free to invent. A caller without access to an environment must
+        // not consume its budget.
         let name = request.environment();
         let Some(environments) = self.environments.as_ref().filter(|_| has_any_access(view, caller, name)) else { return Ok(()) };
         let name = name.to_owned();
@@ -99,7 +98,7 @@ impl Throttle {
     }
 }
 
-/// Whether the caller may do anything in the environment of this name.
+/// Whether the environment exists and the caller has any permission in it.
 fn has_any_access(view: &View, caller: &Caller, environment: &str) -> bool {
     let Ok(environment) = EnvironmentName::parse(environment) else { return false };
     let token = caller.token(view).ok().filter(|_| view.state.environment(&environment).is_ok());
@@ -110,13 +109,13 @@ fn buckets<K: Hash + Eq + Clone>(limit: Rate) -> Mutex<Buckets<K>> {
     Mutex::new(Buckets::new(limit, BUCKETS_MAX))
 }
 
-/// How long until there is so much; `None` when it was there, and was taken.
+/// Takes `weight` tokens. Returns `None` on success, or else the time until they are available.
 fn take<K: Hash + Eq + Clone>(buckets: &Mutex<Buckets<K>>, key: &K, weight: f64) -> Option<Duration> {
     buckets.lock().take(key, weight.max(1.0), Instant::now()).err()
 }
 
 impl ClientKey {
-    /// By the caller's token, as `view` knows it.
+    /// Returns the caller's principal if its token is valid in `view`, or else its network.
     pub(crate) fn for_caller(view: &View, caller: &Caller) -> ClientKey {
         match caller.token(view) {
             Ok(token) => ClientKey::Principal(token.principal.clone()),

@@ -1,9 +1,9 @@
-//! Refusals of callers without a valid token. Each would be a record on every node, and records are kept for ever: so they have a measure.
+//! Rate-limits the audit records for refused unauthenticated requests, because each record is stored on every node permanently.
 //!
-//! Only refused calls take from it. Once it is used up, a call is first judged by what this node knows. If it would be refused, it is only
-//! counted, and one record a minute says how many there were. All others go on to the leader.
+//! Only refused calls consume the budget. Once it is exhausted, a call is first evaluated against this node's state. If it would
+//! be refused, it is only counted, and one summary record per minute reports the total. All other calls go to the leader.
 //!
-//! A wrapping token that is shown after it was opened is the sign of an interception. Other refusals must not hide it.
+//! A wrapping token that is presented again after unwrapping indicates an interception, which other refusals must not hide.
 
 use super::context::REPLICATION_POLL;
 use crate::request::{Caller, ServiceContext, TokenStatus};
@@ -25,30 +25,30 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// One record in this time says how many refusals have none of their own …
+/// Minimum time between two summary records.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(60);
-/// … the first of them so long after the first such refusal.
+/// Delay between the first unrecorded refusal and its summary.
 const SUMMARY_DELAY: Duration = Duration::from_secs(5);
-/// How long that record may take to commit.
+/// How long a summary or interception record may take to commit.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
-/// The wait before the record of an interception is asked for again.
+/// Delay before an interception record is submitted again.
 const RETRY: Duration = Duration::from_secs(1);
-/// How long the leader may take to say whether a token is valid, while its call waits to be read.
+/// How long a call waits for the leader to confirm whether its token is valid.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often the holder of a token is told that it is not valid, rather than to come again later: it has to log in, and many tokens of
-/// one network may end together.
+/// How often, per token, a client over the budget gets "invalid token" instead of "retry later". It needs to log in again, and
+/// many tokens of one network may expire together.
 const INVALID_TOKEN_RATE: Rate = Rate { burst: 4.0, per_second: 1.0 / 60.0 };
-/// How often a wrapping token that was opened before gets a record beyond the measure. The first one raises the alert.
+/// A reused wrapping token gets one record beyond the budget, which raises the alert.
 const INTERCEPTION_RATE: Rate = Rate { burst: 1.0, per_second: 0.0 };
 /// The shortest wait for a token that this node does not know yet.
 const REPLICATION_WAIT: Duration = Duration::from_millis(250);
 const UNVERIFIED: &str = "the token cannot be verified because no leader answers: try again, or use another node";
 const TOKENS_MAX: usize = 16_384;
-/// Networks that are counted by themselves, and those of them that the record names.
+/// Maximum number of networks that are counted separately, and how many of them the summary names.
 const NETWORKS_MAX: usize = 256;
 const NETWORKS_NAMED: usize = 3;
 
-/// The measure of one node, and what was refused beyond it.
+/// A node's budget for refusal records, and the count of refusals beyond it.
 pub struct RefusalLimiter {
     budget: Mutex<NetworkLimiter>,
     invalid: Mutex<Buckets<TokenHash>>,
@@ -112,19 +112,20 @@ fn network_name(network: Network) -> String {
     network.map_or_else(|| "this node".to_owned(), |network| network.to_string())
 }
 
-/// Records that the refusal of a command makes: a login that fails has one more, which says why.
+/// Returns the number of records that refusing a command produces. A failed login has a second one with the cause.
 fn cost(command: &Command) -> f64 {
     if matches!(command, Command::Login(_)) { 2.0 } else { 1.0 }
 }
 
 impl ServiceContext {
-    /// Looks closer at a token that this node does not know, before the message of its call is decoded: another node may have made it a
-    /// moment ago. Nobody waits for that with a decoded message.
+    /// Rechecks a token that this node does not know, because another node may just have issued it. Runs before the message is
+    /// decoded, so that no decoded message is held during the wait.
     ///
-    /// `is_needed`: without a valid token the call goes no further, so the leader is asked, who records the refusal.
+    /// `needs_token` means that the call cannot proceed without a valid token. The leader is then consulted, and records the
+    /// refusal if the budget allows.
     ///
     /// # Errors
-    /// When it is needed, and no leader answers.
+    /// If `needs_token` is set and no leader responds.
     pub(crate) async fn recheck_token(
         &self,
         auth: TokenStatus,
@@ -154,10 +155,10 @@ impl ServiceContext {
         Ok(TokenStatus { is_valid, has_waited, ..auth })
     }
 
-    /// Brings a command to its outcome for a caller whose token this node does not know.
+    /// Submits a command for a caller without a token that this node knows to be valid.
     ///
     /// # Errors
-    /// The refusal, where the measure is used up. Nothing was decided then.
+    /// If the budget is exhausted and the command is refused, which is usually determined without the leader.
     pub(crate) async fn submit_unauthenticated(
         &self,
         caller: &Caller,
@@ -189,7 +190,7 @@ impl ServiceContext {
         let is_refused = submitted.as_ref().is_ok_and(|(decided, _)| decided.answer.is_err());
         match charged {
             Ok(()) if !is_refused => self.refusals.budget.lock().refund(network, cost, Instant::now()),
-            // The failure of a user who exists has counted towards a lock; its answer is that of one who does not.
+            // An existing user's failure has counted towards the lockout. The response must equal that for an unknown user.
             Err(exhausted) if submitted.as_ref().is_ok_and(|(decided, _)| is_failed_login(&decided.answer)) => {
                 return Err(throttled(caller, exhausted));
             }
@@ -198,7 +199,8 @@ impl ServiceContext {
         Ok(submitted)
     }
 
-    /// Why a request is refused, as far as this node knows. `None` where it succeeds, or is a failure that counts towards the lock of a user.
+    /// Predicts a rejection from this node's state. `None` if the request would succeed, or is a failed login that counts towards
+    /// a lockout.
     fn local_rejection(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
         let rejection = self.predict_rejection(caller, command)?;
         let view = self.view();
@@ -210,7 +212,8 @@ impl ServiceContext {
         (!affects_lockout).then_some(rejection)
     }
 
-    /// Waits for news of the caller's token as `look_closer` does, and says whether it did. Others may have used up the measure since that.
+    /// Waits for the caller's token to replicate unless `recheck_token` already has; the budget may have run out since then.
+    /// Returns whether either has waited.
     async fn await_token(&self, caller: &Caller) -> Result<bool, SubmitError> {
         let Some(credential) = caller.meta.credential.as_ref().filter(|_| !caller.auth.has_waited) else {
             return Ok(caller.auth.has_waited);
@@ -222,8 +225,8 @@ impl ServiceContext {
         Ok(has_waited)
     }
 
-    /// Waits for a token that may just have been issued. `false` if it is still unknown, but this node may lack its record: a client that is
-    /// told "invalid" gives up a valid token.
+    /// Waits for a token that may just have been issued. Returns `false` if it is still unknown and this node may be behind:
+    /// reporting it as invalid could make the client discard a valid token.
     async fn await_replication(&self, credential: &TokenHash, address: Option<IpAddr>) -> bool {
         let arrived = async {
             while !self.is_valid_token(Some(credential), address) {
@@ -242,9 +245,10 @@ impl ServiceContext {
         }
     }
 
-    /// Has the leader record the first try to open a wrapping again, and says whether this call is one.
+    /// Records the first reuse of an unwrapped wrapping token. Returns whether this call is that reuse.
     ///
-    /// A task of its own does it: a caller who goes away, or has a short deadline, neither prevents the record nor gets more of them.
+    /// A separate task submits the record, so that a caller who disconnects or sets a short deadline can neither suppress nor
+    /// multiply it.
     async fn record_interception(&self, caller: &Caller, command: &Command, rejection: &Rejection) -> bool {
         let Some(hash) = reused_wrapping(command, rejection) else { return false };
         let (intercepted, now) = (self.refusals.intercepted.clone(), Instant::now());
@@ -256,7 +260,8 @@ impl ServiceContext {
             let submit =
                 || engine.forwarder.submit_for_caller(meta.clone(), command.clone(), (now + COMMIT_TIMEOUT, COMMIT_TIMEOUT));
             let mut submitted = submit().await;
-            // The conduit does not repeat an opening that may have happened. This one is refused in any case.
+            // The forwarder does not retry an unwrap with an unknown outcome. This one is safe to retry, because it is always
+            // refused.
             while matches!(submitted, Err(SubmitError::Unknown(_))) && Instant::now() + RETRY < now + COMMIT_TIMEOUT {
                 tokio::time::sleep(RETRY).await;
                 submitted = submit().await;
@@ -272,16 +277,16 @@ impl ServiceContext {
     }
 
     fn count_unrecorded(&self, caller: &Caller) {
-        // What a node asks for to know more goes with a call that is counted itself.
+        // A catch-up belongs to another call, which is already counted.
         if caller.operation != Operation::CatchUp {
-            // Members of earlier releases read the record of it, too.
+            // Members on earlier releases must be able to read the summary record.
             let operation = caller.operation.for_level(self.view().state.members().level());
             self.refusals.count(caller.network(), operation);
         }
     }
 }
 
-/// Returns the hash of the wrapping token if the command is refused as a second opening.
+/// Returns the wrapping token's hash if the command was rejected because the token was already unwrapped.
 fn reused_wrapping(command: &Command, rejection: &Rejection) -> Option<TokenHash> {
     let (Command::Login(login), Rejection::UnwrappedBefore { .. }) = (command, rejection) else { return None };
     match &**login {
@@ -290,7 +295,8 @@ fn reused_wrapping(command: &Command, rejection: &Rejection) -> Option<TokenHash
     }
 }
 
-/// Whether the caller has shown a right login or a real wrapping token. He is told the true reason, because to try again soon would not help.
+/// Whether the caller presented a genuine credential or wrapping token. It then gets the real rejection, because retrying would
+/// not help.
 fn is_genuine(command: &Command, rejection: &Rejection) -> bool {
     let Command::Login(login) = command else { return false };
     match &**login {
@@ -319,7 +325,7 @@ fn throttled(caller: &Caller, exhausted: Exhausted) -> Rejection {
     Rejection::Throttled { what, retry_ms }
 }
 
-/// Has one record a minute say how many refusals have none of their own.
+/// Records a summary of the unrecorded refusals, at most once a minute.
 pub async fn record_summaries(services: Arc<ServiceContext>) {
     loop {
         services.refusals.summary_due.notified().await;

@@ -1,4 +1,5 @@
-//! Commands that a node rebuilds and submits again under one request id, and which refusals are final.
+//! Rebuilds and resubmits commands under one request id, and recognizes final refusals: those that the leader has stored, and
+//! repeats for any retry of the request.
 
 use super::{Caller, Committed, RequestScope, ServiceContext};
 use node_core::status::Refused;
@@ -8,18 +9,19 @@ use node_domain::{Command, Rejection, State};
 use std::mem::discriminant;
 use storage::injected_bugs;
 
-/// How many times a change is tried that rests on this node's view, when the leader has a newer one.
+/// Maximum attempts for a command that is built from this node's view, which may be older than the leader's.
 pub const ATTEMPTS_MAX: usize = 5;
 
 impl Caller {
-    /// The same caller. If `will_retry`, this node submits another command after a conflict, so the leader must not make the conflict final.
+    /// Returns a copy of the caller. With `will_retry`, this node resubmits after a conflict, so the leader must not store the
+    /// conflict as the request's final result.
     #[must_use]
     pub fn retrying_conflicts(&self, will_retry: bool) -> Caller {
         let retries_conflict = will_retry || self.attempt.retries_conflict;
         Caller { attempt: Attempt { retries_conflict, ..self.attempt }, ..self.clone() }
     }
 
-    /// Adds what the leader must know about this attempt, if all members can decode it.
+    /// Wraps the command with this attempt's retry information, if all members can decode that.
     pub(super) fn with_attempt(&self, state: &State, command: Command) -> Command {
         let attempt = if injected_bugs::is_active("refusal-forgotten") { Attempt::UNTRACKED } else { self.attempt };
         if attempt == Attempt::default() || self.meta.credential.is_none() || state.members().level() < FINAL_ANSWERS_LEVEL {
@@ -30,7 +32,7 @@ impl Caller {
 
     /// Whether a copy of the command, which was lost on its way to the leader, may have been applied or may still be.
     pub(super) fn has_unknown_outcome(&self, state: &State, rejection: &Rejection) -> bool {
-        // The lost copy is just as outdated, and the node builds another command.
+        // If the command was stale, so is its lost copy, which therefore cannot apply. The node rebuilds the command.
         let is_outdated = matches!(rejection, Rejection::RulesMoved { .. }) || self.attempt.is_retried_after(rejection);
         let is_change = self.meta.fingerprint != 0 && self.meta.credential.is_some() && self.operation.may_change_state();
         is_change && !is_outdated && self.final_record(state, rejection).is_none()
@@ -39,13 +41,13 @@ impl Caller {
     /// The record that made this refusal final.
     fn final_record(&self, state: &State, rejection: &Rejection) -> Option<u64> {
         let answer = state.final_answer(&self.meta, self.attempt)?;
-        // The node may have reworded it.
+        // Compare only the variant, because this node may have reworded the rejection.
         (discriminant(answer.refusal.as_ref()?) == discriminant(rejection)).then_some(answer.index.0)
     }
 }
 
 impl ServiceContext {
-    /// A refusal as its caller gets it: it says if it is final.
+    /// Converts a rejection into the caller's error, marking it as final if it is.
     pub fn refusal(&self, caller: &Caller, rejection: Rejection) -> Refused {
         let record = caller.final_record(&self.view().state, &rejection);
         let Some((record, arrival)) = record.zip(caller.revision_at_arrival) else { return rejection.into() };

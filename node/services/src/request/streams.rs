@@ -1,6 +1,7 @@
-//! How many streams one principal holds open on this node: watches, tails of the journal, reads over a stream.
+//! Limits the streams that one principal has open on this node: watches, journal tails and streamed reads.
 //!
-//! A stream costs memory and, for a watch, a look at every change, for as long as it lives: rates of requests do not bound it.
+//! A stream uses memory for as long as it lives, and a watch also examines every change, so request rate limits do not bound
+//! their cost.
 
 use crate::request::Caller;
 use crate::request::change_feed::ChangeFeed;
@@ -16,17 +17,18 @@ use tokio::sync::Semaphore;
 
 /// Watches of one principal, unless a limit is set: enough for 500 replicas with 8 worker processes each.
 const WATCHES_DEFAULT: usize = 4096;
-/// An operator may never have chosen the limit that refuses a watch.
+/// Appended to the error for a refused watch, because the limit may come from a generated configuration and not from the
+/// operator.
 const UNSET_ADVICE: &str = ". Earlier kits set it to 64 in holdfast.toml; remove it on every node to allow 4,096 watches";
-/// A watch counts once more for so many bytes of paths, so those of one principal take 64 MiB at most.
+/// Each multiple of this size in a watch's paths is charged as one more watch, which bounds a principal's paths to 64 MiB.
 const WATCH_BYTES: usize = 16 << 10;
 /// Watches that read the journal at once. Each holds a block of it meanwhile.
 const JOURNAL_READS_MAX: usize = 8;
 
-/// The open streams of one node, by whose they are.
+/// A node's open streams, counted per client.
 #[derive(Clone)]
 pub struct Streams {
-    /// What all watches follow.
+    /// The feed of new journal records, shared by all watches.
     pub(crate) feed: ChangeFeed,
     pub(crate) quorum: QuorumCheck,
     pub(crate) journal_reads: Arc<Semaphore>,
@@ -65,7 +67,7 @@ impl Streams {
         self.open_for(ClientKey::for_caller(view, caller))
     }
 
-    /// The same for a watch whose paths take so many bytes of memory.
+    /// Like `open`, for a watch whose paths use `bytes` of memory.
     pub(crate) fn open_watch(&self, view: &View, caller: &Caller, bytes: usize) -> Result<OpenStream, Rejection> {
         self.open_watch_for(ClientKey::for_caller(view, caller), bytes)
     }
@@ -103,7 +105,7 @@ impl Budget {
 impl Drop for OpenStream {
     fn drop(&mut self) {
         let mut open = self.budget.open.lock();
-        // Nothing is kept of who has no stream: names and addresses come and go.
+        // Removes empty entries, so that the map does not grow with every name and address.
         match open.get_mut(&self.client) {
             Some(count) if *count > self.weight => *count -= self.weight,
             _ => drop(open.remove(&self.client)),

@@ -1,4 +1,4 @@
-//! One lock for each wrapping that a call on this node is unwrapping.
+//! Per-token locks for the wrapping tokens that this node is unwrapping.
 
 use node_domain::ids::TokenHash;
 use parking_lot::Mutex;
@@ -8,7 +8,8 @@ use std::time::Duration;
 /// How often a waiting call checks whether the lock is free.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Serializes calls for the same wrapping. Callers choose their request ids, so two concurrent calls could both take one record for their own.
+/// Serializes unwraps of the same token. Callers choose their request ids, so two concurrent calls with the same id could
+/// otherwise both treat one unwrap record as their own success.
 #[derive(Default)]
 pub struct UnwrapLocks(Mutex<HashSet<TokenHash>>);
 

@@ -1,4 +1,4 @@
-//! The warnings of one call. A handler adds them with `Caller::warn`, and they leave in the metadata of a successful response.
+//! The warnings of one call. A handler adds them with `Caller::warn`, and they are sent in the metadata of a successful response.
 
 use node_domain::limits;
 use parking_lot::Mutex;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 const ALL_BYTES_MAX: usize = 2000;
 const ONE_BYTES_MAX: usize = 1000;
 
-/// Clones share the list.
+/// A call's list of warnings, shared by its clones.
 #[derive(Clone, Debug, Default)]
 pub struct Warnings(Arc<Mutex<Vec<String>>>);
 
@@ -20,7 +20,7 @@ impl Warnings {
         }
     }
 
-    /// Those that do not fit are counted in a last warning.
+    /// Passes each warning to `append`. Those beyond the size limit are replaced by a final warning with their count.
     pub(super) fn for_each(&self, mut append: impl FnMut(&str)) {
         let (all, mut bytes) = (self.0.lock(), 0);
         for (at, text) in all.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Where a value holds an AWS access key, and the value with that key replaced in every field.
+//! Finds the AWS access key in a value, and replaces it in every field.
 
 use super::credential::{Credential, NewValue};
 use node_adapters::Key;
@@ -14,7 +14,8 @@ const FIELD_NAMES: [(&str, &str); 6] = [
     ("AccessKeyId", "SecretAccessKey"),
     ("accessKeyId", "secretAccessKey"),
 ];
-/// A shorter text is a placeholder, which other fields may contain by chance.
+/// The minimum length of an old id or secret that is replaced inside other fields. A shorter one is a placeholder, which could
+/// match by chance.
 const SEARCH_LEN_MIN: usize = 16;
 /// A secret key is in base 64. URL encoders differ in which of its two symbols they escape.
 const ESCAPED: [&AsciiSet; 3] = [NON_ALPHANUMERIC, &CONTROLS.add(b'/'), &CONTROLS.add(b'+')];
@@ -27,8 +28,10 @@ pub(super) fn find(value: &Credential) -> Option<Key> {
     Some(Key { id: id.to_string(), secret: secret.as_bytes().to_vec().into() })
 }
 
+/// Returns the value with `key` in place of the old key, including copies in other fields.
+///
 /// # Errors
-/// When the value has no fields for a key. Under other names, the old key would be neither adopted nor replaced.
+/// If the value lacks the known field names. An old key under other names would be neither tracked nor replaced.
 pub(super) fn replace(value: &Credential, key: &Key) -> Result<NewValue, String> {
     let [(id_field, old_id), (secret_field, old_secret)] =
         fields(value).ok_or("the secret's value needs the fields access_key_id and secret_access_key")?;

@@ -1,4 +1,4 @@
-//! How old secrets are, for metrics. It takes a look at every secret, so a scrape does not do it.
+//! The metric for the oldest secret value. It requires a scan of all secrets, so it is not computed during a scrape.
 
 use node_core::engine::Engine;
 use node_domain::State;
@@ -6,10 +6,9 @@ use node_domain::ids::Stamp;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Pause between two looks.
 const SCAN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Tells when the oldest current value was written, for as long as the node runs.
+/// Updates the gauge periodically until the node stops.
 pub(crate) async fn run(engine: Arc<Engine>) {
     let mut scanned = None;
     loop {
@@ -26,7 +25,7 @@ pub(crate) async fn run(engine: Arc<Engine>) {
     }
 }
 
-/// When the oldest value was written that a secret has now.
+/// Returns when the oldest current value was written.
 fn oldest(state: &State) -> Option<Stamp> {
     let secrets = state.environments().flat_map(|env| env.secrets.values());
     secrets.filter_map(|secret| Some(secret.live()?.value_created())).min()

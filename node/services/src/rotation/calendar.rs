@@ -1,5 +1,5 @@
-//! When a secret is due. Calendars and time zones are here, because they differ between builds: the node that leads alone goes by them, and
-//! the journal holds what it found.
+//! Computes when a rotation is due. Calendar and time zone data differ between builds, so they are kept out of the state machine:
+//! only the leader acts on them, and the journal records the result.
 
 use croner::Cron;
 use croner::parser::{CronParser, Seconds, Year};
@@ -13,10 +13,10 @@ use node_domain::rotation::{EnvironmentRotations, Schedule, When, Window};
 use node_domain::secret::{Secret, Version};
 
 const DAY_US: u64 = 24 * 60 * 60 * 1_000_000;
-/// A rotation may take this long, however short its interval is.
+/// The minimum time before a due rotation is overdue, however short its interval.
 const LATE_MS_MIN: u64 = 60_000;
 
-/// A schedule, ready to be asked.
+/// A parsed rotation schedule.
 pub struct Calendar {
     when: When,
     window: Option<Window>,
@@ -25,10 +25,10 @@ pub struct Calendar {
 }
 
 impl Calendar {
-    /// The calendar of a schedule.
+    /// Parses a schedule.
     ///
     /// # Errors
-    /// When its cron expression or its time zone says nothing to this node.
+    /// If its cron expression is invalid, or its time zone is unknown on this node.
     pub fn new(schedule: &Schedule) -> Result<Calendar, Rejection> {
         let name = &schedule.time_zone;
         let zone = if name.is_empty() { Ok(TimeZone::UTC) } else { TimeZone::get(name) };
@@ -42,7 +42,8 @@ impl Calendar {
         Ok(Calendar { when: schedule.when.clone(), window: schedule.window, zone, cron })
     }
 
-    /// Refuses a cron expression that matches no date. [`Calendar::of`] accepts one, so that a stored schedule still rotates on request.
+    /// Rejects a cron expression that matches no date. [`Calendar::new`] accepts one, so that a stored schedule still rotates on
+    /// request.
     pub(crate) fn check_occurs(&self) -> Result<(), Rejection> {
         // An expression has no year, so the start of the search makes no difference.
         if self.cron.is_some() && self.due_after(Stamp(0)).is_none() {
@@ -53,43 +54,43 @@ impl Calendar {
         Ok(())
     }
 
-    /// When a secret has to change by itself. `None`: never, or it has no value.
+    /// Returns when a secret's next scheduled rotation is due. `None` if never, or if it has no value.
     pub fn next_due(&self, rotation: &EnvironmentRotations, expiry: &ExpirySettings, secret: &Secret) -> Option<Stamp> {
         let newest = secret.live()?;
         let for_newest = |(version, at): &(u64, Stamp)| (*version == newest.number).then_some(*at);
         let date = expiry.schedule_date_of(secret, newest);
         let due = self.version_due(newest, date, rotation.first_reads.get(&secret.id).and_then(for_newest))?;
         let cancelled_at = rotation.cancelled.get(&secret.id).and_then(for_newest);
-        // Who cancels a change that is not due yet keeps nothing beyond that.
+        // A cancellation postpones the rotation only if it was already due.
         cancelled_at.filter(|cancelled_at| due <= *cancelled_at).map_or(Some(due), |cancelled_at| self.due_after(cancelled_at))
     }
 
-    /// From when a rotation that is due at `due` is late: when the next one would be due too, and after a day at the latest.
+    /// Returns when a rotation due at `due` becomes overdue: when the next one would be due, and after a day at the latest.
     pub fn late_from(&self, due: Stamp) -> Stamp {
         let latest = due.plus_ms(node_domain::limits::LATE_MS);
         self.due_after(due).map_or(latest, |next| self.earliest_start(next).clamp(due.plus_ms(LATE_MS_MIN), latest))
     }
 
-    /// When a secret is due by its schedule that was changed, or kept as it was, at `since`.
+    /// Returns the next due time after a rotation or cancellation at `since`.
     fn due_after(&self, since: Stamp) -> Option<Stamp> {
         match &self.when {
             When::Never => None,
             When::Every(ms) => Some(since.plus_ms(*ms)),
             When::Monthly => to_stamp(&self.local(since)?.checked_add(1.month()).ok()?),
             When::Cron(_) => to_stamp(&self.cron.as_ref()?.find_next_occurrence(&self.local(since)?, false).ok()?),
-            // Neither counts from a change: what was kept is kept for a day.
+            // Neither is relative to the last rotation, so a cancellation postpones them by a day.
             When::BeforeExpiry(_) | When::AfterRead(_) => Some(Stamp(since.0 + DAY_US)),
         }
     }
 
-    /// When a secret is due that nobody has kept, by its newest version, the date of its expiry and the time of its first read.
+    /// Returns a version's due time from its age, expiry date or first read, ignoring cancellations.
     fn version_due(&self, version: &Version, date: Option<Stamp>, first_read: Option<Stamp>) -> Option<Stamp> {
         let since = version.in_use_since();
         match &self.when {
             When::Never | When::Every(_) | When::Monthly | When::Cron(_) => self.due_after(since),
             When::BeforeExpiry(days) => {
                 let expires = date?.0;
-                // A version that lasts for less would be due as soon as it is there, and the next one, too.
+                // Waits at least half the lifetime. Otherwise every short-lived version would be due immediately.
                 let half = since.0 + expires.saturating_sub(since.0) / 2;
                 Some(Stamp(expires.saturating_sub(u64::from(*days) * DAY_US).max(half)))
             }
@@ -103,7 +104,7 @@ impl Calendar {
         self.next_opening(window, at).unwrap_or(at)
     }
 
-    /// The log time at which the window opens, if it is closed now. Its hours are those of the clock.
+    /// Returns the log time at which the window opens, if it is closed now. The window itself is in wall-clock time.
     pub(super) fn closed_until(&self, times: Times) -> Option<Stamp> {
         let opens = self.earliest_start(times.clock.as_stamp()).as_clock_time();
         (opens > times.clock).then(|| times.log_time_at(opens))
@@ -141,7 +142,7 @@ fn parse_cron(text: &str) -> Result<Cron, Rejection> {
     parser.parse(text).map_err(|_| Rejection::invalid(message))
 }
 
-/// A stamp as a time of the calendar library.
+/// Converts a stamp to a `jiff` timestamp.
 pub(super) fn to_timestamp(at: Stamp) -> Option<Timestamp> {
     Timestamp::from_microsecond(i64::try_from(at.0).ok()?).ok()
 }

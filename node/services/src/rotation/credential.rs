@@ -1,4 +1,4 @@
-//! The value of a secret, as far as a rotation looks into it: a user, a password, other fields. All of it is overwritten when it is dropped.
+//! A decrypted secret value, with access to its user, password and other fields. Zeroized on drop.
 
 use super::layout::{Change, Layout, Text, extract_part, rewrite_text};
 use node_core::connection_string::CredentialPart;
@@ -7,16 +7,17 @@ use proto::v1;
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::{Zeroize, Zeroizing};
 
-/// The bytes of a next version, and whether it has fields.
+/// The plaintext of the next version, and whether it is structured.
 pub(super) type NewValue = (Zeroizing<Vec<u8>>, bool);
 
-/// The part of a value that a rotation of passwords or tokens replaces. `None` beside a private key, because that is replaced instead.
+/// Returns the part of a value that a password or token rotation replaces. `None` if it has a private key, which is replaced
+/// instead.
 pub fn password_in(plaintext: &SecretBytes, structured: bool) -> Option<SecretBytes> {
     let credential = Credential::parse(plaintext.expose().to_vec().into(), structured).ok()?;
     credential.password().filter(|_| credential.field("private_key").is_none())
 }
 
-/// What a version says.
+/// The decrypted value of a version.
 pub(super) enum Credential {
     /// A password, a token, a key.
     Text(SecretBytes),
@@ -34,10 +35,10 @@ impl Drop for Fields {
 }
 
 impl Credential {
-    /// What an opened value says.
+    /// Parses a decrypted value.
     ///
     /// # Errors
-    /// When it has fields that do not read.
+    /// If a structured value cannot be decoded.
     pub(super) fn parse(plaintext: SecretBytes, structured: bool) -> Result<Credential, String> {
         if !structured {
             return Ok(Credential::Text(plaintext));
@@ -47,7 +48,7 @@ impl Credential {
         Ok(Credential::Fields(Fields(fields)))
     }
 
-    /// The user that it names.
+    /// Returns the user name in the value, if any.
     pub(super) fn user(&self) -> Option<String> {
         match self {
             Credential::Text(text) => {
@@ -57,7 +58,7 @@ impl Credential {
         }
     }
 
-    /// The password in it.
+    /// Returns the password in the value, if any.
     pub(super) fn password(&self) -> Option<SecretBytes> {
         let bytes = |text: Text| text.as_bytes().to_vec().into();
         match self {
@@ -70,7 +71,7 @@ impl Credential {
         }
     }
 
-    /// Refuses a value with several credentials: after a rotation, all but one would be as they were.
+    /// Rejects a value with several different credentials, because a rotation replaces only one.
     pub(super) fn check_single(&self) -> Result<(), String> {
         if let Credential::Fields(fields) = self { fields.layout().only_credential().map(drop) } else { Ok(()) }
     }
@@ -80,10 +81,10 @@ impl Credential {
         if let Credential::Fields(fields) = self { fields.layout().text(name) } else { None }
     }
 
-    /// The same with another password, and another user where one is named: the bytes of the next version, and whether it has fields.
+    /// Returns the value with a new password, and a new user if one is given.
     ///
     /// # Errors
-    /// When there is no place for them.
+    /// If the value has no unambiguous location for them.
     pub(super) fn with_password(&self, user: Option<&str>, password: &SecretBytes) -> Result<NewValue, String> {
         let password = std::str::from_utf8(password.expose()).map_err(|_| "a new password must be text".to_owned())?;
         let old_user = self.user();
@@ -102,7 +103,7 @@ impl Credential {
         }
     }
 
-    /// The same with the JSON of each field rewritten.
+    /// Returns a copy with the JSON of each field rewritten.
     ///
     /// # Errors
     /// When it has no fields, or a result is not JSON.
@@ -117,10 +118,10 @@ impl Credential {
         Ok(Credential::Fields(changed))
     }
 
-    /// The same with other fields.
+    /// Returns the value with these fields set.
     ///
     /// # Errors
-    /// When it has none.
+    /// If it has no fields, or another field would keep the old private key.
     pub(super) fn with_fields(&self, changes: &[(&str, &str)]) -> Result<NewValue, String> {
         match self {
             Credential::Fields(fields) => {

@@ -1,5 +1,4 @@
-//! Tells people once a day how many secrets have changed by themselves, and which will next. Also counts the secrets that have not changed for
-//! long.
+//! Raises a daily alert that summarizes past and upcoming rotations. Also exports the number of long-unchanged secrets.
 
 use super::calendar::{self, Calendar};
 use jiff::tz::TimeZone;
@@ -16,28 +15,27 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long after its start a node looks first. Until then it catches up with the log, and metrics begin to be counted.
+/// Delay before the first scan, so that the node can catch up with the log and start recording metrics.
 const STARTUP_DELAY: Duration = Duration::from_secs(2);
-/// How often it looks at the secrets.
 const SCAN_INTERVAL: Duration = Duration::from_secs(15 * 60);
 /// How long an alert may take to commit.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-/// Secrets that an alert names.
+/// Maximum number of secrets that an alert names.
 const NAMED_MAX: usize = 10;
-/// Ages that are counted, in days.
+/// Age thresholds in days, each with its metric label.
 const AGES_DAYS: [(u64, &str); 3] = [(30, "30"), (90, "90"), (365, "365")];
 
-/// Secrets of an environment that change by themselves within a day.
+/// One environment's rotations in the past and next 24 hours.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Summary {
-    /// How many did within the last day.
+    /// The number of secrets rotated in the past 24 hours.
     changed: usize,
-    /// Those that will within the next day, the earliest first.
+    /// The secrets due in the next 24 hours, earliest first.
     due: Vec<(Stamp, SecretPath)>,
 }
 
-/// Tells and counts for as long as the node runs.
+/// Updates the metrics and, on the leader, raises the summaries, until the node stops.
 pub(crate) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let mut wait = STARTUP_DELAY;
     loop {
@@ -74,7 +72,7 @@ fn count_unchanged(state: &State, now: Stamp) -> [(&'static str, usize); AGES_DA
     counts
 }
 
-/// An alert for each environment that has something to tell and was not told of today.
+/// Returns an alert for each environment that has rotations to report and no summary for today yet.
 fn summary_alerts(state: &State, now: Stamp) -> Vec<GuardSystemCommand> {
     let alert = |env: &Environment| {
         let (name, kind) = (&env.metadata.name, AlertKind::Rotation);
@@ -112,7 +110,7 @@ impl Summary {
         summary
     }
 
-    /// None where there is nothing to tell.
+    /// Returns the alert text, or `None` if there is nothing to report.
     fn text(&self, environment: &EnvironmentName) -> Option<String> {
         let Summary { changed, due } = self;
         if *changed == 0 && due.is_empty() {

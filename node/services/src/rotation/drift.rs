@@ -19,16 +19,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The time between two rounds. A value has to fail in two, because a new one may not have reached all of the target's servers.
+/// The time between rounds. A value is reported only after failing in two rounds, because a new one may not have reached all of
+/// the target's servers.
 const PERIOD: Duration = Duration::from_secs(20);
 const TEST_PERIOD: Duration = Duration::from_millis(500);
-/// Rounds between two samples, and at most between two retries: five minutes.
+/// The number of rounds between samples, and the maximum retry backoff: five minutes.
 const SAMPLE_ROUNDS: u64 = 15;
 const MANUAL: &str = "databases.md#a-database-that-comes-back-from-a-backup";
-/// Secrets that an alert names.
+/// Maximum number of secrets that an alert names.
 const NAMED_MAX: usize = 10;
 
-/// What this leader knows of each version of a secret.
+/// The test status of each secret version, kept in this leader's memory.
 type Statuses = BTreeMap<(SecretId, u64), Status>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -133,7 +134,8 @@ fn version_of(value: &StoredValue) -> (SecretId, u64) {
     (value.secret.id, value.secret.newest)
 }
 
-/// The statuses of the current values. What a rotation verified before the cluster was restored may have been revoked since.
+/// Returns the statuses of the current values, keeping those in `before`. A value that a rotation verified before a cluster
+/// restore starts as untested, because it may have been revoked since.
 fn carry_over<'a>(state: &State, values: impl Iterator<Item = &'a StoredValue>, before: &Statuses) -> Statuses {
     let restored = state.guard().outbox.alerts().rfind(|alert| alert.kind == AlertKind::Recovery).map(|alert| alert.last);
     let status = |value: &StoredValue| match before.get(&version_of(value)) {
@@ -186,7 +188,7 @@ fn values_by_target(state: &State) -> BTreeMap<(EnvironmentName, ConnectionName)
     found
 }
 
-/// Before its first rotation, a secret may contain a placeholder.
+/// Whether a secret was ever rotated. Others are not tested, because they may contain a placeholder.
 fn was_rotated(rotation: &EnvironmentRotations, secret: &Secret) -> bool {
     rotation.in_target.contains_key(&secret.id)
         || rotation.ledgers.get(&secret.id).is_some_and(|ledger| !ledger.owned.is_empty())

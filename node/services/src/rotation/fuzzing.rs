@@ -4,7 +4,7 @@ use super::layout::{Change, extract_part, rewrite_text};
 pub use node_adapters::keys_in_reply;
 use node_core::connection_string::CredentialPart;
 
-/// What a rotation to `password` and `user` makes of a value without fields; `None` if it refuses.
+/// Rotates an unstructured value to `password` and `user`. Returns `None` if that is refused.
 #[must_use]
 pub fn rotate(text: &str, password: &str, user: &str) -> Option<String> {
     let old_user = extract_part(text, CredentialPart::User);

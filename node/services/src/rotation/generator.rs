@@ -1,4 +1,4 @@
-//! New values by chance, in the place of what a secret says now.
+//! Generates the new value of a rotation: a password, token, SSH key or certificate.
 
 use super::credential::{Credential, NewValue};
 use node_adapters::generate::{self, Class, Password, PasswordPolicy, Token};
@@ -9,23 +9,23 @@ use node_domain::secret::SecretType;
 use storage_crypto::entropy::Entropy;
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// Characters where nobody says how many: 190 bits.
+/// Default length in characters, which gives 190 bits with letters and digits.
 const LENGTH_DEFAULT: u32 = 32;
-/// How long a certificate is valid where nobody says it.
+/// Default validity of a certificate.
 const DAYS_DEFAULT: u32 = 90;
 
-/// How a value is drawn, with what rules for values want of it.
+/// A schedule's generator settings, adjusted to satisfy the value rules.
 pub(super) struct ValueGenerator {
     length: u32,
     classes: CharacterClasses,
     kind: GeneratorKind,
     generator: Generator,
-    /// What the outside system requires of passwords. It replaces the length and the classes.
+    /// The target's password policy. It replaces the classes, and may raise the length.
     pub(super) policy: Option<PasswordPolicy>,
 }
 
 impl ValueGenerator {
-    /// The recipe of a schedule for a secret that these rules are about.
+    /// Combines a schedule's generator with the value rules that apply to the secret.
     pub(super) fn new<'a>(generator: &Generator, kind: SecretType, rules: impl Iterator<Item = &'a ValueRule>) -> ValueGenerator {
         let length = if generator.length == 0 { LENGTH_DEFAULT } else { generator.length };
         let kind = generator.kind.unwrap_or_else(|| GeneratorKind::for_type(kind));
@@ -52,7 +52,7 @@ impl ValueGenerator {
         classes.symbol |= wanted.symbol;
     }
 
-    /// Whether the schedule leaves the form of a password to the outside system's policy.
+    /// Whether the schedule leaves the password format to the target's policy.
     pub(super) fn uses_target_policy(&self) -> bool {
         let all = CharacterClasses { lower: true, upper: true, digit: true, symbol: true };
         self.kind == GeneratorKind::Password
@@ -60,15 +60,15 @@ impl ValueGenerator {
             && [CharacterClasses::default(), all].contains(&self.generator.classes)
     }
 
-    /// Whether an outside system logs in by it.
+    /// Whether it generates a password or token, which a target can accept as a login.
     pub(super) fn is_password(&self) -> bool {
         matches!(self.kind, GeneratorKind::Password | GeneratorKind::Token)
     }
 
-    /// What a secret says from now on that says `current`. `authority` signs certificates.
+    /// Builds the value that replaces `current`. `authority` is the CA that signs certificates.
     ///
     /// # Errors
-    /// When nothing can be drawn so, or there is no place for it.
+    /// If generation fails, or `current` has no location for the result.
     pub(super) fn renew(
         &self,
         (current, user): (&Credential, Option<&str>),

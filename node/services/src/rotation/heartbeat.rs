@@ -1,38 +1,38 @@
-//! A sign that secrets are being looked after, for the health report.
+//! The rotation scheduler's heartbeat, for the health report.
 
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What the leader's work on rotations last said of itself.
+/// When the scheduler last ran, and how many rotations are due or overdue.
 #[derive(Default)]
 pub struct Heartbeat {
-    /// None while another node leads.
+    /// `None` unless this node is the leader.
     last_run: Mutex<Option<Instant>>,
     waiting: AtomicUsize,
     late: AtomicUsize,
 }
 
 impl Heartbeat {
-    /// It has looked, and so many secrets wait whose time has come.
+    /// Records a scheduler run, and the number of due secrets that are queued.
     pub(super) fn beat(&self, waiting: usize) {
         *self.last_run.lock() = Some(Instant::now());
         self.waiting.store(waiting, Ordering::Relaxed);
     }
 
-    /// Another node does it.
+    /// Records that this node is not the leader.
     pub(super) fn clear(&self) {
         *self.last_run.lock() = None;
         self.waiting.store(0, Ordering::Relaxed);
     }
 
-    /// How long ago it looked, where this node does it.
+    /// Returns the time since the last run, if this node is the leader.
     pub fn elapsed(&self) -> Option<Duration> {
         self.last_run.lock().map(|last_run| last_run.elapsed())
     }
 
-    /// Takes the number of late rotations from the list of open work.
+    /// Sets the number of overdue rotations, which is computed outside the scheduler.
     pub fn set_late(&self, late: usize) {
         self.late.store(late, Ordering::Relaxed);
     }
@@ -41,7 +41,7 @@ impl Heartbeat {
         self.late.load(Ordering::Relaxed)
     }
 
-    /// Secrets that wait whose time has come.
+    /// Returns the number of due secrets that are queued.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! The way to a target that issues keys, and where a secret's value holds such a key.
+//! Connects to targets that issue keys, and reads or replaces such a key in a secret's value.
 
 use super::access_key;
 use super::credential::{Credential, NewValue};
@@ -13,10 +13,10 @@ use std::sync::Arc;
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::Zeroizing;
 
-/// A value with this field gets the id of a webhook's key there.
+/// If a value has this field, it receives the id of the key that a webhook issued.
 const KEY_ID: &str = "key_id";
 
-/// The issuer behind a connection, by the current value of its admin secret.
+/// Returns a connection's key issuer, authenticated by the current value of its admin secret.
 pub(super) async fn open_issuer(
     engine: &Engine,
     view: &View,
@@ -28,10 +28,10 @@ pub(super) async fn open_issuer(
     connect(connection, &admin, outgoing, clock)
 }
 
-/// The same by a value that the caller has read.
+/// Like `open_issuer`, with an admin value that the caller has already read.
 ///
 /// # Errors
-/// When the value is no credential for this kind of connection, or the node's settings for outgoing calls cannot be used.
+/// If the value is not a credential for this kind of connection, or the node's outgoing settings are unusable.
 pub(crate) fn connect_issuer(
     connection: &Connection,
     admin: Option<(SecretBytes, bool)>,
@@ -69,10 +69,11 @@ pub(super) fn key_in(kind: SystemKind, value: &Credential) -> Option<Key> {
     (!key.secret.is_empty()).then_some(key)
 }
 
-/// The value with another key, and its other fields as they are. `is_key`: the target has recognized what [`key_in`] finds in it.
+/// Returns the value with its key replaced, and its other fields unchanged. `is_key` means that the target has confirmed that the
+/// result of [`key_in`] is one of its keys.
 ///
 /// # Errors
-/// When it has no clear place for one.
+/// If the value has no unambiguous location for a key.
 pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), key: &Key) -> Result<NewValue, String> {
     if kind == SystemKind::AwsIam {
         return access_key::replace(value, key);

@@ -1,4 +1,5 @@
-//! The effects of a rotation whose target issues the new value. [`node_domain::rotation::next`] decides which one comes next.
+//! Performs the steps of a rotation whose target issues the new key, such as AWS IAM. [`node_domain::rotation::next_action`]
+//! decides which step comes next. A secret's ledger (`KeyLedger`) tracks which of the target's keys belong to it.
 
 use super::credential::Credential;
 use super::key_issuer::{key_in, open_issuer, with_key};
@@ -26,10 +27,11 @@ use std::sync::Arc;
 
 /// IAM is eventually consistent: a key that STS accepts may still be unknown to other services for a few seconds.
 const IAM_PROPAGATION_MS: u64 = 10_000;
-/// How often the id of an issued key is submitted. In a target without labels, that record is the only proof of ownership.
+/// Maximum attempts to record the id of an issued key. If the target has no key labels, that record is the only proof of
+/// ownership.
 const RECORD_TRIES: usize = 3;
 
-/// A rotation, and where its keys are.
+/// A rotation whose target issues keys, with its account and connection.
 #[derive(Clone, Copy)]
 pub(super) struct KeyRotation<'a> {
     pub(super) job: &'a Job<'a>,
@@ -114,7 +116,8 @@ impl Rotator {
         }
     }
 
-    /// The ledger of a rotation's secret. A rotation that has requested nothing yet starts a new one if the target has changed.
+    /// Returns the key ledger of a rotation's secret, if its target issues keys. A rotation that has not requested a key yet
+    /// starts a new ledger if the target has changed.
     pub(super) fn key_facts(&self, job: &Job<'_>, run: &Run) -> Result<Option<KeyFacts>, String> {
         let (Some(connection), Some(account)) = (job.rotation.issuer_of(&run.beginning), &run.beginning.account) else {
             return Ok(None);
@@ -123,7 +126,8 @@ impl Rotator {
             run.phase != Phase::Waiting || (ledger.account == *account && ledger.address == connection.address)
         };
         let ledger = match job.rotation.ledgers.get(&run.secret).filter(|ledger| applies(ledger)) {
-            // The address has changed during a failing rotation. The same ids may be other keys there, so only labels are proof.
+            // The connection's address changed during a failing rotation. The same ids may belong to other keys at the new
+            // address, so only labels prove ownership.
             Some(ledger) if ledger.address != connection.address => {
                 KeyLedger { owned: Vec::new(), current: None, ..KeyLedger::clone(ledger) }
             }
@@ -149,7 +153,7 @@ impl Rotator {
         open_issuer(&self.engine, job.view, (&job.item.environment, connection), &self.outgoing, &self.clock).await
     }
 
-    /// Asks the target, and notes its answer.
+    /// Performs an action at the target, and stores the result in `observed`.
     async fn run_key_action(
         &self,
         ctx: KeyRotation<'_>,
@@ -189,7 +193,8 @@ impl Rotator {
         Ok(StepOutcome::Observed)
     }
 
-    /// A restored cluster would give readers a revoked key. Only an emergency accepts that.
+    /// Waits until the new key is backed up before the old one is revoked, because a restored cluster would otherwise serve a
+    /// revoked key. An emergency skips the wait.
     async fn back_up_new_key(&self, job: &Job<'_>, run: &Run) -> Result<(), StepError> {
         let is_urgent = run.is_emergency() || job.rotation.is_urgent(run.secret);
         if is_urgent || self.engine.backup.save_within(job.view.state.stamp(), COMMIT_TIMEOUT).await {
@@ -281,7 +286,8 @@ fn check_not_signing(job: &Job<'_>) -> Result<(), String> {
     Err(format!("connection {} signs its requests with this secret: give it its own schedule, with `--never`", webhook.name))
 }
 
-/// A person's request revokes a key that is shared within its environment. Only an emergency reaches into another one.
+/// Refuses to rotate a shared key. A user's request overrides that within one environment, but only an emergency does across
+/// environments.
 fn check_unshared(ctx: KeyRotation<'_>, ledger: &KeyLedger) -> Result<(), String> {
     let KeyRotation { job, run, .. } = ctx;
     if run.is_emergency() {
@@ -302,7 +308,8 @@ fn check_unshared(ctx: KeyRotation<'_>, ledger: &KeyLedger) -> Result<(), String
     }
 }
 
-/// Whose keys a schedule rotates, if its connection issues them. The value never says: its writer could choose any user.
+/// Returns the account to rotate, if the schedule's connection issues keys. The user is never taken from the value, because its
+/// writer could choose any.
 pub(super) fn issuing_account(job: &Job<'_>, schedule: &Schedule) -> Option<Account> {
     let binding = schedule.outside.as_ref().filter(|binding| job.rotation.issuer(&binding.connection).is_some())?;
     let user = if binding.user.is_empty() { job.secret.path.to_string() } else { binding.user.clone() };

@@ -1,5 +1,5 @@
-//! Where a value holds its password and its user, and the value with both replaced. The place is named or unambiguous, or the rotation fails:
-//! a guess would leave clients a dead password, or leave a leaked one in use.
+//! Locates and replaces the password and user in a value. The location must be named or unambiguous, or the rotation fails: a
+//! wrong guess would leave clients with an invalid password, or a leaked one in use.
 
 use node_core::connection_string::{ConnectionString, CredentialPart};
 use node_core::engine::rules::TEXT_FIELDS;
@@ -7,13 +7,13 @@ use node_domain::secret::field_names::{is_secret, is_user, is_user_or_address};
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
-/// The field that holds the password whatever other fields there are.
+/// The field that takes precedence as the password.
 const PASSWORD: &str = TEXT_FIELDS[0];
-/// The fields that hold the user whatever other fields there are.
+/// The fields that take precedence as the user name.
 const USER_FIELDS: [&str; 2] = ["username", "user"];
 /// A shorter password is not searched for inside other fields: it would be found by chance.
 const SEARCH_LEN_MIN: usize = 6;
-/// Most field names that a refusal lists.
+/// Maximum number of field names in an error message.
 const LISTED_MAX: usize = 8;
 
 pub(super) type Text = Zeroizing<String>;
@@ -47,7 +47,8 @@ impl<'a> Layout<'a> {
         users.first().filter(|first| users.iter().all(|user| user == *first)).map(|user| user.to_string())
     }
 
-    /// The password to log in with. Trying one changes nothing, so a conventional field is good enough among several.
+    /// Returns the password for a test login. A test changes nothing, so a conventionally named field is used even if the value
+    /// has other credentials.
     pub(super) fn password(&self) -> Option<Text> {
         self.default_password().or_else(|| self.only_credential().ok().flatten()).map(|(_, password)| password)
     }
@@ -134,10 +135,10 @@ pub(super) fn extract_part(text: &str, part: CredentialPart) -> Option<Text> {
     ConnectionString::parse(text)?.values(part).next()
 }
 
-/// The new text of a value without fields.
+/// Rewrites an unstructured value: a bare password, or a connection string that contains one.
 ///
 /// # Errors
-/// When it is more than a password, and no connection string with one.
+/// If it is a URL or document without a recognizable password.
 pub(super) fn rewrite_text(text: &str, change: Change<'_>) -> Result<Text, String> {
     let parsed = ConnectionString::parse(text);
     if let (Some(parsed), Some(old)) = (&parsed, extract_part(text, CredentialPart::Password)) {
@@ -157,7 +158,7 @@ fn embedded_password(name: &str, text: &str) -> Option<Text> {
     extract_part(text, CredentialPart::Password).filter(|_| name != PASSWORD)
 }
 
-/// One with another password belongs to another login.
+/// Whether a connection string has the old password or none. One with another password belongs to another login.
 fn is_same_login(parsed: &ConnectionString<'_>, old: &str) -> bool {
     parsed.values(CredentialPart::Password).next().is_none()
         || parsed.values(CredentialPart::Password).any(|password| *password == old)

@@ -1,7 +1,7 @@
-//! Secrets that change by themselves: the work of the node that leads.
+//! Automatic secret rotation, run by the leader.
 //!
-//! Where a rotation stands follows from the state alone, and what comes next is decided by [`node_domain::rotation::next`]: a new leader goes
-//! on where the last one was. A password is in memory for one call, and overwritten after it.
+//! A rotation's progress is derived from the state alone, and [`node_domain::rotation::next`] decides each step, so a new leader
+//! resumes where the previous one stopped. Passwords are held in memory for one call and then zeroized.
 
 mod access_key;
 pub(crate) mod age_metric;
@@ -50,26 +50,26 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// How often it is looked whether something is due.
+/// How often the scheduler checks for due rotations.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How often it is counted how many are due.
+/// How often the due rotations are counted.
 const COUNT_INTERVAL: Duration = Duration::from_secs(1);
-/// Rotations that are worked on at a time: readers share the log and the disk with them.
+/// Maximum concurrent rotations. They share the log and the disk with readers.
 const CONCURRENCY_MAX: usize = 8;
-/// After so long nothing happens any more that an earlier leader has asked for: it asks only while a quorum has just answered it, and each call
-/// has its limit.
+/// After this time, no request from an earlier leader can still take effect: a leader sends only within its lease, and each call
+/// has a timeout.
 const SETTLE_TIME: Duration = LEADER_LEASE.saturating_add(TargetError::TIMEOUT).saturating_add(TargetError::SETTLE_TIME);
-/// How long an answer may wait for a password to change: a leader that has just begun changes nothing for a while.
+/// How long a request may wait for a rotation. It covers the settle time, during which a new leader holds back changes.
 pub const WAIT_TIMEOUT: Duration = SETTLE_TIME.saturating_add(Duration::from_secs(6));
-/// A leader that a quorum has answered within this time is the only one.
+/// A leader that has heard from a quorum within this time is the only leader.
 const LEADER_LEASE: Duration = Duration::from_secs(1);
 
-/// How long nothing is undone outside after an effect that nobody heard of. Tests on one machine know better.
+/// How long to wait before undoing a request with an unknown outcome. Tests on one machine can shorten it.
 fn settle_time() -> Duration {
     if fault::is_set("rotation: nothing arrives late") { LEADER_LEASE } else { SETTLE_TIME }
 }
 
-/// What changes secrets while this node leads.
+/// The background task that rotates secrets while this node is the leader.
 pub(crate) struct Rotator {
     engine: Arc<Engine>,
     replica: Replica,
@@ -79,13 +79,12 @@ pub(crate) struct Rotator {
     rules: RuleChecker,
 }
 
-/// The time for which this node leads.
+/// Scheduler state for one period of leadership.
 struct LeaderTerm {
-    /// What was sent before it, or without an answer, has arrived after this.
+    /// The time after which requests from earlier leaders can no longer arrive.
     settled_at: Instant,
-    /// The same for single secrets.
+    /// The same per secret, for this leader's unanswered requests.
     unsettled: Mutex<HashMap<SecretId, Instant>>,
-    /// Which outside systems answer.
     reachability: Reachability,
 }
 
@@ -100,7 +99,7 @@ impl Rotator {
         Rotator { engine, replica, clock, outgoing, heartbeat, rules: RuleChecker::default() }
     }
 
-    /// Works for as long as the node runs.
+    /// Runs until the node stops.
     pub(crate) async fn run(self) {
         let mut role = self.replica.watch_role();
         loop {
@@ -114,14 +113,15 @@ impl Rotator {
         }
     }
 
-    /// Works until another node leads. What is under way then is dropped: the next leader looks how far it came.
+    /// Runs until leadership is lost. Steps in flight are then dropped, and the next leader determines how far they got.
     async fn lead(&self, role: &mut watch::Receiver<Role>) {
         let term = LeaderTerm {
             settled_at: Instant::now() + settle_time(),
             unsettled: Mutex::default(),
             reachability: Reachability::default(),
         };
-        // The leader before may have ended a rotation that still looks open here: to go on with it would undo that outside.
+        // The previous leader may have finished a rotation that still looks open here. Continuing it would undo that in the
+        // target.
         while self.replica.is_leader() && self.replica.read_barrier().await.is_err() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -132,7 +132,7 @@ impl Rotator {
             let revision = Some(self.engine.view().state.revision());
             if std::mem::replace(&mut synced_to, revision) != revision {
                 let view = self.engine.view();
-                // The first look of a term is at every secret that has a schedule.
+                // The first sync of a term scans every scheduled secret, so it runs on a blocking thread.
                 let sync = raft::offload(move || {
                     queue.sync(&view.state);
                     queue
@@ -147,7 +147,7 @@ impl Rotator {
                 busy.insert((item.environment.clone(), item.secret));
                 in_flight.push(self.process(item, &term));
             }
-            // Many may be due at once, and only people look at their number.
+            // Counting is expensive when many are due, and the number is only informational.
             if Instant::now() >= next_count {
                 (waiting, next_count) = (queue.due_count(now), Instant::now() + COUNT_INTERVAL);
             }
@@ -170,20 +170,20 @@ impl Rotator {
         self.clock.log_time(&self.engine.view().state)
     }
 
-    /// Whether no other node can lead at this moment: something outside is changed only then.
+    /// Whether no other node can be the leader right now. Targets are changed only while this holds.
     async fn has_leader_lease(&self) -> bool {
         self.replica.is_leader() && self.replica.since_last_contact().await.is_some_and(|silence| silence <= LEADER_LEASE)
     }
 }
 
 impl LeaderTerm {
-    /// Whether nothing can arrive any more that was sent for this secret before.
+    /// Whether no earlier request for this secret can still reach its target.
     fn is_settled(&self, secret: SecretId) -> bool {
         let now = Instant::now();
         now >= self.settled_at && self.unsettled.lock().get(&secret).is_none_or(|until| now >= *until)
     }
 
-    /// Something was sent that was not answered.
+    /// Records that a request for this secret went unanswered.
     fn mark_unsettled(&self, secret: SecretId) {
         let mut unsettled = self.unsettled.lock();
         let now = Instant::now();

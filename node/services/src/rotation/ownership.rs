@@ -1,19 +1,19 @@
-//! Whose password a value may have changed in an outside system: that of a user whom its schedule names, or as whom it logs in itself.
-//! Otherwise whoever writes a secret would become any user there, its administrator too.
+//! Checks which accounts a secret may rotate: those that its schedule names, or that its value logs in as. Otherwise anyone who
+//! can write a secret could take over any user of the target, including its administrator.
 
 use super::credential::Credential;
 use node_adapters::{Login, RotationTarget, TargetError};
 use node_domain::rotation::{self, Account};
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// What the name of a second user ends with where nobody says it.
+/// The suffix of the second user's default name.
 pub(super) const SECOND_SUFFIX: &str = "_next";
-/// Tried where the current value has no password that any system could have.
+/// Used for a test login if the current value has no usable password.
 const DUMMY_PASSWORD: &str = "no password";
-/// What to do about a value that changes nobody's password.
+/// Advice that is appended to ownership errors.
 const REMEDY: &str = "or name its users in the schedule";
 
-/// Whether the schedule itself says whose password changes.
+/// Whether the schedule names all users of the account.
 pub(super) fn is_named(binding: &rotation::TargetBinding, account: &Account) -> bool {
     names_user(binding, &account.user) && (account.other.is_empty() || names_user(binding, &account.other))
 }
@@ -23,15 +23,15 @@ fn names_user(binding: &rotation::TargetBinding, user: &str) -> bool {
     !user.is_empty() && (user == binding.second_user || user == binding.user || (!binding.user.is_empty() && is_default_second()))
 }
 
-/// Refuses users of whom neither the schedule nor the outside system says that they are those of the secret. The refusal names nobody: more
-/// people see why a secret does not change than may read it.
+/// Requires the schedule or the target to confirm that the account's users belong to the secret. The messages name no user,
+/// because more people can see rotation errors than can read the secret.
 pub(super) async fn check_ownership(
     target: &dyn RotationTarget,
     binding: &rotation::TargetBinding,
     account: &Account,
     current: &Credential,
 ) -> Result<(), String> {
-    // Of two users the value is about the one that has had its turn.
+    // With two users, the current value belongs to `other`.
     let is_single_user = account.other.is_empty();
     let active_user = if is_single_user { &account.user } else { &account.other };
     if !names_user(binding, active_user) {
@@ -45,7 +45,7 @@ pub(super) async fn check_ownership(
             return Err(format!("logging in with the secret's value fails: write one that works, {REMEDY}"));
         }
     }
-    // The other one is called like it, and may be somebody else all the same.
+    // The next user's name is derived from the current one's, but could belong to an unrelated user.
     let is_guessed = !is_single_user && !names_user(binding, &account.user);
     if is_guessed && target.can_alternate(&account.user, active_user).await.map_err(|error| error.to_string())? == Some(false) {
         return Err(format!("the second of its two users already existed: disable logins for that user, {REMEDY}"));
@@ -53,11 +53,11 @@ pub(super) async fn check_ownership(
     Ok(())
 }
 
-/// Whether an earlier value shows that the users are those of the secret, though the current one does not log in: the outside system has come
-/// back from a backup. `is_drawn`: Holdfast has drawn that value, so that it logs in only where Holdfast has set it.
+/// Whether an earlier value proves ownership although the current one does not log in, as after the target is restored from a
+/// backup. `is_generated` means that Holdfast generated the value, so it works only where Holdfast has set it.
 ///
 /// # Errors
-/// When the system does not say.
+/// If a request to the target fails.
 pub(super) async fn proves_ownership(
     (earlier, is_generated): (&Credential, bool),
     target: &dyn RotationTarget,
@@ -76,8 +76,8 @@ pub(super) async fn proves_ownership(
     Ok(is_next || target.can_alternate(next, other).await? != Some(false))
 }
 
-/// Refuses to change the only user's password where the system does not say whether a login works: readers would be shut out by the change until
-/// people had mended that. Whether the current value logs in makes no difference.
+/// Refuses to rotate a single user if the target cannot test logins, because readers would be locked out until an operator fixed
+/// that. Whether the current value logs in is irrelevant.
 pub(super) async fn check_testable(target: &dyn RotationTarget, account: &Account, current: &Credential) -> Result<(), String> {
     let is_text = |password: &SecretBytes| {
         std::str::from_utf8(password.expose()).is_ok_and(|text| !text.is_empty() && !text.contains('\0'))
@@ -86,8 +86,8 @@ pub(super) async fn check_testable(target: &dyn RotationTarget, account: &Accoun
     target.test(&Login { user: account.user.clone(), password }).await.map(drop).map_err(|error| error.to_string())
 }
 
-/// Refuses to change or end the administrator's login for another secret than his own. That one would go on saying the old password, and Holdfast
-/// would not get in any more.
+/// Refuses to change or disable the administrator's login through another secret. The admin secret would keep the old password,
+/// which would lock Holdfast out.
 pub(super) fn check_not_admin(account: &Account, administrator: &Credential) -> Result<(), String> {
     let is_rotated = |user: &String| !user.is_empty() && [&account.user, &account.other].contains(&user);
     match administrator.user().filter(is_rotated) {
@@ -96,9 +96,9 @@ pub(super) fn check_not_admin(account: &Account, administrator: &Credential) -> 
     }
 }
 
-/// Whose password the current value is: that of a user of this rotation. Whom else a value names since then is none of its business.
+/// Returns the user that a value belongs to, or `None` if it names a user outside this rotation's account.
 pub(super) fn credential_user(account: &Account, current: &Credential) -> Option<String> {
-    // One user is the same, whatever the value calls it.
+    // With a single user, the name in the value is ignored.
     let value_user = if account.other.is_empty() { None } else { current.user() };
     let user = value_user.unwrap_or_else(|| account.user.clone());
     [&account.user, &account.other].contains(&&user).then_some(user)

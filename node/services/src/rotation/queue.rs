@@ -1,5 +1,5 @@
-//! Secrets that will change, in the order in which they are due. It follows the state at the cost of what has changed in it: of a million
-//! secrets, those alone are looked at again that somebody wrote to.
+//! The queue of secrets to rotate, ordered by due time. It is updated incrementally, so that only changed secrets are
+//! re-evaluated, even among a million.
 
 use super::calendar::Calendar;
 use node_domain::State;
@@ -13,45 +13,45 @@ use node_domain::state::Environment;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-/// Before everything else: somebody may know the value.
+/// The due time of emergency rotations, which come first because the value may have leaked.
 const URGENT: Stamp = Stamp(0);
-/// Before everything that a schedule wants.
+/// The due time of requested rotations, which come before scheduled ones.
 const REQUESTED: Stamp = Stamp(1);
-/// How soon after its new version it is looked whether readers of the old one have come.
+/// Delay after a new version before checking whether the old version's readers have read it.
 const READER_CHECK_MS: u64 = 60 * 1000;
 
-/// A secret whose time has come.
+/// A secret that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct DueSecret {
     pub(super) environment: EnvironmentName,
     pub(super) secret: SecretId,
-    /// Whether somebody asked for it, or it is under way: it does not wait for others.
+    /// Whether the rotation was requested or is in progress, and so skips the pacing delay.
     pub(super) has_priority: bool,
 }
 
-/// What is due in all environments.
+/// The rotation queues of all environments.
 #[derive(Default)]
 pub(super) struct Queue {
     environments: BTreeMap<EnvironmentName, EnvironmentQueue>,
 }
 
-/// What is due in one environment.
+/// The rotation queue of one environment.
 struct EnvironmentQueue {
-    /// What the line goes by: the newest state that it has followed.
+    /// The state as of the last sync, against which changes are found.
     env: Environment,
     rotation: EnvironmentRotations,
     expiry: ExpirySettings,
     is_unsealed: bool,
-    /// Ids are reversed bit by bit, so that neighbours, which are often of one system, do not come one after the other.
+    /// Ids are bit-reversed to spread out consecutive secrets, which often share a target.
     due: BTreeSet<(Stamp, u64)>,
-    /// Invariant: where each secret stands in `due`.
+    /// Invariant: each secret's time in `due`.
     due_at: HashMap<SecretId, Stamp>,
     /// Invariant: each was made from the schedule that `rotation` has for its target.
     calendars: HashMap<Target, Option<Arc<Calendar>>>,
 }
 
 impl Queue {
-    /// Takes in what has changed.
+    /// Applies the changes since the last sync.
     pub(super) fn sync(&mut self, state: &State) {
         self.environments.retain(|name, _| state.environment(name).is_ok());
         for env in state.environments() {
@@ -62,7 +62,7 @@ impl Queue {
                 continue;
             }
             let is_unsealed = state.keys().sealed(name).is_none();
-            // Another period moves the dates of all secrets of a type.
+            // A changed expiry period moves the due dates of all secrets of a type, so the queue is rebuilt.
             let expiry = state.areas().posture.expiry();
             match self.environments.get_mut(name).filter(|queue| queue.expiry == *expiry) {
                 Some(queue) => queue.sync(env, rotation, is_unsealed),
@@ -71,7 +71,7 @@ impl Queue {
         }
     }
 
-    /// Takes out what is due at `now` and most urgent, unless it is `busy`.
+    /// Removes and returns the most urgent secret that is due at `now` and not `busy`.
     pub(super) fn pop(&mut self, now: Stamp, busy: &HashSet<(EnvironmentName, SecretId)>) -> Option<DueSecret> {
         let first = |(name, queue): (&EnvironmentName, &EnvironmentQueue)| {
             let due = queue.due.range(..=(now, u64::MAX)).filter(|_| queue.is_unsealed);
@@ -86,7 +86,7 @@ impl Queue {
         Some(DueSecret { environment, secret, has_priority })
     }
 
-    /// Looks at a secret again at `at`, unless something changes before.
+    /// Queues a secret again for `at`, unless a sync has already queued it.
     pub(super) fn requeue(&mut self, item: &DueSecret, at: Stamp) {
         if let Some(queue) = self.environments.get_mut(&item.environment)
             && !queue.due_at.contains_key(&item.secret)
@@ -95,7 +95,7 @@ impl Queue {
         }
     }
 
-    /// How many wait whose time has come.
+    /// Counts the queued secrets that are due at `now`.
     pub(super) fn due_count(&self, now: Stamp) -> usize {
         self.environments.values().map(|queue| queue.due.range(..=(now, u64::MAX)).count()).sum()
     }
@@ -128,7 +128,7 @@ impl EnvironmentQueue {
         changed.into_iter().for_each(|secret| self.reschedule(secret));
     }
 
-    /// Puts a secret where it belongs now, if anywhere.
+    /// Recomputes a secret's due time, and queues it if it has one.
     fn reschedule(&mut self, secret: SecretId) {
         self.remove(secret);
         if let Some(at) = self.next_due(secret) {
@@ -147,13 +147,13 @@ impl EnvironmentQueue {
         }
     }
 
-    /// When something is to be done for a secret.
+    /// Returns when a secret next needs processing.
     fn next_due(&mut self, id: SecretId) -> Option<Stamp> {
         let requested =
             self.rotation.queued.get(&id).map(|requested| if requested.asked.is_emergency { URGENT } else { REQUESTED });
         if let Some(run) = self.rotation.runs.get(&id) {
             let is_urgent = run.is_emergency() && run.failures == 0;
-            // With one user, a value that is written during the grace period has to reach the outside system at once.
+            // With a single user, a value written during the grace period must reach the target immediately.
             let is_single_user = run.beginning.account.as_ref().is_some_and(|account| account.other.is_empty());
             if is_single_user
                 && run.phase == Phase::Grace
@@ -161,7 +161,8 @@ impl EnvironmentQueue {
             {
                 return requested.or(Some(REQUESTED));
             }
-            // The alert about readers of an old key is due before even a long minimum grace period ends.
+            // Check early even if the minimum grace period is long, so that the alert about readers of the old key is raised in
+            // time.
             if !is_urgent && run.phase == Phase::Grace && self.rotation.issuer_of(&run.beginning).is_some() {
                 return requested.or(Some(next_check(run).min(run.since.plus_ms(READER_CHECK_MS))));
             }
@@ -176,7 +177,7 @@ impl EnvironmentQueue {
         Some(calendar.earliest_start(calendar.next_due(&self.rotation, &self.expiry, &secret)?))
     }
 
-    /// The calendar of the schedule that counts for a secret: each is made once.
+    /// Returns the calendar of the schedule that applies to a secret, cached per schedule.
     fn calendar(&mut self, secret: &Secret) -> Option<Arc<Calendar>> {
         let schedule = self.rotation.schedule(secret)?;
         if let Some(calendar) = self.calendars.get(&schedule.target) {
@@ -198,7 +199,7 @@ fn next_check(run: &Run) -> Stamp {
     run.grace_ends().min(run.since.plus_ms(run.beginning.grace_ms.0.max(READER_CHECK_MS)))
 }
 
-/// Secrets that a schedule may be about.
+/// Returns the secrets that a schedule's target may cover.
 fn matching_secrets(env: &Environment, target: &Target) -> Vec<SecretId> {
     match target {
         Target::Secret(path) => env.secrets.get(path).map(|secret| secret.id).into_iter().collect(),

@@ -1,4 +1,4 @@
-//! Which outside systems answer, as far as the node that leads has asked lately.
+//! Caches which rotation targets the leader can reach.
 
 use node_domain::ids::{ConnectionName, EnvironmentName};
 use parking_lot::Mutex;
@@ -6,18 +6,18 @@ use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long an answer counts.
+/// How long a probe result is cached.
 const CACHE_TTL: Duration = Duration::from_secs(60);
 
-/// An outside system: its environment, and the name of its connection there.
 type TargetKey = (EnvironmentName, ConnectionName);
 
-/// When each system was asked last, and whether it answered; `None` while it is asked.
+/// The time and result of each target's last probe. The result is `None` while the probe runs.
 #[derive(Default)]
 pub(super) struct Reachability(Mutex<HashMap<TargetKey, (Instant, Option<bool>)>>);
 
 impl Reachability {
-    /// Whether a system answers. `ask` finds out, once a minute for all who want to know. `None`: somebody else is asking it.
+    /// Returns whether a target is reachable, running `probe` at most once a minute. `None` means that another caller's probe is
+    /// in progress.
     pub(super) async fn check(&self, target: TargetKey, probe: impl Future<Output = bool>) -> Option<bool> {
         if let Some(cached) = self.lookup_or_claim(&target) {
             return cached;
@@ -27,7 +27,7 @@ impl Reachability {
         is_reachable
     }
 
-    /// What is known of a system. Where nothing is, the caller has to ask it.
+    /// Returns the cached entry. On a miss, marks a probe as in progress, which the caller must then run.
     fn lookup_or_claim(&self, target: &TargetKey) -> Option<Option<bool>> {
         let (mut cached, now) = (self.0.lock(), Instant::now());
         cached.retain(|_, (probed_at, _)| now < *probed_at + CACHE_TTL);

@@ -1,4 +1,4 @@
-//! Who still goes by the old value of a secret, as the journal knows it.
+//! Uses the journal to find the readers that still have a secret's old value.
 
 use super::calendar::Calendar;
 use node_core::engine::{Engine, View};
@@ -11,7 +11,7 @@ use node_domain::secret::Secret;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Who has read the old version and not yet the new one. `None` where this node cannot say.
+/// Returns the principals that have read the old version but not the new one. `None` if this node cannot tell.
 pub(crate) async fn pending_readers(
     engine: &Engine,
     view: &Arc<View>,
@@ -20,7 +20,7 @@ pub(crate) async fn pending_readers(
     now: Stamp,
 ) -> Option<BTreeSet<PrincipalName>> {
     let secret = view.state.environment(environment).ok()?.secret_by_id(run.secret)?;
-    // Where the old version has gone, its readers came before the rotation at any rate.
+    // If the old version is gone, the search starts at the secret's creation.
     let since = secret.version(run.beginning.from).map_or(secret.created, |old| old.created);
     let snapshot = view.clone();
     let is_valid = move |token: &Accessor| snapshot.state.token_by_accessor(token).is_some_and(|token| token.is_valid_at(now));
@@ -38,10 +38,10 @@ pub(crate) async fn pending_readers(
     Some(waiting)
 }
 
-/// Whoever has read the `old` version and not the `new` one.
+/// Returns the principals that have read `old` but not `new`.
 ///
-/// Replicas of a program have one name, and a token each. So each valid token has to read the new version, too. Nobody can tell a replica that reads
-/// seldom from one that has ended and left its token behind: once the secret `is_due` again, tokens do not hold it up.
+/// Replicas of an application share a principal but have separate tokens, so each valid token must read the new version too. A
+/// replica that reads rarely is indistinguishable from one that has exited, so tokens are ignored once the secret `is_due` again.
 fn stale_readers(reads: &BTreeSet<ReadBy>, (old, new): (u64, u64), is_due: bool) -> BTreeSet<PrincipalName> {
     let reads_of = |wanted: u64| reads.iter().filter(move |(_, version, _)| *version == wanted);
     let principals: BTreeSet<&PrincipalName> = reads_of(new).map(|(principal, ..)| principal).collect();
@@ -52,7 +52,7 @@ fn stale_readers(reads: &BTreeSet<ReadBy>, (old, new): (u64, u64), is_due: bool)
     reads_of(old).filter(is_behind).map(|(principal, ..)| principal.clone()).collect()
 }
 
-/// Whether the schedule wants the next change already.
+/// Whether the next scheduled rotation is already due.
 fn is_due(rotation: &EnvironmentRotations, expiry: &ExpirySettings, secret: &Secret, now: Stamp) -> bool {
     let calendar = rotation.schedule(secret).and_then(|schedule| Calendar::new(schedule).ok());
     calendar.is_some_and(|calendar| {

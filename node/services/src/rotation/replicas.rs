@@ -1,6 +1,7 @@
-//! Sessions on read replicas: an emergency rotation ends them, or an alert says where they may remain.
+//! Terminates sessions on read replicas during an emergency rotation, or raises an alert that says where they may remain.
 //!
-//! Only an emergency raises it, because a failover standby or a binlog reader looks like an unlisted replica, and cannot be listed.
+//! Ordinary rotations raise no such alert, because a failover standby or a binlog reader looks like a replica that is missing
+//! from the connection, and cannot be added to it.
 
 use super::Rotator;
 use super::steps::{COMMIT_TIMEOUT, Job, StepError};
@@ -10,8 +11,8 @@ use node_domain::command::SystemCommand;
 use node_domain::guard::{AlertKind, GuardSystemCommand, Severity};
 use node_domain::rotation::{Account, Connection, Run, WhichPassword};
 
-/// How often a rotation is retried for a replica. Each try also ends the application's new sessions on the primary, and an open rotation
-/// delays the next one.
+/// The maximum number of retries for a replica failure. Each one also terminates the application's new sessions on the primary,
+/// and an unfinished rotation delays the next.
 const RETRIES_MAX: u32 = 2;
 
 impl Rotator {

@@ -1,4 +1,4 @@
-//! The beginning of a rotation: whether it may begin, whose password changes outside, and what the new value is.
+//! Starts a rotation: checks that it may begin, determines the account in the target, and generates the new value.
 
 use super::calendar::Calendar;
 use super::credential::Credential;
@@ -20,11 +20,12 @@ use node_domain::sealed::Sealed;
 use node_domain::secret::{Secret, Version};
 use std::sync::Arc;
 
-/// Rotations that wait for one outside system: of a thousand secrets in a database that is away, so many are tried.
+/// With this many failing rotations for one target, more start only if it is reachable. This bounds the attempts against a
+/// database that is down.
 const PROBE_THRESHOLD: usize = 8;
-/// Rotations that fail in one outside system though it answers: past so many, only those begin there that somebody asks for.
+/// With this many failing rotations for one target, only requested rotations start there.
 const FAILING_MAX: usize = 100;
-/// How often a value is drawn again that a rule for values refuses.
+/// Maximum attempts to generate a value that passes the value rules.
 const GENERATE_ATTEMPTS: usize = 16;
 
 impl Rotator {
@@ -45,7 +46,7 @@ impl Rotator {
             let why = why.to_owned();
             return self.record(RotationSystemCommand::Drop { environment, secret, why }, TargetObservations::default()).await;
         }
-        // The state may have moved since it was put on the bench: what nobody asked for begins when it is due, and never sooner.
+        // The state may have changed since the secret was dequeued. A scheduled rotation must never start before it is due.
         let due =
             match queued.map(|queued| queued.since).map_or_else(|| due_now(job, schedule, self.clock.times(&job.view.state)), Ok)
             {
@@ -58,7 +59,7 @@ impl Rotator {
             if let Some(wait_ms) = self.backoff_ms(job, connection, term).await {
                 return self.retry_after(wait_ms);
             }
-            // What was sent for its last rotation must not meet this one.
+            // Late requests from the previous rotation must not interfere with this one.
             if !term.is_settled(secret) {
                 return self.retry_after(SHORT_RETRY_MS);
             }
@@ -81,7 +82,8 @@ impl Rotator {
         outcome
     }
 
-    /// The account and the new value that a rotation begins with, or why it has no value. A target that issues keys is asked later.
+    /// Returns the account and the new value for a rotation, or why no value could be generated. If the target issues keys, the
+    /// value is requested from it in a later step.
     async fn initial_candidate(
         &self,
         job: &Job<'_>,
@@ -94,7 +96,7 @@ impl Rotator {
         match self.prepare(job, schedule, newest).await {
             Ok((account, sealed)) => (account, Some(Box::new(sealed)), String::new()),
             Err(why) => {
-                // Whose it is there is found out when it is drawn again.
+                // The user is determined when generation is retried.
                 let account = schedule.outside.as_ref().map(|binding| Account {
                     connection: binding.connection.clone(),
                     user: String::new(),
@@ -105,8 +107,8 @@ impl Rotator {
         }
     }
 
-    /// How long a rotation has to wait because of others that wait for the same outside system. Those that fail for reasons of their own, such
-    /// as a value that does not log in, hold up no other while the system answers.
+    /// Returns how long to delay a rotation because others for the same target are failing. Below `FAILING_MAX`, individual
+    /// failures (such as a wrong password) delay nothing while the target is reachable.
     async fn backoff_ms(&self, job: &Job<'_>, connection: &Connection, term: &LeaderTerm) -> Option<u64> {
         let is_same_target = |account: &Account| account.connection == connection.name;
         let is_failing = |run: &&Arc<Run>| run.failures > 0 && run.beginning.account.as_ref().is_some_and(is_same_target);
@@ -126,7 +128,7 @@ impl Rotator {
         }
     }
 
-    /// Whether an outside system lets its administrator in.
+    /// Whether the target accepts the administrator's login.
     async fn is_reachable(&self, job: &Job<'_>, connection: &Connection) -> bool {
         if connection.kind.issues_keys() {
             let Ok(issuer) = self.issuer(job, connection).await else { return false };
@@ -138,7 +140,7 @@ impl Rotator {
         }
     }
 
-    /// The system behind a connection, for what is done about a secret.
+    /// Returns the target of a connection, for rotating the job's secret.
     pub(super) async fn target(&self, job: &Job<'_>, connection: &Connection) -> Result<Box<dyn RotationTarget>, String> {
         let (environment, outgoing, clock) = (&job.item.environment, &self.outgoing, &self.clock);
         if connection.admin.as_ref() == Some(&job.secret.path) {
@@ -148,7 +150,7 @@ impl Rotator {
         open_target(&self.engine, job.view, (environment, connection), outgoing, clock).await
     }
 
-    /// A new value for a secret, sealed and held against the rules for values, and whose it is outside.
+    /// Generates a new value that passes the value rules, and encrypts it. Also returns the account in the target, if any.
     pub(super) async fn prepare(
         &self,
         job: &Job<'_>,
@@ -187,7 +189,7 @@ impl Rotator {
                 // If the system does not answer, setting the password fails next and says why.
                 generator.policy = target.password_policy().await.ok().flatten();
             }
-            // Nothing says which of several credentials has leaked.
+            // An emergency needs a value with a single credential, because any of several could be the leaked one.
             None if is_emergency && generator.is_password() => current.check_single()?,
             _ => {}
         }
@@ -211,8 +213,8 @@ impl Rotator {
         Err(violation)
     }
 
-    /// Whoever writes a value has no other password changed than one that he knows, unless the schedule says whose. No password changes where
-    /// nobody could find out whether it logs in.
+    /// Ensures that the writer of a value can rotate only an account whose password they know, unless the schedule names it. Also
+    /// refuses if the target cannot test the only user's login.
     async fn check_account(
         &self,
         job: &Job<'_>,
@@ -222,7 +224,7 @@ impl Rotator {
     ) -> Result<(), String> {
         let (Some(binding), Some(account)) = (&schedule.outside, account) else { return Ok(()) };
         let (is_named, is_single_user) = (is_named(binding, account), account.other.is_empty());
-        // Of two users, the one that readers have stays as it is until the next one has logged in.
+        // With two users, the active one is untouched until the other has logged in.
         if is_named && !is_single_user {
             return Ok(());
         }
@@ -234,11 +236,11 @@ impl Rotator {
         if checked.is_err() && self.is_proven_by_earlier(job, &*target, account).await { Ok(()) } else { checked }
     }
 
-    /// Refuses to change or end the login by which Holdfast gets in there, unless this is the administrator's own secret.
+    /// Refuses to change or disable Holdfast's own login at the target, unless this is the connection's admin secret.
     async fn check_administrator(&self, job: &Job<'_>, account: Option<&Account>) -> Result<(), String> {
         let Some(account) = account else { return Ok(()) };
         let connection = active_connection(job, account)?;
-        // The secret of a webhook has a key for signatures, and nobody logs in by it.
+        // A webhook's admin secret is a signing key, not a login.
         let is_another = |path: &&SecretPath| **path != job.secret.path && connection.kind != SystemKind::Webhook;
         let secret = connection.admin.as_ref().filter(is_another).and_then(|path| job.env.secrets.get(path));
         let Some((secret, version)) = secret.and_then(|secret| Some((secret.id, newest_value(&secret.versions)?))) else {
@@ -247,8 +249,8 @@ impl Rotator {
         check_not_admin(account, &read(&self.engine, &job.env.metadata, secret, version).await?)
     }
 
-    /// Refuses to change a login by itself that another secret has, too: whoever reads that one would be shut out. Whoever asks for the change has
-    /// it all the same.
+    /// Refuses a scheduled rotation of a login that another secret also holds, because that secret's readers would be locked out.
+    /// A requested rotation proceeds.
     async fn check_shared(&self, job: &Job<'_>, account: Option<&Account>, current: &Credential) -> Result<(), String> {
         let (run, is_queued) = (job.rotation.runs.get(&job.secret.id), job.rotation.queued.contains_key(&job.secret.id));
         let is_requested = is_queued || run.is_some_and(|run| run.beginning.asked.is_some());
@@ -260,10 +262,10 @@ impl Rotator {
         let others = job.view.state.same_values(&job.item.environment, job.secret);
         let shared = others.into_iter().find(|other| !is_of_another_system(other));
         let (Some(other), Some(password)) = (shared, current.password()) else { return Ok(()) };
-        // Of two users, the value is about the one that has had its turn.
+        // With two users, the current value belongs to `other`.
         let user = if account.other.is_empty() { &account.user } else { &account.other };
         let target = self.target(job, active_connection(job, account)?).await?;
-        // Where the value does not log in, its change shuts nobody out.
+        // If the value does not log in, changing it locks no reader out.
         match target.test(&Login { user: user.clone(), password }).await {
             Ok(true) => Err(format!(
                 "{} holds the same login, so its readers would be locked out: give it its own user, or run `holdfast rotate now \
@@ -274,7 +276,8 @@ impl Rotator {
         }
     }
 
-    /// Whether an outside system knows an earlier value of a secret that Holdfast has changed. What somebody has written is his to correct.
+    /// Whether an earlier version proves ownership of the account. Applies only if Holdfast generated the current value; one that
+    /// a user wrote is theirs to correct.
     async fn is_proven_by_earlier(&self, job: &Job<'_>, target: &dyn RotationTarget, account: &Account) -> bool {
         let is_generated = |version: &Version| version.created_by.as_str() == SYSTEM_PRINCIPAL;
         if !job.secret.live().is_some_and(is_generated) {
@@ -291,7 +294,7 @@ impl Rotator {
         false
     }
 
-    /// What signs certificates, where the schedule names it.
+    /// Reads the CA secret that signs generated certificates, if the schedule names one.
     async fn read_ca(&self, job: &Job<'_>, schedule: &Schedule) -> Result<Option<Credential>, String> {
         let Some(path) = &schedule.generator.authority else { return Ok(None) };
         let found = job.env.secrets.get(path).and_then(|secret| Some((secret.id, secret.live()?)));
@@ -300,7 +303,7 @@ impl Rotator {
     }
 }
 
-/// The connection to the system in which a password changes.
+/// Returns the account's connection, unless it is missing or paused.
 fn active_connection<'a>(job: &Job<'a>, account: &Account) -> Result<&'a Connection, String> {
     let connection = job.rotation.connections.get(&account.connection).filter(|connection| !connection.is_paused);
     connection
@@ -308,7 +311,7 @@ fn active_connection<'a>(job: &Job<'a>, account: &Account) -> Result<&'a Connect
         .ok_or_else(|| format!("connection {} is paused until it is checked", account.connection))
 }
 
-/// Since when a secret is due that nobody asked for; or when it may be.
+/// Returns when a scheduled rotation became due. If it cannot start yet, the error is the time to check again, if any.
 fn due_now(job: &Job<'_>, schedule: &Schedule, times: Times) -> Result<Stamp, Option<Stamp>> {
     let calendar = Calendar::new(schedule).map_err(|_| None)?;
     let due = calendar.next_due(job.rotation, job.view.state.areas().posture.expiry(), job.secret).ok_or(None)?;
@@ -316,7 +319,7 @@ fn due_now(job: &Job<'_>, schedule: &Schedule, times: Times) -> Result<Stamp, Op
     if later.is_some() { Err(later) } else { Ok(due) }
 }
 
-/// Whose password changes outside.
+/// Determines the account in the target whose password changes.
 fn resolve_account(schedule: &Schedule, current: &Credential, job: &Job<'_>) -> Result<Option<Account>, String> {
     let Some(binding) = &schedule.outside else { return Ok(None) };
     let named = Some(binding.user.clone()).filter(|user| !user.is_empty());

@@ -1,4 +1,4 @@
-//! One secret at a time: what comes next for it, done, and recorded.
+//! Advances one secret's rotation: determines the next step, performs it, and records it.
 
 use super::calendar::Calendar;
 use super::credential::Credential;
@@ -29,17 +29,17 @@ use tokio::time::Instant;
 
 /// How long a record may take to commit.
 pub(super) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Scheduled rotations are begun no faster than this, each of those at a time: readers and writers of other secrets come first.
+/// Delay before each scheduled rotation, which gives priority to reads and writes of other secrets.
 const PACING_DELAY: Duration = Duration::from_millis(50);
-/// How soon to look again where the state has moved, or a record did not commit.
+/// Retry delay after the state has changed, or a record did not commit.
 pub(super) const SHORT_RETRY_MS: u64 = 1_000;
-/// How soon to look again where people have to do something first.
+/// Retry delay when an operator has to act first.
 pub(super) const LONG_RETRY_MS: u64 = 60_000;
-/// The limit of a call comes first: it says more than that of whoever sends it.
+/// Lets the adapter's own timeout fire first, because its error is more specific.
 const SLACK: Duration = Duration::from_millis(100);
 const OTHER_TARGET: &str = "its schedule now names a different rotation target";
 
-/// A secret on the bench, as one state has it.
+/// The secret being rotated, as of one view of the state.
 pub(super) struct Job<'a> {
     pub(super) item: &'a DueSecret,
     pub(super) view: &'a Arc<View>,
@@ -48,30 +48,30 @@ pub(super) struct Job<'a> {
     pub(super) secret: &'a Arc<Secret>,
 }
 
-/// Why an outside system has not done what it was asked.
+/// Why a step at the target did not succeed.
 pub(super) enum StepError {
-    /// Another node may lead, so that nothing was sent.
+    /// This node may no longer be the leader.
     NotLeader,
-    /// Nothing was sent that changes anything.
+    /// No request that changes the target was sent.
     Unsent(String),
-    /// It said no.
+    /// The target rejected the request.
     Refused(String),
-    /// It may do it yet.
+    /// The request got no response, and may still take effect.
     Unanswered(String),
 }
 
-/// What became of one step.
+/// The outcome of one step.
 pub(super) enum StepOutcome {
-    /// It is recorded, and the state has moved on. The new value was sent to nobody yet where this says so.
+    /// The step was committed. Carries the new view, and the observations with which the next step starts.
     Recorded(Arc<View>, TargetObservations),
-    /// Something was seen outside, and nothing had to be recorded.
+    /// The observations of the target were updated, and nothing had to be recorded.
     Observed,
-    /// There is nothing to do before then, or before the state changes.
+    /// Nothing to do until this time, if any, or until the state changes.
     Wait(Option<Stamp>),
 }
 
 impl Rotator {
-    /// Does for a secret what can be done now; and when to look again, unless the state changes before.
+    /// Runs all steps that are currently possible for a secret. Returns when to process it again, unless the state changes first.
     pub(super) async fn process(&self, item: DueSecret, term: &LeaderTerm) -> (DueSecret, Option<Stamp>) {
         if !item.has_priority {
             tokio::time::sleep(PACING_DELAY).await;
@@ -100,10 +100,10 @@ impl Rotator {
         StepOutcome::Wait(Some(self.log_time().plus_ms(ms)))
     }
 
-    /// Has the cluster record something, if this node leads still and the state has not moved.
+    /// Commits a step. Schedules a retry if that fails, as after a change of leader or state.
     pub(super) async fn record(&self, command: RotationSystemCommand, initial: TargetObservations) -> StepOutcome {
         match self.submit(command).await {
-            // What this node decides next rests on what was recorded.
+            // The next step must be decided from a view that includes this record.
             Ok(view) => StepOutcome::Recorded(view, initial),
             Err(why) => {
                 tracing::debug!(why, "a step of a rotation was not recorded; the rotation will be checked again");
@@ -112,7 +112,7 @@ impl Rotator {
         }
     }
 
-    /// The state after a record, or why there may be no such record.
+    /// Submits a command. Returns the view after it, or why it may not have been applied.
     pub(super) async fn submit(&self, step: RotationSystemCommand) -> Result<Arc<View>, String> {
         let command = Command::System(Box::new(SystemCommand::Rotation(Box::new(step))));
         let (decided, view) =
@@ -157,7 +157,7 @@ impl Rotator {
         }
     }
 
-    /// Keeps what went wrong outside for the next decision.
+    /// Stores a step's error for the next decision.
     pub(super) fn note_error(
         &self,
         error: StepError,
@@ -177,7 +177,7 @@ impl Rotator {
         StepOutcome::Observed
     }
 
-    /// Asks the outside system.
+    /// Performs an action at the target.
     async fn run_action(
         &self,
         job: &Job<'_>,
@@ -190,7 +190,7 @@ impl Rotator {
         match effect {
             Action::Test(which) => {
                 let login = self.login(job, run, account, which).await.map_err(StepError::Unsent)?;
-                // A question changes nothing, however late it is answered.
+                // A login test changes nothing even if it arrives late, so it needs no leader lease.
                 observed.works = Some(target.test(&login).await.map_err(|error| StepError::Unsent(error.to_string()))?);
                 fault::hold("rotation: tested", path).await;
             }
@@ -233,7 +233,8 @@ impl Rotator {
         Ok(())
     }
 
-    /// A password that is set but in no backup would lock a restored cluster out. Only a scheduled rotation is postponed for that.
+    /// Backs up the new value before it takes effect, because a restored cluster would otherwise be locked out. If the backup
+    /// fails, a scheduled rotation is postponed, but a requested or emergency one proceeds.
     pub(super) async fn back_up_password(&self, job: &Job<'_>, run: &Run) -> Result<(), StepError> {
         let (backup, stamp) = (&self.engine.backup, job.view.state.stamp());
         let is_urgent = run.is_emergency() || job.rotation.is_urgent(run.secret);
@@ -248,8 +249,8 @@ impl Rotator {
         Ok(())
     }
 
-    /// Has something changed outside, if no other node can lead at this moment. What is held up here is not sent: it could undo what the next
-    /// leader has done.
+    /// Sends a change to the target, but only within the leader lease. A request that is delayed past its deadline is dropped,
+    /// because it could undo the next leader's work.
     pub(super) async fn send<T>(&self, (point, path): (&str, &str), effect: TargetFuture<'_, T>) -> Result<T, StepError> {
         let deadline = Instant::now() + TargetError::TIMEOUT + SLACK;
         if !self.has_leader_lease().await {
@@ -325,7 +326,8 @@ impl Rotator {
         Ok(facts)
     }
 
-    /// The value and the schedule of a waiting rotation, or what has become of it instead.
+    /// Returns the current version and schedule of a waiting rotation. If it is abandoned or must wait for its window, returns
+    /// that outcome as the error.
     pub(super) async fn revalidate<'a>(&self, job: &Job<'a>, run: &Run) -> Result<(&'a Version, &'a Schedule), Box<StepOutcome>> {
         let give_up = |why: &str| self.record_step(job, run, RunStep::GivenUp { why: why.to_owned() });
         let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule_on_request(job.secret)) else {
@@ -338,7 +340,7 @@ impl Rotator {
         if issuing_account(job, schedule).as_ref() != issuing {
             return Err(Box::new(give_up(OTHER_TARGET).await));
         }
-        // A scheduled change that is tried again obeys its schedule as it is now.
+        // A retried scheduled rotation must respect the schedule's current window.
         if run.beginning.asked.is_none() {
             let times = self.clock.times(&job.view.state);
             if let Some(opens) = Calendar::new(schedule).ok().and_then(|calendar| calendar.closed_until(times)) {
@@ -419,13 +421,13 @@ impl Rotator {
     }
 }
 
-/// What is known of a value that was drawn just now: nobody outside has heard of it, so that nobody has to be asked.
+/// Returns the observations for a newly generated value. The target cannot have it yet, so it needs no login test.
 pub(super) fn not_yet_set() -> TargetObservations {
     TargetObservations { works: Some(false), ..TargetObservations::default() }
 }
 
-/// The next of two users may log in and still lack rights, where whoever set its password has not finished. So a login says nothing, and it is
-/// set again by a leader that has not seen that done.
+/// With two users, an interrupted attempt can leave the next user able to log in but without permissions. So a login proves
+/// nothing, and a leader that has not set the password itself sets it again.
 fn force_set_if_unconfirmed(run: &Run, observed: &mut TargetObservations) {
     let has_two_users = run.beginning.account.as_ref().is_some_and(|account| !account.other.is_empty());
     if run.phase == Phase::Setting && has_two_users && !observed.was_set {
@@ -433,23 +435,23 @@ fn force_set_if_unconfirmed(run: &Run, observed: &mut TargetObservations) {
     }
 }
 
-/// Whose sessions end as this user is shut out: in an emergency somebody may be in by a password that he knows. That is also true of the other of
-/// two users, whose sessions go on since its last turn.
+/// Returns the users to disconnect when `disabled` is locked out. In an emergency an attacker may hold a session, even as the
+/// other user, from when it was last active.
 fn exposed_users<'a>(run: &Run, account: &'a Account, disabled: &str) -> Vec<&'a str> {
     let is_exposed = |user: &&str| run.is_emergency() && !user.is_empty() && (run.is_published() || *user == disabled);
     [account.other.as_str(), account.user.as_str()].into_iter().filter(is_exposed).collect()
 }
 
-/// When to look again at a rotation that has nothing to do.
+/// Returns when to check an idle rotation again.
 pub(super) fn next_check(run: &Run, observed: &TargetObservations, now: Stamp) -> Stamp {
     let soon = now.plus_ms(SHORT_RETRY_MS);
     if run.phase != Phase::Grace {
-        // What is tried already waits for the end of the other of two users.
+        // After its retry backoff, a rotation can only be waiting for the other user's minimum grace period.
         let other_ends = run.since.plus_ms(run.beginning.grace_ms.0);
         let next = if now < run.retry_at() { run.retry_at() } else { other_ends };
         return if observed.is_quiet { next.max(soon) } else { soon };
     }
-    // The longer its readers take, the less often they are looked for.
+    // The longer the readers take, the less often they are checked.
     let waited_ms = now.0.saturating_sub(run.since.0) / 1000;
     run.grace_ends().min(now.plus_ms((waited_ms / 8).max(LONG_RETRY_MS))).max(soon)
 }

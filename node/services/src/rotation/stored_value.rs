@@ -45,10 +45,10 @@ impl StoredValue {
         Some(StoredValue { secret: secret.clone(), connection: connection.clone(), created: version.created, is_verified, user })
     }
 
-    /// Whether the target accepts it. A test through a webhook is an audit record.
+    /// Tests whether the target accepts the value. Sending it to a webhook is recorded in the audit log.
     ///
     /// # Errors
-    /// When the value cannot be decrypted, or the target gives no answer.
+    /// If the value cannot be decrypted, or the target does not respond.
     pub(crate) async fn is_accepted(
         &self,
         engine: &Engine,

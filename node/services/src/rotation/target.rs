@@ -1,4 +1,4 @@
-//! The way to outside systems: where they are, and who this cluster is there.
+//! Connects to rotation targets as their administrator, and decrypts the values that rotations need.
 
 use super::credential::Credential;
 use super::steps::COMMIT_TIMEOUT;
@@ -18,10 +18,10 @@ use std::sync::Arc;
 use storage_crypto::secret_bytes::SecretBytes;
 use tokio::time::Instant;
 
-/// Earlier values of a secret that are tried in an outside system.
+/// Maximum number of earlier values that are tried at a target.
 const EARLIER_MAX: usize = 16;
 
-/// Where a connection leads.
+/// Returns the endpoint of a connection. Fails for targets that issue keys.
 fn endpoint(connection: &Connection) -> Result<Endpoint, String> {
     let kind = match connection.kind {
         SystemKind::Postgres => Kind::Postgres,
@@ -45,10 +45,10 @@ pub(super) fn tls(connection: &Connection) -> Tls {
     }
 }
 
-/// Who the cluster is there, by the value of the administrator's secret. A webhook needs nobody.
+/// Builds the administrator's login from the admin secret's value. Without one, which a webhook allows, the login is empty.
 ///
 /// # Errors
-/// When the value names no user and password.
+/// If the value cannot be parsed, or has no password.
 pub(crate) fn admin_login(value: Option<(SecretBytes, bool)>) -> Result<Login, String> {
     let Some((plaintext, structured)) = value else {
         return Ok(Login { user: String::new(), password: Vec::new().into() });
@@ -58,10 +58,10 @@ pub(crate) fn admin_login(value: Option<(SecretBytes, bool)>) -> Result<Login, S
     Ok(Login { user: credential.user().unwrap_or_default(), password })
 }
 
-/// The system behind a connection. Nothing is opened yet.
+/// Creates the adapter for a connection's target, without connecting yet.
 ///
 /// # Errors
-/// When the node's settings for outgoing calls cannot be used.
+/// If the node's outgoing settings are unusable, or the target issues keys.
 pub(crate) fn connect(
     connection: &Connection,
     login: Login,
@@ -73,10 +73,10 @@ pub(crate) fn connect(
     Ok(outgoing.target(endpoint(connection)?, login, webhooks))
 }
 
-/// What an outside system does until then. A process that stood still looks at the clock before it goes on, and sends nothing late.
+/// Runs a call to a target until `deadline`. The deadline is polled first, so a process that was stalled sends nothing late.
 ///
 /// # Errors
-/// As the system, and when its time is up.
+/// If the call fails or times out.
 pub(crate) async fn with_deadline<T>(deadline: Instant, effect: TargetFuture<'_, T>) -> Result<T, TargetError> {
     tokio::select! {
         biased;
@@ -85,14 +85,14 @@ pub(crate) async fn with_deadline<T>(deadline: Instant, effect: TargetFuture<'_,
     }
 }
 
-/// The newest version of a secret, whether it is hidden or not, unless its value is gone. None before it takes its place: somebody may know
-/// that one, who destroyed the newest.
+/// Returns the newest version, even if it is deleted, unless it is destroyed. There is no fallback to an older version, which the
+/// user who destroyed the newest may know.
 pub(super) fn newest_value(versions: &[Version]) -> Option<&Version> {
     versions.last().filter(|version| version.state != VersionState::Destroyed)
 }
 
-/// Versions before the newest one that an outside system may know again when it has come back from a backup, the newest of them first. A
-/// rotation deletes the version that it replaces. Other deleted ones are not among them.
+/// Returns the older versions that a target may accept after it is restored from a backup, newest first. Deleted versions are
+/// included only if a rotation replaced them.
 pub(super) fn earlier_values(versions: &[Version]) -> Vec<&Version> {
     let is_tried = |(version, next): &(&Version, &Version)| match version.state {
         VersionState::Live => true,
@@ -103,10 +103,10 @@ pub(super) fn earlier_values(versions: &[Version]) -> Vec<&Version> {
     with_next.rev().filter(is_tried).map(|(version, _)| version).take(EARLIER_MAX).collect()
 }
 
-/// What a version says. Only the node that leads asks, for a rotation.
+/// Decrypts a version for use by a rotation.
 ///
 /// # Errors
-/// When its bytes are not there, or do not open.
+/// If its payload is missing, or cannot be decrypted.
 pub(super) async fn read(
     engine: &Engine,
     metadata: &EnvironmentMetadata,
@@ -116,7 +116,8 @@ pub(super) async fn read(
     decrypt(engine, metadata, (secret, version), Purpose::Rotation.clearance(&version.seal)).await
 }
 
-/// As [`read`], for a value that may be sent to `connection`. For a webhook it passes the gate, and is recorded as the webhook's read.
+/// Like [`read`], for a value that may be sent to `connection`. For a webhook, the disclosure is checked and recorded as the
+/// webhook's read.
 pub(super) async fn read_for(
     connection: &Connection,
     engine: &Engine,
@@ -151,10 +152,11 @@ async fn decrypt(
     Credential::parse(plaintext, version.seal.structured)
 }
 
-/// The system behind a connection, asked by its administrator. While his own password changes, the system says which of the two he has.
+/// Returns a connection's target with the administrator's login. While the admin password is being rotated, tests which of the
+/// two works.
 ///
 /// # Errors
-/// When nobody can say how he logs in.
+/// If the admin secret cannot be read, or the adapter cannot be created.
 pub(crate) async fn open_target(
     engine: &Engine,
     view: &Arc<View>,
@@ -175,11 +177,11 @@ pub(crate) async fn open_target(
     last.ok_or_else(|| format!("connection {} has no admin secret", connection.name))
 }
 
-/// As [`reach`], where the administrator's own password is to change. A system that has come back from a backup does not know the current one, and
-/// lets him in by an earlier one.
+/// Like [`open_target`], for rotating the admin secret itself. Falls back to earlier passwords, because a target that was
+/// restored from a backup rejects the current one.
 ///
 /// # Errors
-/// As `reach`.
+/// As for `open_target`.
 pub(super) async fn open_for_admin_rotation(
     engine: &Engine,
     view: &Arc<View>,
@@ -206,10 +208,10 @@ pub(super) async fn open_for_admin_rotation(
     Ok(current)
 }
 
-/// The admin secret of a connection, and its current value.
+/// Returns the id and current value of a connection's admin secret.
 ///
 /// # Errors
-/// When there is none that opens.
+/// If it has no value, or cannot be decrypted.
 pub(super) async fn admin_value(
     engine: &Engine,
     view: &View,
@@ -227,10 +229,10 @@ fn no_admin_value(connection: &Connection) -> String {
     format!("the admin secret of {}, {path}, has no value", connection.name)
 }
 
-/// Logins that may be the administrator's: the one that readers get and, while its own password changes, the new one.
+/// Returns the administrator's possible logins: the current one and, during its own rotation, the new one.
 ///
 /// # Errors
-/// When there is none that opens.
+/// If a value is missing, or cannot be decrypted.
 async fn admin_logins(
     engine: &Engine,
     view: &Arc<View>,

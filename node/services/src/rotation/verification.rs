@@ -1,4 +1,4 @@
-//! The end state of a rotation outside: the first of two users stays as its owner made it, and the old password no longer logs in.
+//! Verifies that a rotation's old password no longer logs in, and chooses which of two users the permissions are copied from.
 
 use super::Rotator;
 use super::ownership::{SECOND_SUFFIX, credential_user};
@@ -18,7 +18,7 @@ impl Rotator {
         let unsent = |error: TargetError| StepError::Unsent(error.to_string());
         let Some(old) = self.replaced_login(job, run, account).await.map_err(StepError::Unsent)? else { return Ok(()) };
         let current = self.login(job, run, account, WhichPassword::Current).await.ok().filter(|current| current.user == old.user);
-        // Somebody has brought the old value back.
+        // The old value has been written back.
         if current.as_ref().is_some_and(|current| current.password.expose() == old.password.expose()) {
             return Ok(());
         }
@@ -56,8 +56,8 @@ impl Rotator {
     }
 }
 
-/// The user whose permissions `account.user` gets with its new password. Permissions flow from the first user to the second and never back,
-/// so the first is copied from the previous user only when it has to be created.
+/// Returns the user from which `account.user` copies its permissions. They flow from the first user to the second and never back,
+/// unless the first has to be created.
 pub(super) async fn template_user<'a>(
     target: &dyn RotationTarget,
     schedule: Option<&Schedule>,

@@ -1,4 +1,4 @@
-//! Certificates: what is signed, in the order in which OpenSSH reads it.
+//! Encodes and signs OpenSSH certificates.
 //!
 //! `ssh-key` encodes the fields. Its `certificate::Builder` is not used: in debug builds it verifies each signature, which needs a
 //! second implementation of RSA and ECDSA.
@@ -12,18 +12,18 @@ use ssh_key::Mpint;
 use ssh_key::certificate::OptionsMap;
 use ssh_key::encoding::{self, Encode as _};
 
-/// What the record says of a certificate.
+/// The values that are assigned to a certificate when it is issued.
 pub struct Issuance {
     pub serial: u64,
     pub expires: Stamp,
-    /// Of 32 random bytes: nobody knows before what is signed.
+    /// Random, so that the signed data is unpredictable.
     pub nonce: [u8; 32],
 }
 
-/// The certificate for a key, as one line.
+/// Signs a certificate for `key`, and returns it in OpenSSH's one-line format.
 ///
 /// # Errors
-/// When the key of the authority is damaged.
+/// If the CA key is damaged.
 pub fn certify(
     authority: &DecryptedKey,
     algorithm: &str,

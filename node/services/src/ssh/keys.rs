@@ -1,4 +1,4 @@
-//! Public keys, and new pairs for whoever asks for one.
+//! Parses SSH public keys and generates key pairs.
 
 use crate::transit::{digest, from_base64, generate_key, private_key_text};
 use node_adapters::ssh::key_pair;
@@ -12,20 +12,20 @@ use x509_parser::public_key::PublicKey as Spki;
 use x509_parser::x509::SubjectPublicKeyInfo;
 use zeroize::Zeroizing;
 
-/// A public key of a type that is signed.
+/// A public key of a type that can be certified.
 pub struct PublicKey {
     pub metadata: SignedKey,
-    /// What a certificate for it is called.
+    /// The OpenSSH type name of a certificate for this key.
     pub(super) certificate_type: String,
-    /// The key without the name of its type.
+    /// The encoded key without its leading type name.
     pub(super) fields: Vec<u8>,
 }
 
 impl PublicKey {
-    /// The key in a line such as `ssh-ed25519 AAAA… ana@laptop`, or the middle of one by itself.
+    /// Parses a line such as `ssh-ed25519 AAAA… ana@laptop`, or only its base64 part.
     ///
     /// # Errors
-    /// When it is no key, or of a type that hosts take no more.
+    /// If it is malformed, or of a type that SSH servers do not accept.
     pub fn parse(line: &str) -> Result<PublicKey, String> {
         let parts: Vec<&str> = line.split_whitespace().collect();
         let encoded = parts.get(1).or(parts.first()).ok_or("missing public_key")?;
@@ -44,7 +44,7 @@ impl PublicKey {
         };
         let (algorithm, blob) = (parsed.algorithm(), parsed.to_bytes().map_err(|error| parse_error(error.to_string()))?);
         let name = algorithm.as_str().to_owned();
-        // Its name stands first, with its length.
+        // Skips the length-prefixed algorithm name.
         let fields = blob.get(4 + name.len()..).unwrap_or_default().to_vec();
         let digest = digest("sha2-256", &blob).and_then(|digest| digest.try_into().ok()).unwrap_or_default();
         let metadata = SignedKey { algorithm: name, bits, digest };
@@ -52,7 +52,7 @@ impl PublicKey {
     }
 }
 
-/// The public key of an authority, as it stands in certificates.
+/// Converts a CA's public key to the form that certificates embed.
 ///
 /// # Errors
 /// When the key is damaged.
@@ -70,7 +70,7 @@ pub(super) fn authority_key(kind: KeyKind, public: &[u8]) -> Result<KeyData, Str
     parse().ok_or_else(|| "the key of the SSH certificate authority is damaged".to_owned())
 }
 
-/// The public key of an authority, as hosts are told whom they trust.
+/// Formats a CA's public key as an OpenSSH line, as used in `TrustedUserCAKeys`.
 ///
 /// # Errors
 /// When the key is damaged.
@@ -78,17 +78,17 @@ pub fn authority_line(kind: KeyKind, public: &[u8]) -> Result<String, String> {
     ssh_key::PublicKey::from(authority_key(kind, public)?).to_openssh().map_err(|error| error.to_string())
 }
 
-/// A new pair of keys.
+/// A generated key pair.
 pub struct KeyPair {
     pub public: PublicKey,
     /// As `ssh` reads it from a file, without a passphrase.
     pub private: Zeroizing<String>,
 }
 
-/// A new pair of keys for whoever asked for one: nobody else has it.
+/// Generates a key pair for a caller.
 ///
 /// # Errors
-/// When there are no such pairs.
+/// If `kind` is not a signing algorithm, or generation fails.
 pub fn generate_pair(kind: KeyKind, entropy: &dyn Entropy) -> Result<KeyPair, String> {
     if kind == KeyKind::Ed25519 {
         let pair = key_pair("", entropy)?;

@@ -1,4 +1,4 @@
-//! Keys and certificates in the forms of OpenSSH: <https://www.openssh.com/specs.html>, PROTOCOL.certkeys.
+//! OpenSSH key and certificate formats: see `PROTOCOL.certkeys` at <https://www.openssh.com/specs.html>.
 
 mod certificate;
 mod keys;

@@ -1,7 +1,7 @@
-//! Has people know before it hurts: a disk that fills up, a clock that is wrong, snapshots that are gone.
+//! Raises early alerts for health problems, such as a filling disk, clock skew or missing snapshots.
 //!
-//! Each node speaks of itself; the leader of what the cluster shares. An alert is raised once while its cause lasts, and names its page in
-//! the manual. What is seen at one look alone raises none.
+//! Each node reports its own problems, and the leader also those of the cluster. An alert is raised once while its cause lasts,
+//! and links to the manual. A problem must appear in two consecutive checks.
 
 use crate::health::{Grade, Health};
 use node_core::alert::NodeAlert;
@@ -15,29 +15,27 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often it is looked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// How often the place of snapshots is looked into.
+/// How often the backup location is checked.
 const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(600);
-/// How long that may take.
 const BACKUP_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
-/// After so long every node sees a new file in a directory that they share, in milliseconds: NFS remembers what was there for a minute.
+/// Time after which a new file in a shared directory is visible to every node. NFS caches directory contents for a minute.
 const VISIBILITY_DELAY_MS: u64 = 5 * 60 * 1000;
-/// Indicators of health that nobody else raises an alert for, each with its section of the manual.
+/// The health indicators that no other task raises an alert for, each with its section of the manual.
 const INDICATORS: [(&str, &str); 3] = [
     ("seals", "alerts.md#a-kms-key-does-not-open-the-seal"),
     ("storage", "alerts.md#a-disk-fills-up"),
     ("clock", "alerts.md#a-wrong-clock"),
 ];
 
-/// What is looked at.
+/// The dependencies of the health alert task.
 pub struct HealthMonitor {
     pub health: Arc<Health>,
     pub backups: Arc<BackupManager>,
     pub replica: Replica,
 }
 
-/// Looks for as long as the node runs.
+/// Runs the checks until the node stops.
 pub async fn run(monitor: HealthMonitor) {
     let engine = monitor.backups.engine.clone();
     let (mut raised, mut snapshot_problem, mut seen) = (BTreeMap::new(), None, BTreeSet::new());
@@ -93,28 +91,28 @@ async fn check_standbys(health: &Health) -> Option<NodeAlert> {
     })
 }
 
-/// What is wrong with the place of snapshots, as this node reaches it: a directory may be mounted on some nodes only.
+/// Checks the backup location from this node, because a directory may be mounted on only some nodes.
 async fn check_backup_location(backups: &BackupManager, is_leader: bool) -> Option<NodeAlert> {
     match tokio::time::timeout(BACKUP_CHECK_TIMEOUT, check_newest_snapshot(backups, is_leader)).await {
         Ok(Ok(problem)) => problem,
         Ok(Err(BackupError::Unresponsive(_))) | Err(_) => Some(unreachable_alert(backups.location()?, backups.engine.node_id)),
-        // A place that refuses is told of when the next snapshot fails.
+        // Other errors are reported when the next snapshot fails.
         Ok(Err(_)) => None,
     }
 }
 
-/// Snapshots that the journal knows of and their place does not.
+/// Checks that the newest recorded full snapshot exists in the backup location.
 async fn check_newest_snapshot(backups: &BackupManager, is_leader: bool) -> Result<Option<NodeAlert>, BackupError> {
     let location = backups.location_name().await?;
     let newest = || newest_full(&backups.engine.view().state, &location, is_leader);
     let Some(file) = newest() else { return Ok(None) };
     let set = backups.own_set().await?;
-    // What was deleted meanwhile has a newer one.
+    // The file may have been pruned meanwhile, after a newer snapshot was saved.
     let is_fine = set.entries.iter().any(|entry| entry.file == file) || newest().as_ref() != Some(&file);
     Ok((!is_fine).then(|| missing_alert(&file, &location, (!is_leader).then_some(backups.engine.node_id))))
 }
 
-/// The alert for a place that does not answer, such as a directory whose file server is away.
+/// Builds the alert for an unresponsive backup location, such as a directory on a file server that is down.
 fn unreachable_alert(location: &str, node: u64) -> NodeAlert {
     NodeAlert {
         kind: AlertKind::Snapshot,
@@ -125,14 +123,15 @@ fn unreachable_alert(location: &str, node: u64) -> NodeAlert {
     }
 }
 
-/// The file that should be in this place. A node that does not lead may see it later than the one that saved it.
+/// Returns the newest full snapshot that should be visible in `location`. A follower may see it later than the leader that saved
+/// it.
 fn newest_full(state: &State, location: &str, is_leader: bool) -> Option<String> {
     let full = state.recovery().last_full_snapshot().filter(|full| full.snapshot.to == location)?;
     let is_due = is_leader || full.at.plus_ms(VISIBILITY_DELAY_MS) <= state.stamp();
     is_due.then(|| full.snapshot.file.clone())
 }
 
-/// `follower`: the node that misses the file, where it is not the one that leads.
+/// Builds the alert for a missing snapshot. `follower` is the reporting node, unless that is the leader.
 fn missing_alert(file: &str, location: &str, follower: Option<u64>) -> NodeAlert {
     let (severity, subject, text) = match follower {
         None => (
@@ -153,7 +152,7 @@ fn missing_alert(file: &str, location: &str, follower: Option<u64>) -> NodeAlert
 async fn raise(engine: &Engine, problem: NodeAlert) -> bool {
     let view = engine.view();
     let repeated = view.state.guard().outbox.find_duplicate(problem.kind, &problem.subject, view.state.stamp());
-    // Another leader, or this node before it was restarted, may have said so.
+    // Another leader, or this node before a restart, may already have raised it.
     repeated.is_some_and(|alert| alert.severity >= problem.severity) || problem.raise(engine, "concerns").await
 }
 

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// What the managers of areas work with.
+/// The dependencies of the lease, rotation, transit, PKI and alert tasks.
 pub struct AreaTasks {
     pub engine: Arc<Engine>,
     pub replica: Replica,
@@ -36,7 +36,7 @@ pub struct AreaTasks {
 }
 
 impl AreaTasks {
-    /// Starts the managers of areas; they end at `stop`. That of the archive is in `node-core`, beside the files that it moves.
+    /// Spawns the tasks, which run until `stop`. The archive task is in `node-core`, with the files that it moves.
     pub fn start(self, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
         let AreaTasks { engine, replica, clock, outgoing, http, heartbeat } = self;
         spawn_until(stop, tasks, LeaseRevoker::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());
@@ -45,7 +45,7 @@ impl AreaTasks {
         spawn_until(stop, tasks, Rotator::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone(), heartbeat).run());
         spawn_until(stop, tasks, transit::run(engine.clone(), replica.clone(), clock.clone()));
         spawn_until(stop, tasks, pki::run(engine.clone(), replica.clone(), clock.clone()));
-        // It watches `stop` by itself.
+        // The alert manager handles `stop` itself.
         let alert_task = AlertManager::new(engine, outgoing, http, replica, clock).run(stop.clone());
         tasks.spawn(async move {
             alert_task.await;
@@ -54,14 +54,14 @@ impl AreaTasks {
     }
 }
 
-/// What the managers of keys work with.
+/// The dependencies of the key management tasks.
 #[derive(Clone)]
 pub struct KeyTaskContext {
     pub engine: Arc<Engine>,
     pub replica: Replica,
     pub rotation: Arc<Rotation>,
     pub config: KeysConfig,
-    /// Where the node keeps its data.
+    /// The node's data directory.
     pub data: PathBuf,
 }
 
@@ -77,7 +77,7 @@ impl KeyTaskContext {
     }
 }
 
-/// Starts the managers of keys; they end at `stop`.
+/// Spawns the key management tasks, which run until `stop`.
 pub fn start_key_tasks(ctx: KeyTaskContext, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
     spawn_until(stop, tasks, ctx.rotation.clone().follow_kms_keys());
     let sync_task = seal_sync::run(ctx.clone());
@@ -86,14 +86,14 @@ pub fn start_key_tasks(ctx: KeyTaskContext, tasks: &mut JoinSet<Result<(), Strin
     spawn_until(stop, tasks, rewrap_task);
 }
 
-/// Does the work until it is done or the node stops.
+/// Spawns `work`, and cancels it at `stop`.
 pub fn spawn_until(
     stop: &CancellationToken,
     tasks: &mut JoinSet<Result<(), String>>,
     work: impl Future<Output = ()> + Send + 'static,
 ) {
     let stop = stop.clone();
-    // Boxed, so that tokio's task is compiled once for all managers.
+    // Boxed, so that tokio's task is instantiated once for all callers.
     let task: BoxFuture<'static, _> = Box::pin(async move {
         let _ = stop.run_until_cancelled(work).await;
         Ok(())

@@ -7,7 +7,7 @@ use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Most steps that one run should plan: each may decrypt a key.
+/// Maximum number of steps that one run should plan, because each may decrypt a key.
 pub const STEPS_MAX: usize = 64;
 /// How long the cluster may take to record one step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,10 +43,10 @@ where
     }
 }
 
-/// Has the cluster record one step of the task `name`.
+/// Submits one step of the task `name`.
 ///
 /// # Errors
-/// The refusal, or why there is no outcome.
+/// If it is rejected, or has no outcome.
 pub async fn submit(engine: &Engine, name: &str, step: AreaSystemCommand) -> Result<(), String> {
     let command = Command::System(Box::new(SystemCommand::Area(step)));
     let (decided, _) = engine.submit_system(name, command, STEP_TIMEOUT).await.map_err(|lost| lost.to_string())?;

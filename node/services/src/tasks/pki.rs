@@ -1,5 +1,5 @@
-//! What the node that leads does about certificate authorities by itself: it begins the next list of revoked certificates in time, forgets
-//! certificates that have ended long ago, and brings keys under the newest key of their environment.
+//! The leader's periodic CA maintenance: starts the next CRL in time, removes long-expired certificates, and rewraps CA keys with
+//! the newest environment key.
 
 use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_core::clock::Clock;
@@ -14,10 +14,10 @@ use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often it looks whether there is something to do. A list is good for a minute at least.
+/// The interval between runs. A CRL is valid for at least a minute.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// Looks after the authorities while this node leads.
+/// Maintains the CAs while this node is the leader.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let task = PeriodicTask { name: "pki", period: PERIOD, failed: "the maintenance of a certificate authority failed" };
     run_periodically(engine, replica, task, move |engine, view| plan(engine, view, clock.times(&view.state))).await;
@@ -29,7 +29,7 @@ fn plan(engine: &Engine, view: &View, times: Times) -> Vec<AreaSystemCommand> {
     all.flat_map(|(env, name, ca)| due_steps(engine, env, name, ca, times)).take(STEPS_MAX).map(AreaSystemCommand::Pki).collect()
 }
 
-/// What there is to do about one authority.
+/// Returns the maintenance steps that are due for one CA.
 fn due_steps(engine: &Engine, env: &Environment, name: &PkiName, ca: &Authority, times: Times) -> Vec<PkiSystemCommand> {
     let ids = || (env.metadata.name.clone(), name.clone());
     let mut steps = Vec::new();
@@ -53,7 +53,7 @@ fn due_steps(engine: &Engine, env: &Environment, name: &PkiName, ca: &Authority,
     steps
 }
 
-/// Keys that an older key of the environment seals, sealed by the newest.
+/// Rewraps the CA keys that are encrypted with an older environment key.
 fn rewrap_keys(engine: &Engine, env: &Environment, ca: &Authority) -> Vec<(PkiName, Sealed)> {
     let newest = env.metadata.newest_key();
     let older = ca.keys.values().filter(|key| key.sealed.seal.key_version < newest);

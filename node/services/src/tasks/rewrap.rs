@@ -1,6 +1,6 @@
-//! Bringing values under the newest key of their environment, and retiring keys that wrap nothing any more. The leader's work.
+//! The leader's task that rewraps values with the newest key of their environment, and retires unused key versions.
 //!
-//! Where it stands follows from the state alone: a new leader goes on where the last one was.
+//! Progress is derived from the state alone, so a new leader resumes where the previous one stopped.
 
 use super::KeyTaskContext;
 use crate::changes::ChangeWatcher;
@@ -18,19 +18,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often it looks whether there is something to do.
+/// How often the task checks for work.
 const PERIOD: Duration = Duration::from_millis(500);
-/// Bytes in one record: far below what a batch takes, so that it never delays a request for long.
+/// Target size of one rewrap record. It is far below the limit of a log batch, so that it never delays requests for long.
 const BYTES_MAX: usize = 1 << 20;
 
 const _: () = assert!(BYTES_MAX + limits::SEALED_BYTES_MAX < limits::TRANSACTION_BYTES_MAX);
 
-/// What one node remembers of its work; nothing of it must survive.
+/// In-memory progress, which is safe to lose.
 #[derive(Default)]
 struct Progress {
-    /// Where in each environment the search goes on.
+    /// Where the scan resumes in each environment.
     cursors: HashMap<EnvironmentName, SecretPath>,
-    /// Since when a key was seen to wrap nothing.
+    /// When each key version was first seen unused.
     idle: HashMap<(EnvironmentName, u32), Instant>,
 }
 
@@ -57,12 +57,12 @@ pub(super) async fn run(ctx: KeyTaskContext) {
     }
 }
 
-/// Environments with more than one key, in which something may be done.
+/// Returns the unsealed environments that have more than one key version.
 fn with_old_keys(view: &View) -> impl Iterator<Item = &Environment> {
     view.state.unsealed_environments().filter(|env| env.metadata.keys.len() > 1)
 }
 
-/// All values of one environment, batch by batch, and then the keys that are left without any.
+/// Rewraps an environment's values in batches, then retires the key versions that are no longer used.
 async fn rewrap_environment(ctx: &KeyTaskContext, progress: &mut Progress, name: &EnvironmentName) -> Result<(), String> {
     loop {
         let view = ctx.engine.view();
@@ -70,8 +70,8 @@ async fn rewrap_environment(ctx: &KeyTaskContext, progress: &mut Progress, name:
         let newest = env.metadata.newest_key();
         let older: Vec<u32> = env.metadata.keys.iter().map(|(version, _)| *version).filter(|version| *version < newest).collect();
         if older.iter().all(|version| view.state.keys().uses(name, *version) == 0) {
-            // A new value that waits for an outside system is brought under no other key: it is a version soon, or gone.
-            // What areas have sealed is brought along by managers of their own, such as `tasks/pki.rs`.
+            // A rotation's pending value is not rewrapped, because it soon becomes a version or is discarded. Areas rewrap their
+            // data in their own tasks, such as `tasks/pki.rs`.
             let (rotation, areas) = (view.state.rotation(), view.state.areas());
             let is_unused = |version: &u32| !rotation.needs_key(name, *version) && areas.sealed_by(name, *version).is_none();
             let unused: Vec<u32> = older.into_iter().filter(is_unused).collect();
@@ -84,7 +84,7 @@ async fn rewrap_environment(ctx: &KeyTaskContext, progress: &mut Progress, name:
             None => drop(progress.cursors.remove(name)),
         }
         if batch.is_empty() {
-            // From the start again at the next look: something came in behind the search.
+            // The remaining values are behind the cursor, so the next pass starts from the beginning.
             return Ok(());
         }
         let count = u32::try_from(batch.len()).unwrap_or(u32::MAX);
@@ -103,7 +103,7 @@ async fn rewrap_environment(ctx: &KeyTaskContext, progress: &mut Progress, name:
     }
 }
 
-/// The next values under an older key, rewrapped; and where the search goes on, unless it is through.
+/// Rewraps the next batch of values that use an older key. Also returns the new cursor, or `None` at the end of the scan.
 async fn next_batch(
     ctx: &KeyTaskContext,
     view: &Arc<View>,
@@ -122,7 +122,7 @@ async fn next_batch(
             for version in old.filter(|version| version.state != VersionState::Destroyed) {
                 let key = (secret.id, version.number);
                 let payload = engine.values.find_uncached(&name, key).map_err(|error| error.to_string())?;
-                // Destroyed since the view was taken, or brought along already.
+                // Destroyed since the view was taken, or already rewrapped.
                 let Some(payload) = payload else { continue };
                 let sealed = engine.barrier.rewrap(&env.metadata, &version.seal, &payload).map_err(|error| error.to_string())?;
                 let Some(sealed) = sealed else { continue };
@@ -130,7 +130,7 @@ async fn next_batch(
                 bytes += item.bytes();
                 batch.push(item);
             }
-            // All versions of a secret go together, so that the cursor stands between secrets.
+            // All versions of a secret share a batch, because the cursor points between secrets.
             if batch.len() + limits::VERSIONS_MAX as usize > limits::REWRAP_ITEMS_MAX || bytes > BYTES_MAX {
                 return Ok((batch, Some(secret.path.clone())));
             }

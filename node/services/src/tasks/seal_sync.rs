@@ -1,7 +1,7 @@
-//! Keeping up with the seal of the cluster: a node says that it was unsealed, and takes a newer seal file from whoever has one.
+//! Records that this node was unsealed, and fetches a newer seal file from any member that has one.
 //!
-//! A node that was away while the seal changed, or that joined with an older copy, comes by the newer file here; so does whoever was left
-//! when a leader died in the middle of a change.
+//! This updates a node that was offline during a seal change, joined with an older copy, or was skipped because the leader died
+//! during the change.
 
 use super::KeyTaskContext;
 use node_core::seal::rotation::submit;
@@ -9,9 +9,9 @@ use node_core::seal::without_quorum;
 use node_domain::keys::KeysSystemCommand;
 use std::time::Duration;
 
-/// How often others are asked what they have.
+/// How often the other members are polled for their seal generation.
 const PERIOD: Duration = Duration::from_secs(5);
-/// How long to wait before the journal is told again.
+/// Delay between attempts to record the unsealing.
 const RETRY: Duration = Duration::from_millis(200);
 
 pub(super) async fn run(ctx: KeyTaskContext) {
@@ -25,7 +25,7 @@ pub(super) async fn run(ctx: KeyTaskContext) {
 async fn record_unsealed(ctx: &KeyTaskContext) {
     let kind = ctx.rotation.keys.seal_store.metadata().kind;
     loop {
-        // Before its founding a cluster has nothing to say it to.
+        // Nothing can be recorded before the cluster is initialized.
         if ctx.engine.view().state.is_initialized() && record_past_seals(ctx).await {
             let command = KeysSystemCommand::NodeUnsealed { node: ctx.engine.node_id, kind: kind.clone() };
             match submit(&ctx.engine, "unseal", command).await {
@@ -37,7 +37,7 @@ async fn record_unsealed(ctx: &KeyTaskContext) {
     }
 }
 
-/// Whether the journal knows of every time that this node was sealed.
+/// Records any unrecorded sealings of this node in the journal. Returns whether that succeeded.
 async fn record_past_seals(ctx: &KeyTaskContext) -> bool {
     let recorded = without_quorum::record_pending(&ctx.engine, &ctx.data).await;
     recorded.inspect_err(|why| tracing::warn!(why, "the sealing of this node has not been recorded in the journal yet")).is_ok()

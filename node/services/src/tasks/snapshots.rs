@@ -1,4 +1,4 @@
-//! Snapshots by themselves: the leader saves them where setting `backup.to` says, and every node keeps the log that the next increment needs.
+//! Scheduled snapshots: the leader saves them to `backup.to`, and every node retains the log that the next increment needs.
 
 use node_core::backups::{BackupManager, BackupTracker};
 use node_core::clock::Clock;
@@ -13,20 +13,20 @@ use std::time::Duration;
 use storage_backup::RetentionPolicy;
 use tokio::time::Instant;
 
-/// How often it is looked whether a snapshot is due.
+/// How often the task checks whether a snapshot is due.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const RETRY: Backoff = Backoff::from_millis(30_000, 3_600_000);
-/// The pauses between full snapshots that are needed but do not help, as in a location that cannot be read back.
+/// Backoff between unscheduled full snapshots that fail to fix the problem, for example because the location cannot be read back.
 const FULL_BACKOFF: Backoff = Backoff::from_millis(1000, 900_000);
 
-/// What is due.
+/// The kind of snapshot that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DueSnapshot {
     Full,
     Increment,
 }
 
-/// What the manager of snapshots works with.
+/// The dependencies of the snapshot task.
 pub struct SnapshotTask {
     pub backups: Arc<BackupManager>,
     pub replica: Replica,
@@ -34,8 +34,8 @@ pub struct SnapshotTask {
     pub config: BackupConfig,
 }
 
-/// The newest snapshots in this cluster's own place, as far as this node knows. The state knows the newest ones anywhere: what somebody
-/// saved into a directory of his own is none that the schedule may rest on.
+/// The newest known snapshots in the configured backup location. The state tracks the newest in any location, but the schedule
+/// must not rely on a manual snapshot in another directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct LatestSnapshots {
     epoch: u32,
@@ -43,9 +43,9 @@ struct LatestSnapshots {
     saved: Option<Stamp>,
     /// First entry of the log that the next increment needs.
     retain_from: Option<u64>,
-    /// Whether the state's newest snapshots lie elsewhere, and the place itself has to be asked.
+    /// Whether the location must be listed, because the state's newest snapshots are in another one.
     needs_listing: bool,
-    /// The only record after the newest snapshot is the one about it.
+    /// Whether nothing has been recorded since the newest snapshot, except that snapshot's own record.
     is_idle: bool,
 }
 
@@ -64,7 +64,7 @@ pub async fn run(task: SnapshotTask) {
         let location = backups.location_name().await.map_err(|error| error.to_string());
         let view = backups.engine.view();
         let mut failure = location.map(|location| latest.update_from_state(&view.state, &location)).err();
-        // Where nothing was saved yet there is nothing that could go on.
+        // Before the first snapshot there is no base for an increment, so no log is retained.
         replica.hold_log(latest.retain_from);
         let is_unreadable = backups.engine.backup.progress().check_error.is_some();
         if std::mem::replace(&mut was_unreadable, is_unreadable) && !is_unreadable {
@@ -119,7 +119,7 @@ impl Unscheduled {
 }
 
 impl LatestSnapshots {
-    /// Takes over what the state says of snapshots at `place`.
+    /// Updates this from the state's records of snapshots in `location`.
     fn update_from_state(&mut self, state: &State, location: &str) {
         if self.epoch != state.epoch() {
             *self = LatestSnapshots { epoch: state.epoch(), ..LatestSnapshots::default() };
@@ -139,7 +139,7 @@ impl LatestSnapshots {
         self.needs_listing = has_foreign && (self.full.is_none() || self.saved.is_none() || self.retain_from.is_none());
     }
 
-    /// Looks into the place itself.
+    /// Updates this by listing the backup location.
     async fn update_from_listing(&mut self, backups: &BackupManager) -> Result<(), String> {
         let set = backups.own_set().await.map_err(|error| error.to_string())?;
         let stamp = |entry: &storage_backup::Entry| Stamp(entry.stamp_us.max(entry.created_ms.saturating_mul(1000)));
@@ -160,7 +160,7 @@ async fn save(backups: &BackupManager, due: DueSnapshot, retention: ClockTime, c
         return Ok(());
     }
     let keep = RetentionPolicy { fulls: config.keep as usize, since_ms: retention.as_ms().saturating_sub(config.keep_ms) };
-    // The snapshot is saved: where credentials may write and not delete, or objects are locked, older ones only stay.
+    // The snapshot is saved. If the credentials cannot delete, or objects are locked, old snapshots merely remain.
     if let Err(error) = backups.prune(keep, false).await {
         tracing::warn!(%error, "a snapshot was saved, but those that are too old were not deleted");
     }

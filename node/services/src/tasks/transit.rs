@@ -1,5 +1,5 @@
-//! Keys that encrypt for others: bringing them under the newest key of their environment, and rotating those that are old enough. The
-//! leader's work. What is left of it follows from the state alone.
+//! Background task that maintains transit keys: rewraps them with their environment's newest key, trims surplus versions, and
+//! rotates keys that are due. It runs on the leader, and derives the remaining work from the state alone.
 
 use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use crate::transit::{generate_key, seal_version};
@@ -14,16 +14,16 @@ use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often it looks whether there is something to do. No key rotates oftener than once an hour.
+/// Polling interval. No key rotates more often than once an hour.
 const PERIOD: Duration = Duration::from_secs(5);
 
-/// Looks after the keys while this node leads.
+/// Maintains the keys while this node is the leader.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let task = PeriodicTask { name: "transit", period: PERIOD, failed: "the maintenance of a transit key failed" };
     run_periodically(engine, replica, task, move |engine, view| due_commands(engine, view, clock.log_time(&view.state))).await;
 }
 
-/// What there is to do, a handful at a time: each version of a key is opened for it.
+/// Returns the next maintenance commands, only a few at a time because a rewrap processes every version of a key.
 fn due_commands(engine: &Engine, view: &View, now: Stamp) -> Vec<AreaSystemCommand> {
     let unsealed = view.state.unsealed_environments();
     let keys =
@@ -45,7 +45,7 @@ fn due_commands(engine: &Engine, view: &View, now: Stamp) -> Vec<AreaSystemComma
     due.take(STEPS_MAX).map(AreaSystemCommand::Transit).collect()
 }
 
-/// The versions of a key that an older key of the environment seals, sealed by the newest.
+/// Rewraps the versions that are encrypted with an older environment key. Returns `None` if there are none.
 fn rewrap_command(
     engine: &Engine,
     env: &Environment,

@@ -1,4 +1,4 @@
-//! Traces as OTLP has them in JSON: ids in hexadecimal digits, times as texts of nanoseconds.
+//! Encodes traces as OTLP JSON: ids in hexadecimal, timestamps as strings of nanoseconds.
 
 use super::{Outcome, Trace};
 use serde_json::{Value, json};
@@ -6,10 +6,10 @@ use std::time::Duration;
 use storage_crypto::hex;
 use uuid::Uuid;
 
-/// Kinds of spans: work inside a server, and the answer to a caller.
+/// OTLP span kinds: an internal operation, and the handling of a client's request.
 const INTERNAL: u8 = 1;
 const SERVER: u8 = 2;
-/// The status of a span that failed. A refusal is an answer, and no failure of the server.
+/// The OTLP status code of a failed span. A refused request is not a server failure.
 const STATUS_ERROR: u8 = 2;
 
 /// The body of a request to a collector.
@@ -35,7 +35,7 @@ fn spans(trace: &Trace) -> [Value; 2] {
         Outcome::Refused => ("refused", json!({})),
         Outcome::Lost => ("lost", json!({ "code": STATUS_ERROR })),
     };
-    // A request without a caller's trace is one of its own, under the id that stands in the journal.
+    // A request without a parent starts its own trace, whose id is the request id in the journal.
     let (id, parent) = trace.parent.map_or((trace.request, None), |(id, span)| (id, Some(span)));
     let span = |name: &str, kind: u8, duration: Duration| {
         let end_ns = u128::from(trace.ended.0) * 1000;

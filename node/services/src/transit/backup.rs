@@ -1,4 +1,4 @@
-//! A key whole, as text for whoever keeps it: what is in it opens everything that the key has encrypted.
+//! The plaintext backup format of a transit key. A backup can decrypt everything that the key has encrypted.
 
 use super::encoding::{from_base64, to_base64};
 use super::key::DecryptedKey;
@@ -6,10 +6,11 @@ use node_domain::areas::transit::KeySettings;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-/// A key with all its versions. New fields get a default.
+/// A key with its settings (`terms`) and all its versions. A field that is added later needs a default, so that older backups
+/// still parse.
 #[derive(Serialize, Deserialize)]
 pub struct Backup {
-    /// Without folders.
+    /// The key's name, without its folders.
     pub name: String,
     pub terms: KeySettings,
     pub versions: Vec<BackupVersion>,
@@ -19,7 +20,7 @@ pub struct Backup {
 pub struct BackupVersion {
     pub number: u32,
     pub(crate) created_us: u64,
-    /// As base64, like the secret half.
+    /// The public key. Base64-encoded, like `secret`.
     pub public: String,
     pub secret: Zeroizing<String>,
 }
@@ -42,7 +43,7 @@ impl Backup {
     }
 
     /// # Errors
-    /// When the text is no backup of a key; nothing of it is repeated.
+    /// If the text is not a key backup. The error never quotes the input.
     pub fn parse(text: &str) -> Result<Backup, String> {
         let json = Zeroizing::new(from_base64(text)?);
         serde_json::from_slice(&json).map_err(|_| "the input is not a valid key backup".to_owned())

@@ -1,6 +1,6 @@
-//! Encrypting and decrypting.
+//! Encryption and decryption with transit keys.
 //!
-//! A ciphertext of a cipher with a single key is the nonce of 12 bytes, the text and the tag of 16, as Vault has it.
+//! As in Vault, a symmetric ciphertext is the 12-byte nonce, the encrypted data and the 16-byte tag.
 
 use super::key::{DecryptedKey, corrupt_key};
 use aws_lc_rs::aead::{self, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -12,17 +12,17 @@ use aws_lc_rs::rsa::{
 use node_domain::areas::transit::KeyKind;
 use storage_crypto::entropy::{Entropy, random};
 
-/// What a ciphertext is bound to besides its key.
+/// The inputs, besides the key, that a ciphertext is bound to.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct CipherParams<'a> {
-    /// What the key is derived by, where it is.
+    /// The derivation context, for derived keys.
     pub(crate) context: &'a [u8],
-    /// What has to be shown again to decrypt.
+    /// Associated data (AAD), which must be supplied again to decrypt.
     pub(crate) associated: &'a [u8],
 }
 
 /// # Errors
-/// Why it cannot be encrypted, for whoever asked.
+/// If the key cannot encrypt this input. The message is meant for the client.
 pub(crate) fn encrypt(
     key: &DecryptedKey,
     params: CipherParams<'_>,
@@ -34,7 +34,7 @@ pub(crate) fn encrypt(
     }
     let (cipher, nonce_key) = cipher(key, params.context)?;
     let nonce: [u8; NONCE_LEN] = if key.settings.convergent {
-        // Of all that is sealed with it: the same nonce for something else would give the cipher's key away.
+        // Derive the nonce from all authenticated input: reusing a nonce for different input would break the cipher's security.
         let mut tag = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, &nonce_key));
         tag.update(&(params.associated.len() as u64).to_be_bytes());
         tag.update(params.associated);
@@ -54,7 +54,7 @@ pub(crate) fn encrypt(
 }
 
 /// # Errors
-/// When this key has not encrypted it, or it is bound to something else.
+/// If the ciphertext was not produced with this key and these parameters.
 pub(crate) fn decrypt(key: &DecryptedKey, params: CipherParams<'_>, mut ciphertext: Vec<u8>) -> Result<Vec<u8>, String> {
     if key.settings.kind.is_rsa() {
         let failed = "failed to RSA decrypt the ciphertext: crypto/rsa: decryption error";
@@ -71,7 +71,7 @@ pub(crate) fn decrypt(key: &DecryptedKey, params: CipherParams<'_>, mut cipherte
     Ok(ciphertext)
 }
 
-/// The cipher, and what else was derived with its key.
+/// Returns the cipher and the remaining derived bytes, which are the nonce key of convergent encryption.
 fn cipher(key: &DecryptedKey, context: &[u8]) -> Result<(LessSafeKey, zeroize::Zeroizing<Vec<u8>>), String> {
     let algorithm = match key.settings.kind {
         KeyKind::Aes256Gcm96 => &aead::AES_256_GCM,
@@ -96,7 +96,7 @@ fn encrypt_rsa(key: &DecryptedKey, plaintext: &[u8]) -> Result<Vec<u8>, String> 
     Ok(ciphertext)
 }
 
-/// What was encrypted by the public half of an RSA key. `failed` is the error where it was another key or another algorithm.
+/// Decrypts with RSA-OAEP. Fails with `error_message` if the key or the algorithm does not match.
 pub(super) fn decrypt_rsa(
     key: &DecryptedKey,
     algorithm: &'static OaepAlgorithm,

@@ -1,10 +1,10 @@
-//! Elliptic curves, with what signs and verifies on each.
+//! The ECDSA signing and verification algorithms of each elliptic curve.
 
 use aws_lc_rs::digest::{self, Digest};
 use aws_lc_rs::signature::{self, EcdsaSigningAlgorithm, EcdsaVerificationAlgorithm};
 use node_domain::areas::transit::KeyKind;
 
-/// A curve, for one of the two forms of signatures.
+/// A curve's algorithms for one signature encoding, ASN.1 or JWS.
 pub(super) struct Curve {
     pub(super) signing: &'static EcdsaSigningAlgorithm,
     pub(super) verification: &'static EcdsaVerificationAlgorithm,
@@ -12,7 +12,7 @@ pub(super) struct Curve {
 }
 
 impl Curve {
-    /// The curve of a kind of keys, where that has one; `is_jws` for signatures as JSON Web Signature has them.
+    /// Returns the curve of an ECDSA key type, or `None` for other types. `is_jws` selects the JSON Web Signature encoding.
     pub(super) fn for_kind(kind: KeyKind, is_jws: bool) -> Option<Curve> {
         let (signing, verification, digest) = match (kind, is_jws) {
             (KeyKind::EcdsaP256, false) => {
@@ -38,8 +38,8 @@ impl Curve {
         Some(Curve { signing, verification, digest })
     }
 
-    /// Any digest as this curve signs it. ECDSA takes the leftmost bits of a longer one, and a shorter one as the number that it is (FIPS
-    /// 186-5, 6.4.1): so the signature is the one that everybody expects for that digest.
+    /// Truncates or left-pads a digest to the curve's digest length. ECDSA uses the leftmost bits of a longer digest, and the
+    /// integer value of a shorter one (FIPS 186-5, 6.4.1), so the result is the standard signature for that digest.
     pub(super) fn resize_digest(&self, bytes: &[u8]) -> Option<Digest> {
         let length = self.digest.output_len();
         let mut resized = vec![0; length.saturating_sub(bytes.len())];

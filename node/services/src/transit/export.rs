@@ -1,4 +1,4 @@
-//! Keys as text, for whoever may take them out.
+//! Encodes transit keys as text for export.
 
 use super::curves::Curve;
 use super::encoding::to_base64;
@@ -10,10 +10,10 @@ use storage_crypto::secret_bytes::SecretBytes;
 use x509_parser::asn1_rs::{Any, FromDer};
 use zeroize::Zeroizing;
 
-/// In which form.
+/// The format of an exported key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExportFormat {
-    /// What Vault has always given for the kind of key.
+    /// Vault's default format for the key type.
     Default,
     Raw,
     Der,
@@ -22,7 +22,7 @@ pub(crate) enum ExportFormat {
 
 impl ExportFormat {
     /// # Errors
-    /// When there is no such form.
+    /// If the format is unknown.
     pub(crate) fn parse(name: &str) -> Result<ExportFormat, String> {
         Ok(match name {
             "" => ExportFormat::Default,
@@ -46,10 +46,10 @@ pub fn pem(label: &str, der: &[u8]) -> Zeroizing<String> {
     text
 }
 
-/// The part of the key that this deed takes out.
+/// Encodes the part of the key that `operation` exports.
 ///
 /// # Errors
-/// When the kind of key has no such part, or not in this form.
+/// If the key type has no such part, or does not support the format.
 pub(crate) fn export_key(key: &DecryptedKey, operation: KeyOperation, format: ExportFormat) -> Result<Zeroizing<String>, String> {
     let kind = key.settings.kind;
     let encode_symmetric = |bytes: &[u8]| match format {
@@ -67,10 +67,10 @@ pub(crate) fn export_key(key: &DecryptedKey, operation: KeyOperation, format: Ex
     }
 }
 
-/// The secret half of a key that was just drawn, in the form that Vault has always given: for whoever asked for a pair of his own.
+/// Encodes a newly generated private key in Vault's default format, for a client that requested a key pair.
 ///
 /// # Errors
-/// When it is no key of ECDSA or RSA.
+/// If it is not an ECDSA or RSA key.
 pub(crate) fn private_key_text(kind: KeyKind, secret: &SecretBytes) -> Result<Zeroizing<String>, String> {
     export_private(kind, secret.expose().get(HMAC_KEY_BYTES..).unwrap_or_default(), ExportFormat::Default)
 }
@@ -84,10 +84,10 @@ fn export_private(kind: KeyKind, key: &[u8], format: ExportFormat) -> Result<Zer
     }
 }
 
-/// A key of ECDSA or RSA in the form of its kind, from PKCS #8.
+/// Converts a PKCS #8 key to the traditional PEM format of its type: SEC 1 for ECDSA, PKCS #1 for RSA.
 ///
 /// # Errors
-/// When it is damaged.
+/// If the key is corrupt.
 pub fn traditional_pem(kind: KeyKind, pkcs8: &[u8]) -> Result<Zeroizing<String>, String> {
     match Curve::for_kind(kind, false) {
         Some(curve) => {
@@ -99,7 +99,7 @@ pub fn traditional_pem(kind: KeyKind, pkcs8: &[u8]) -> Result<Zeroizing<String>,
     }
 }
 
-/// The third part of a `PrivateKeyInfo`: the key in the form of its kind.
+/// Returns the `privateKey` field of a `PrivateKeyInfo`: the key in its algorithm's own format.
 fn pkcs8_inner_key(der: &[u8]) -> Option<&[u8]> {
     let (_, sequence) = Any::from_der(der).ok()?;
     let (rest, _version) = Any::from_der(sequence.data).ok()?;
@@ -108,7 +108,7 @@ fn pkcs8_inner_key(der: &[u8]) -> Option<&[u8]> {
     Some(key.data)
 }
 
-/// As Go has it, the key is the seed with the public half behind it.
+/// As in Go, the raw private key is the seed followed by the public key.
 fn export_ed25519(key: &DecryptedKey, format: ExportFormat) -> Result<Zeroizing<String>, String> {
     let pair = Ed25519KeyPair::from_seed_unchecked(key.private_key()?).map_err(corrupt_key)?;
     if matches!(format, ExportFormat::Default | ExportFormat::Raw) {
@@ -138,7 +138,7 @@ fn encode_spki(der: &[u8], format: ExportFormat) -> String {
     if format == ExportFormat::Der { to_base64(der) } else { pem("PUBLIC KEY", der).to_string() }
 }
 
-/// The public half as clients of Vault are shown it; empty where there is none.
+/// Encodes the public key as Vault does. Returns an empty string if the version has none.
 pub(crate) fn public_key_text(kind: KeyKind, version: &KeyVersion) -> String {
     match kind {
         _ if version.public.is_empty() => String::new(),

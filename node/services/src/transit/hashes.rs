@@ -1,4 +1,4 @@
-//! Hashes and HMACs by the words that clients of Vault use.
+//! Hashes and HMACs, selected by Vault's algorithm names.
 
 use aws_lc_rs::{digest, hmac};
 
@@ -13,12 +13,11 @@ static DIGESTS: [(&str, &digest::Algorithm); 8] = [
     ("sha3-512", &digest::SHA3_512),
 ];
 
-/// The hash with this word.
 pub(super) fn algorithm(name: &str) -> Option<&'static digest::Algorithm> {
     DIGESTS.iter().find(|(known, _)| *known == name).map(|(_, algorithm)| *algorithm)
 }
 
-/// The hash of `input`, where the word is known.
+/// Hashes `input`. Returns `None` if the algorithm is unknown.
 pub fn digest(name: &str, input: &[u8]) -> Option<Vec<u8>> {
     algorithm(name).map(|algorithm| digest::digest(algorithm, input).as_ref().to_vec())
 }
@@ -33,19 +32,19 @@ fn hmac_algorithm(name: &str) -> Option<hmac::Algorithm> {
     })
 }
 
-/// The HMAC of `input`.
+/// Computes the HMAC of `input`.
 ///
 /// # Errors
-/// When the word is unknown.
+/// If the algorithm is unknown.
 pub(crate) fn hmac(name: &str, key: &[u8], input: &[u8]) -> Result<Vec<u8>, String> {
     let algorithm = hmac_algorithm(name).ok_or_else(|| format!("unsupported algorithm {name:?}"))?;
     Ok(hmac::sign(&hmac::Key::new(algorithm, key), input).as_ref().to_vec())
 }
 
-/// Whether `tag` is the HMAC of `input`; how long it takes says nothing.
+/// Checks in constant time whether `tag` is the HMAC of `input`.
 ///
 /// # Errors
-/// When the word is unknown.
+/// If the algorithm is unknown.
 pub(crate) fn verify_hmac(name: &str, key: &[u8], input: &[u8], tag: &[u8]) -> Result<bool, String> {
     let algorithm = hmac_algorithm(name).ok_or_else(|| format!("invalid hash algorithm {name:?}"))?;
     Ok(hmac::verify(&hmac::Key::new(algorithm, key), input, tag).is_ok())

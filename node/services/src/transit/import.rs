@@ -1,4 +1,4 @@
-//! Imported keys: wrapped with a key of the cluster in the format of Vault's `import`, or a public half alone.
+//! Imports a key that is wrapped with the cluster's wrapping key in the format of Vault's `import`, or a public key alone.
 
 use super::cipher::decrypt_rsa;
 use super::export::pem;
@@ -18,7 +18,7 @@ use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
 use zeroize::Zeroizing;
 
-/// Length of what the wrapping key encrypts, in bytes: it is an RSA key of 4096 bits.
+/// Ciphertext length of the wrapping key, which is RSA-4096.
 const RSA_CIPHERTEXT_BYTES: usize = 512;
 
 /// The object identifier of Ed25519 keys.
@@ -26,17 +26,17 @@ const ED25519: &str = "1.3.101.112";
 
 /// A key to import.
 pub enum KeyMaterial {
-    /// An ephemeral AES key, encrypted with the wrapping key, and behind it the key itself, wrapped with the AES key. `hash` is
-    /// the hash function of the encryption.
+    /// An ephemeral AES key encrypted with the wrapping key, followed by the imported key wrapped with the AES key. `hash` is the
+    /// OAEP hash function.
     Wrapped { bytes: Vec<u8>, hash: String },
-    /// The public half in PEM.
+    /// A public key in PEM.
     Public(String),
 }
 
-/// The halves of an imported key, as they are kept.
+/// Returns the secret material and the public key of an imported key, in storage format.
 ///
 /// # Errors
-/// When it is no key of this kind. The error has nothing of the key in it.
+/// If it cannot be unwrapped, or is not a key of the expected type. The error contains no key material.
 pub(crate) fn import_material(
     wrapping_key: Option<&DecryptedKey>,
     material: &KeyMaterial,
@@ -94,7 +94,7 @@ fn kind_mismatch(found: KeyKind, expected: KeyKind) -> String {
     format!("the key is of type {}, not {}", found.word(), expected.word())
 }
 
-/// An imported public half, with [`NO_SECRET_HALF`] in place of the secret one.
+/// Imports a public key, with [`NO_PRIVATE_KEY`] in place of the private key.
 fn import_public(text: &str, kind: KeyKind, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
     let invalid = || "the public key cannot be read: it has to be SubjectPublicKeyInfo in PEM".to_owned();
     let der = SubjectPublicKeyInfoDer::from_pem_slice(text.as_bytes()).map_err(|_| invalid())?;

@@ -1,4 +1,4 @@
-//! Versions of keys in memory: drawn, opened, and derived for a context.
+//! Plaintext key versions in memory: generation, encryption for storage, and derivation from a context.
 
 use super::curves::Curve;
 use aws_lc_rs::encoding::{AsDer, Pkcs8V1Der, PublicKeyX509Der};
@@ -16,23 +16,23 @@ use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::Zeroizing;
 
-/// Every secret half begins with a key for HMACs of its own. What follows is raw, or PKCS #8 for ECDSA and RSA.
+/// Each version's secret material starts with its own HMAC key. The key itself follows: raw, or PKCS #8 for ECDSA and RSA.
 pub(super) const HMAC_KEY_BYTES: usize = 32;
 
-/// Stands in place of the secret half of a version that was imported with its public half only.
+/// Placeholder for the private key of a version that was imported as a public key only.
 pub(super) const NO_PRIVATE_KEY: &[u8] = &[0];
 
-/// One version of a key, with its secret half.
+/// One version of a key, with its decrypted secret material.
 pub struct DecryptedKey {
     pub settings: KeySettings,
     pub version: Arc<KeyVersion>,
     secret: SecretBytes,
 }
 
-/// A new secret half, and the public one where the kind has one.
+/// Generates a version's secret material and its public key, which is empty for symmetric types.
 ///
 /// # Errors
-/// When the library could not make one.
+/// If key generation fails.
 pub fn generate_key(settings: &KeySettings, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
     let mut secret = Zeroizing::new(random::<HMAC_KEY_BYTES>(entropy).to_vec());
     let public = match settings.kind {
@@ -72,20 +72,20 @@ pub fn generate_key(settings: &KeySettings, entropy: &dyn Entropy) -> Result<(Se
     Ok((SecretBytes::from(std::mem::take(&mut *secret)), public))
 }
 
-/// A secret half as it is kept, of a key that exists already.
+/// Builds the secret material for an existing key by prepending a random HMAC key.
 pub(super) fn secret_material(key: &[u8], entropy: &dyn Entropy) -> SecretBytes {
     SecretBytes::from([&random::<HMAC_KEY_BYTES>(entropy)[..], key].concat())
 }
 
-/// Length of the key itself in a secret half, in bytes.
+/// Returns the key's length in bytes, without the HMAC key that precedes it.
 pub(crate) fn key_len(secret: &SecretBytes) -> usize {
     secret.len().saturating_sub(HMAC_KEY_BYTES)
 }
 
-/// A version of a key as the state keeps it. The moment is that of its record.
+/// Encrypts a key version for storage. Its creation time is set later, from its record.
 ///
 /// # Errors
-/// When the environment has no key here.
+/// If the environment's key is not available on this node.
 pub fn seal_version(
     barrier: &Barrier,
     environment: &EnvironmentMetadata,
@@ -94,7 +94,7 @@ pub fn seal_version(
     public: Bytes,
 ) -> Result<KeyVersion, BarrierError> {
     let mut sealed = barrier.seal(environment, secret, false)?;
-    // It is no value: nobody looks for it in other environments.
+    // Reuse detection across environments applies to secret values, not to keys.
     sealed.reuse = Default::default();
     Ok(KeyVersion { number, created: Stamp(0), public, sealed })
 }
@@ -107,7 +107,7 @@ pub(super) fn corrupt_key<E>(_: E) -> String {
     "the key is damaged".to_owned()
 }
 
-/// Length of a key without a public half.
+/// Length of a symmetric key.
 fn symmetric_bytes(settings: &KeySettings) -> usize {
     match settings.kind {
         KeyKind::Aes128Gcm96 => 16,
@@ -116,7 +116,7 @@ fn symmetric_bytes(settings: &KeySettings) -> usize {
     }
 }
 
-/// How many bytes are derived.
+/// HKDF output length in bytes.
 struct Length(usize);
 
 impl hkdf::KeyType for Length {
@@ -127,7 +127,7 @@ impl hkdf::KeyType for Length {
 
 impl DecryptedKey {
     /// # Errors
-    /// When the secret half is none.
+    /// If the secret material is too short to contain a key.
     pub fn new(settings: KeySettings, version: Arc<KeyVersion>, secret: SecretBytes) -> Result<DecryptedKey, String> {
         if secret.len() <= HMAC_KEY_BYTES {
             return Err(corrupt_key(()));
@@ -135,20 +135,20 @@ impl DecryptedKey {
         Ok(DecryptedKey { settings, version, secret })
     }
 
-    /// The secret half, whole: for a backup.
+    /// All secret material, including the HMAC key, for a backup.
     pub fn material(&self) -> &[u8] {
         self.secret.expose()
     }
 
-    /// The key itself.
+    /// The key, without the HMAC key that precedes it.
     pub(super) fn key(&self) -> &[u8] {
         &self.secret.expose()[HMAC_KEY_BYTES..]
     }
 
-    /// The key itself, for work that needs the secret half.
+    /// Returns the private or symmetric key.
     ///
     /// # Errors
-    /// When the version was imported with its public half only.
+    /// If the version was imported as a public key only.
     pub(super) fn private_key(&self) -> Result<&[u8], String> {
         if self.key() == NO_PRIVATE_KEY {
             return Err("requested version does not contain a private part".to_owned());
@@ -156,12 +156,11 @@ impl DecryptedKey {
         Ok(self.key())
     }
 
-    /// What HMACs are made with.
     pub(crate) fn hmac_key(&self) -> &[u8] {
         if self.settings.kind == KeyKind::Hmac { self.key() } else { &self.secret.expose()[..HMAC_KEY_BYTES] }
     }
 
-    /// The key of a cipher with a single key, and 32 more bytes where encryption is convergent.
+    /// Returns the symmetric cipher key, followed by a 32-byte nonce key if encryption is convergent.
     pub(super) fn cipher_key(&self, context: &[u8]) -> Result<Zeroizing<Vec<u8>>, String> {
         let bytes = symmetric_bytes(&self.settings) + if self.settings.convergent { 32 } else { 0 };
         self.derive(context, bytes)
@@ -172,7 +171,7 @@ impl DecryptedKey {
         self.derive(context, 32)
     }
 
-    /// The key itself, or the one that is derived from it for this context.
+    /// Derives a key from `context` with HKDF. Returns the key itself if derivation is disabled.
     fn derive(&self, context: &[u8], bytes: usize) -> Result<Zeroizing<Vec<u8>>, String> {
         if !self.settings.derived {
             return Ok(Zeroizing::new(self.private_key()?.to_vec()));

@@ -1,6 +1,7 @@
-//! What is done by named keys once a record says so: ciphers, signatures and HMACs, all by `aws-lc-rs`.
+//! Cryptography of the transit engine: encryption, signatures and HMACs with named keys, all through `aws-lc-rs`. Callers record
+//! an operation before they perform it.
 //!
-//! What goes wrong is told in the words that clients of Vault know.
+//! Error messages use Vault's wording.
 
 mod backup;
 mod cipher;

@@ -1,4 +1,4 @@
-//! Keys that exist already, as OpenSSH and PEM have them.
+//! Parses private keys in OpenSSH and PEM format.
 
 use super::key::secret_material;
 use aws_lc_rs::encoding::{AsBigEndian, AsDer, Curve25519SeedBin, Pkcs8V1Der, PublicKeyX509Der};
@@ -23,13 +23,13 @@ static CURVES: [(KeyKind, EcdsaCurve, &EcdsaSigningAlgorithm); 3] = [
     (KeyKind::EcdsaP521, EcdsaCurve::NistP521, &ECDSA_P521_SHA512_ASN1_SIGNING),
 ];
 
-/// What a key is, its secret half in the form that is kept, and its public one.
+/// A key's type, its private key in storage format, and its public key.
 type KeyParts = (KeyKind, Zeroizing<Vec<u8>>, Bytes);
 
-/// The halves of a key that signs, as `draw` makes them.
+/// Parses a signing key. Returns its type, and its secret material and public key in the same format as `generate_key`.
 ///
 /// # Errors
-/// When it is no such key. Nothing of it is repeated.
+/// If the text is not a supported private key. The error never quotes the input.
 pub fn parse_private_key(text: &str, entropy: &dyn Entropy) -> Result<(KeyKind, SecretBytes, Bytes), String> {
     let (kind, key, public) = if text.contains("OPENSSH PRIVATE KEY") { parse_openssh(text) } else { parse_pem(text) }?;
     Ok((kind, secret_material(&key, entropy), public))
@@ -98,7 +98,7 @@ fn rsa_parts(pair: &RsaKeyPair) -> Result<KeyParts, String> {
     Ok((kind, Zeroizing::new(private.as_ref().to_vec()), Bytes::copy_from_slice(public.as_ref())))
 }
 
-/// OpenSSH leaves two numbers out that follow from the others.
+/// Builds an RSA key pair, computing the CRT exponents `dP` and `dQ`, which OpenSSH omits.
 fn rsa_from_openssh(pair: &RsaKeypair) -> Result<RsaKeyPair, String> {
     let (public, private) = (pair.public(), pair.private());
     let (d, p, q) = (private.d().as_bytes(), private.p().as_bytes(), private.q().as_bytes());
@@ -115,15 +115,14 @@ fn rsa_from_openssh(pair: &RsaKeypair) -> Result<RsaKeyPair, String> {
     RsaKeyPair::from_components(&components).map_err(invalid_key)
 }
 
-/// One less than a prime, which is odd.
+/// Returns `prime - 1`. The prime is odd, so clearing its lowest bit is enough.
 fn minus_one(prime: &[u8]) -> Zeroizing<Vec<u8>> {
     let mut result = Zeroizing::new(prime.to_vec());
     result.last_mut().into_iter().for_each(|last| *last &= 0xFE);
     result
 }
 
-/// `value` modulo `modulus`; numbers begin with their highest byte. How long it takes says something of them: it is done once, when the key
-/// comes in.
+/// Returns `value` modulo `modulus`, all big-endian. Not constant-time: it runs only when a key is imported.
 fn remainder(value: &[u8], modulus: &[u8]) -> Zeroizing<Vec<u8>> {
     let modulus = Zeroizing::new([&[0], modulus].concat());
     let mut rest = Zeroizing::new(vec![0u8; modulus.len()]);

@@ -1,4 +1,4 @@
-//! Signing and verifying.
+//! Creates and verifies signatures with transit keys.
 
 use super::curves::Curve;
 use super::hashes;
@@ -10,31 +10,31 @@ use aws_lc_rs::signature::{
 };
 use node_domain::areas::transit::KeyKind;
 
-/// How a signature is made. The words are those of Vault; no word is the default.
+/// Signature options, parsed from Vault's parameters. An empty parameter selects the default.
 pub struct SignOptions {
     hash: String,
-    /// What comes in is a hash already.
+    /// Whether the input is already a digest.
     is_prehashed: bool,
-    /// The padding of RSA signatures, or why there is none for the algorithm that was asked for. Other kinds of keys ignore it.
+    /// The RSA padding, or the error for an unsupported algorithm. Other key types ignore it.
     padding: Result<Padding, String>,
     pub(crate) is_jws: bool,
 }
 
-/// The padding of RSA.
+/// An RSA signature padding scheme.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Padding {
-    /// PSS with the longest salt that fits; to verify, any salt that this makes.
+    /// PSS with the longest possible salt. Verification also accepts a salt as long as the hash.
     Pss,
     /// PSS with a salt as long as the hash.
     PssHashLength,
-    /// PSS with a salt of so many bytes.
+    /// PSS with this salt length in bytes.
     PssExact(usize),
     Pkcs1,
 }
 
 impl SignOptions {
     /// # Errors
-    /// When a word is unknown.
+    /// If an option, or the combination of options, is invalid.
     pub fn parse(hash: &str, is_prehashed: bool, algorithm: &str, marshaling: &str, salt: &str) -> Result<SignOptions, String> {
         let hash = if hash.is_empty() { "sha2-256" } else { hash };
         if hash != "none" && hashes::algorithm(hash).is_none() {
@@ -49,7 +49,7 @@ impl SignOptions {
             "" | "auto" | "0" => Padding::Pss,
             "hash" | "-1" => Padding::PssHashLength,
             other => match other.parse::<i64>() {
-                // Whether it fits is for an RSA key to say: others have no salt.
+                // The length is checked later, against an RSA key. Other key types use no salt.
                 Ok(length) => {
                     Padding::PssExact(usize::try_from(length).map_err(|_| format!("salt length is invalid: {length}"))?)
                 }
@@ -75,7 +75,7 @@ impl SignOptions {
         hashes::digest(&self.hash, input).ok_or_else(|| "unsupported hash algorithm".to_owned())
     }
 
-    /// The padding with a salt that this kind of key can have: the library has the longest one, and that like the hash.
+    /// Resolves an explicit salt length to one of the two that the library supports: the maximum for the key, or the hash length.
     fn resolve_padding(&self, kind: KeyKind, digest: &Digest) -> Result<Padding, String> {
         let padding = self.padding.clone()?;
         let Padding::PssExact(salt_len) = padding else { return Ok(padding) };
@@ -99,10 +99,10 @@ impl SignOptions {
     }
 }
 
-/// The signature, and the public half of the key that was derived for this context, where one was.
+/// Returns the signature, and the derived public key if the key is derived (empty otherwise).
 ///
 /// # Errors
-/// Why it cannot be signed, for whoever asked.
+/// If the key cannot sign with these options. The message is meant for the client.
 pub fn sign(key: &DecryptedKey, options: &SignOptions, context: &[u8], input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), String> {
     let failure = "the signature could not be made";
     if key.settings.kind == KeyKind::Ed25519 {
@@ -127,10 +127,10 @@ pub fn sign(key: &DecryptedKey, options: &SignOptions, context: &[u8], input: &[
     Ok((signature, Vec::new()))
 }
 
-/// Whether the key has signed this.
+/// Returns whether `signature` is valid for `input`.
 ///
 /// # Errors
-/// Why that cannot be said, for whoever asked.
+/// If the key cannot verify with these options. The message is meant for the client.
 pub fn verify(key: &DecryptedKey, options: &SignOptions, context: &[u8], input: &[u8], signature: &[u8]) -> Result<bool, String> {
     if key.settings.kind == KeyKind::Ed25519 {
         let public = match key.settings.derived {
@@ -177,7 +177,7 @@ fn rsa_encoding(digest: &Digest, padding: Padding) -> Option<&'static RsaSignatu
     })
 }
 
-/// All that fit: whoever does not say how long the salt is takes either length.
+/// Returns the algorithms to try. If no salt length was specified, both supported lengths are accepted.
 fn rsa_verification(digest: &Digest, padding: Padding) -> Vec<&'static dyn VerificationAlgorithm> {
     const LONGEST: RsaPssSaltLength = RsaPssSaltLength::Max;
     let is = |algorithm: &'static digest::Algorithm| digest.algorithm() == algorithm;

@@ -3,7 +3,7 @@
 const UNITS: [(&str, f64); 7] =
     [("ms", 1.0), ("us", 0.001), ("ns", 0.000_001), ("d", 86_400_000.0), ("h", 3_600_000.0), ("m", 60_000.0), ("s", 1000.0)];
 
-/// Milliseconds of `90`, `90s`, `1h30m`, `-1s`.
+/// Parses a duration such as `90`, `90s`, `1h30m` or `-1s` into milliseconds.
 pub fn parse_ms(text: &str) -> Option<i64> {
     let text = text.trim();
     if let Ok(seconds) = text.parse::<i64>() {
@@ -18,7 +18,7 @@ pub fn parse_ms(text: &str) -> Option<i64> {
         rest = &after[unit.len()..];
     }
     let rounded = (sign * ms).round();
-    // Beyond this a number of that kind is not exact.
+    // Beyond about 9e15, an `f64` cannot represent every integer.
     #[allow(clippy::cast_possible_truncation)]
     (!text.is_empty() && rounded.abs() < 9e15).then_some(rounded as i64)
 }

@@ -1,4 +1,4 @@
-//! The text of an ACL policy, as HCL 1 or JSON.
+//! Parses an ACL policy from HCL 1 or JSON.
 
 use super::duration::parse_ms;
 use node_domain::policy::acl::{AclCapability, AclRule, ParameterValue};
@@ -7,10 +7,10 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The `path` blocks of a policy.
+/// Parses the `path` blocks of a policy.
 ///
 /// # Errors
-/// What is wrong with the text, or not supported.
+/// If the policy is malformed or uses an unsupported feature.
 pub fn parse(text: &str) -> Result<Vec<AclRule>, String> {
     let mut rules = Vec::new();
     for part in parse_blocks(text)? {
@@ -36,7 +36,7 @@ pub fn parameter_value(value: &Value) -> ParameterValue {
     }
 }
 
-/// The blocks of the text, each by itself: together, one could take the place of another.
+/// Parses the top-level blocks separately, because in a single object one could overwrite another.
 fn parse_blocks(text: &str) -> Result<Vec<Value>, String> {
     if text.trim_start().starts_with('{') {
         return serde_json::from_str(text).map(|UniqueKeys(document)| vec![document]).map_err(|error| error.to_string());
@@ -44,19 +44,19 @@ fn parse_blocks(text: &str) -> Result<Vec<Value>, String> {
     super::syntax::parse_items(text).or_else(|why| parse_hcl2(text).ok_or(why))
 }
 
-/// Forms that only HCL 2 has, such as `path = { … }`. Vault refuses them, and stored policies may have them.
+/// Parses syntax that only HCL 2 has, such as `path = { … }`. Vault rejects it, but stored policies may use it.
 fn parse_hcl2(text: &str) -> Option<Vec<Value>> {
     super::plain_hcl::is_plain(text).then_some(())?;
     let body = hcl::parse(text).ok().filter(has_few_labels)?;
     body.into_iter().map(|part| hcl::from_body(hcl::Body::from(part)).ok()).collect()
 }
 
-/// The library bounds how deep blocks are. It does not bound their labels, and takes a frame of the stack for each.
+/// The library limits the nesting of blocks but not the number of labels, and uses a stack frame per label.
 fn has_few_labels(body: &hcl::Body) -> bool {
     body.blocks().all(|block| block.labels.len() <= 2 && has_few_labels(&block.body))
 }
 
-/// JSON in which no name stands twice. Vault joins what both say, and here the last one would count alone.
+/// JSON without duplicate keys. Vault merges duplicates, whereas `serde_json` would keep only the last.
 struct UniqueKeys(Value);
 
 impl<'de> Deserialize<'de> for UniqueKeys {
@@ -114,7 +114,7 @@ impl<'de> Visitor<'de> for UniqueKeysVisitor {
     }
 }
 
-/// One block, or several of the same name.
+/// Accepts one block, or a list of blocks with the same name.
 fn as_blocks(value: &Value) -> Result<Vec<&Map<String, Value>>, String> {
     let blocks: Option<Vec<_>> = match value {
         Value::Array(all) => all.iter().map(Value::as_object).collect(),
@@ -154,7 +154,7 @@ fn parse_rule(pattern: &str, block: &Map<String, Value>) -> Result<AclRule, Stri
     rule.check().map(|()| rule)
 }
 
-/// The capabilities of `policy = "write"`, as rules were written once.
+/// Returns the capabilities for the legacy syntax `policy = "write"`.
 fn legacy_capabilities(value: &Value) -> Result<&'static [&'static str], String> {
     Ok(match value.as_str() {
         Some("deny") => &["deny"],
@@ -175,7 +175,7 @@ fn parameters(name: &str, value: &Value) -> Result<BTreeMap<String, Vec<Paramete
     let mut all = BTreeMap::new();
     for (key, values) in as_blocks(value).map_err(|_| invalid())?.into_iter().flatten() {
         let values: Vec<_> = values.as_array().ok_or_else(invalid)?.iter().map(parameter_value).collect();
-        // OpenBao keeps one of them at random.
+        // Of two keys that differ only in case, OpenBao keeps one at random.
         if all.insert(key.to_lowercase(), values).is_some() {
             return Err(format!("{name} names {key:?} twice: case makes no difference"));
         }

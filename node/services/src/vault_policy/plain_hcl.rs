@@ -3,13 +3,13 @@
 //! That parser recurses for every bracket, operator and template, with frames so large that 1 KB of text can overflow the stack. A
 //! policy needs no expressions, so only literals in a few levels of brackets are passed to it.
 
-/// A policy needs 5.
+/// Maximum nesting depth. A policy needs 5.
 const DEPTH_MAX: usize = 8;
 
 /// Whether the text has only names, numbers, strings without templates, comments, and shallow lists and objects.
 pub(super) fn is_plain(text: &str) -> bool {
     let text = text.replace("\r\n", "\n");
-    // Parsers differ on whether it ends a comment.
+    // Parsers differ on whether a lone carriage return ends a comment.
     if text.contains('\r') {
         return false;
     }
@@ -38,7 +38,7 @@ pub(super) fn is_plain(text: &str) -> bool {
     true
 }
 
-/// What follows a name, unless it starts a `for` expression.
+/// Returns the text after a name, or `None` if the name could start an expression such as `for`.
 fn after_name(text: &str) -> Option<&str> {
     let after = text.trim_start_matches(|character: char| character.is_ascii_alphanumeric() || matches!(character, '_' | '-'));
     // `1e-1e-1` is a chain of subtractions.
@@ -47,7 +47,7 @@ fn after_name(text: &str) -> Option<&str> {
         .then_some(after)
 }
 
-/// What follows the closing quote of a string that has no template.
+/// Returns the text after the closing quote, or `None` if the string has a template or is unterminated.
 fn after_string(content: &str) -> Option<&str> {
     let mut characters = content.char_indices();
     loop {

@@ -1,22 +1,22 @@
 //! The syntax of HCL 1, in which Vault and OpenBao read policies.
 //!
-//! A line break is a blank like any other, and a comma may follow each item. HCL 2 refuses both, and has expressions that HCL 1 refuses.
-//! The rules follow the scanner and the parser of `github.com/hashicorp/hcl` 1.0. Reading takes time linear in the text.
+//! A line break is ordinary whitespace, and a comma may follow each item. HCL 2 rejects both, and has expressions that HCL 1
+//! rejects. The rules follow the scanner and the parser of `github.com/hashicorp/hcl` 1.0. Parsing takes linear time.
 
 use serde_json::{Map, Value};
 
 /// Maximum depth of blocks, labels and lists. A policy of Vault needs 5.
 const DEPTH_MAX: usize = 16;
 
-/// Each item of the text as its own object: `path "a" { … }` is `{"path": {"a": { … }}}`.
+/// Parses each top-level item into its own object: `path "a" { … }` becomes `{"path": {"a": { … }}}`.
 ///
 /// # Errors
-/// What is wrong, and in which line.
+/// If the syntax is invalid.
 pub fn parse_items(text: &str) -> Result<Vec<Value>, String> {
     if text.contains('\0') {
         return Err("the text contains a null character".to_owned());
     }
-    // HCL 1 takes a lone carriage return for a blank. A comment would then hide the rules that an editor shows on the next lines.
+    // HCL 1 treats a lone carriage return as a space. A comment would then hide the rules that an editor shows on the next lines.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut parser = Parser { rest: &text };
     parser.document().map_err(|why| {
@@ -43,7 +43,7 @@ impl<'a> Parser<'a> {
         Ok(items)
     }
 
-    /// `name = value` or `name "label" { … }`, with the comma and the blanks after it. There is at least one name.
+    /// Parses `name = value` or `name "label" { … }`, and any trailing comma and whitespace. Returns at least one name.
     fn item(&mut self, depth: usize) -> Result<(Vec<String>, Value), String> {
         let mut names = vec![self.name()?];
         if !self.consume("=") {
@@ -58,7 +58,7 @@ impl<'a> Parser<'a> {
         Ok((names, value))
     }
 
-    /// A name or a label, with the blanks after it.
+    /// Parses a name or a label, and trailing whitespace.
     fn name(&mut self) -> Result<String, String> {
         let name = if self.consume("\"") {
             self.string()?
@@ -73,7 +73,7 @@ impl<'a> Parser<'a> {
         Ok(name)
     }
 
-    /// A value, with the blanks around it.
+    /// Parses a value and the whitespace around it.
     fn value(&mut self, depth: usize) -> Result<Value, String> {
         if depth > DEPTH_MAX {
             return Err(format!("blocks and lists are nested more than {DEPTH_MAX} deep"));
@@ -95,7 +95,7 @@ impl<'a> Parser<'a> {
         Ok(value)
     }
 
-    /// What follows `{`. No name may stand twice: Vault joins some of them, and takes the last of others.
+    /// Parses a block after its `{`. Rejects duplicate names: Vault merges some of them, and keeps only the last of others.
     fn block(&mut self, depth: usize) -> Result<Value, String> {
         let mut fields = Map::new();
         self.skip_whitespace()?;
@@ -110,7 +110,7 @@ impl<'a> Parser<'a> {
         Ok(Value::Object(fields))
     }
 
-    /// What follows `[`. At least one comma stands between two values.
+    /// Parses a list after its `[`. Values are separated by one or more commas.
     fn list(&mut self, depth: usize) -> Result<Value, String> {
         let mut values = Vec::new();
         loop {
@@ -127,7 +127,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// What follows `"`. Between `${` and its `}`, all characters stay as they are, also quotes and line breaks.
+    /// Parses a string after its opening quote. Everything between `${` and its `}` is kept verbatim, including quotes and line
+    /// breaks.
     fn string(&mut self) -> Result<String, String> {
         let (mut bytes, mut braces) = (Vec::new(), 0_usize);
         loop {
@@ -152,7 +153,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The bytes that the characters after a backslash stand for, as in Go.
+    /// Decodes the escape sequence after a backslash, as Go does.
     fn escape(&mut self) -> Option<Vec<u8>> {
         let kind = *self.rest.as_bytes().first()?;
         if let Some(at) = b"abfnrtv\\\"".iter().position(|known| *known == kind) {
@@ -171,7 +172,7 @@ impl<'a> Parser<'a> {
         Some(if end == 3 { vec![u8::try_from(code).ok()?] } else { char::from_u32(code)?.to_string().into_bytes() })
     }
 
-    /// What follows `<<`. The text keeps its indentation: a heredoc is only valid where its text has no effect.
+    /// Parses a heredoc after its `<<`. Indentation is kept: a policy only accepts heredocs where their text has no effect.
     fn heredoc(&mut self) -> Result<String, String> {
         let (opening, body) = self.rest.split_once('\n').ok_or("unterminated heredoc")?;
         let anchor = opening.strip_prefix('-').unwrap_or(opening);
@@ -181,7 +182,7 @@ impl<'a> Parser<'a> {
         let mut length = 0;
         for line in body.split_inclusive('\n') {
             let word = line.trim_start_matches([' ', '\t', '\r', '\x0b', '\x0c']).trim_end_matches(['\r', '\n']);
-            // HCL 1 counts the `-` of `<<-END`, so that heredoc ends only at an indented `END`.
+            // HCL 1 includes the `-` of `<<-END` in the minimum line length, so only an indented `END` closes that heredoc.
             if word == anchor && line.ends_with('\n') && line.len() > opening.len() {
                 self.rest = &body[length + line.len()..];
                 return Ok(body[..length].to_owned());
@@ -212,7 +213,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Skips `sign` if it comes next, and says whether it did.
+    /// Consumes `token` if it comes next, and returns whether it did.
     fn consume(&mut self, token: &str) -> bool {
         let rest = self.rest.strip_prefix(token);
         self.rest = rest.unwrap_or(self.rest);
@@ -220,7 +221,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// The value inside one object for each name, the first name outermost.
+/// Wraps the value in one object per name, the first name outermost.
 fn nest(names: Vec<String>, value: Value) -> Value {
     names.into_iter().rev().fold(value, |inner, name| Value::Object(Map::from_iter([(name, inner)])))
 }

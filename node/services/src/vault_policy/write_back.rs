@@ -1,4 +1,5 @@
-//! `Policies.Put` of a Vault policy that a client has read with `Policies.Get`.
+//! Handles `Policies.Put` for a policy that carries Vault policy text, which happens when a client reads it with `Policies.Get`
+//! and sends it back.
 
 use node_domain::areas::AreaCommand;
 use node_domain::areas::acl::AclCommand;

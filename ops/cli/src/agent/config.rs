@@ -39,7 +39,7 @@ struct AuthTable {
     token_sink_mode: Option<String>,
 }
 
-/// What `holdfast agent` is to do.
+/// The validated configuration of `holdfast agent`.
 pub(crate) struct Config {
     pub(crate) environment: Option<String>,
     /// None without `[auth]`.

@@ -1,4 +1,4 @@
-//! `holdfast alert`.
+//! `holdfast alert`: lists, acknowledges and tests alerts.
 
 mod sink;
 

@@ -1,4 +1,4 @@
-//! `holdfast approvals`, and what the commands of all requests print alike.
+//! `holdfast approvals`, and the formatting that all kinds of approval request share.
 
 use std::io::{self, Write};
 
@@ -35,7 +35,7 @@ impl Approvals {
     }
 }
 
-/// All kinds of request share one range of ids. If `id` was not found because it is of another kind, this says so.
+/// Improves a not-found error if `id` belongs to another kind of request. All kinds share one range of ids.
 pub(super) async fn explain_wrong_kind(client: &Client, id: u64, failure: Failure) -> Failure {
     if !matches!(failure.exit, Exit::NotFound) {
         return failure;
@@ -53,13 +53,13 @@ pub(super) async fn explain_wrong_kind(client: &Client, id: u64, failure: Failur
         .hint(format!("use the commands of that kind, such as `{command}`"))
 }
 
-/// `1 of 2 (ana)`.
+/// Formats approval progress, such as `1 of 2 (ana)`.
 pub(super) fn progress(names: &display_names::Names, approved_by: &[String], needed: u32) -> String {
     let by = if approved_by.is_empty() { String::new() } else { format!(" ({})", display_names::list(names, approved_by)) };
     format!("{} of {needed}{by}", approved_by.len())
 }
 
-/// `+port -host ~password`.
+/// Formats added, removed and changed fields, such as `+port -host ~password`.
 pub(super) fn changed_fields(added: &[String], removed: &[String], changed: &[String]) -> String {
     let marked = |mark: char, names: &[String]| names.iter().map(|name| format!("{mark}{name}")).collect::<Vec<_>>();
     [marked('+', added), marked('-', removed), marked('~', changed)].concat().join(" ")

@@ -26,7 +26,7 @@ pub(super) const FORMAT_VERSION: u32 = 1;
 pub(super) const VAULT_ENVIRONMENT: &str = "vault";
 pub(super) const NEVER_INCLUDED: &str = "logins, groups and tokens; transit, PKI and SSH keys; the audit log; other settings, \
     such as the approval rules of protected folders, rotation schedules, value rules, stores, pipelines and Vault mounts";
-/// Begins each sentence of `not_included` about a protected folder. Earlier releases would refuse a new member.
+/// Prefix of each `not_included` entry about a protected folder. Earlier releases would reject a new JSON field.
 pub(super) const PROTECTED_FOLDER_NOTE: &str = "the approval rule of the protected folder";
 
 #[derive(Default, Deserialize, Serialize)]
@@ -92,7 +92,7 @@ pub(super) struct Policy {
     pub(super) name: String,
     #[serde(serialize_with = "write_rules", deserialize_with = "read_rules")]
     pub(super) rules: Vec<v1::Rule>,
-    /// If this is set, it decides, and the rules only summarize it.
+    /// The policy in Vault's syntax. If set, it is authoritative, and `rules` only summarizes it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) vault_text: String,
 }

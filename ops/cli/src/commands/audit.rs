@@ -1,4 +1,4 @@
-//! `holdfast audit`.
+//! `holdfast audit`: queries, exports and verifies the journal (audit log).
 
 pub(crate) mod access;
 mod checkpoint;
@@ -64,7 +64,7 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Whether it needs no settings.
+    /// Whether the command runs offline, and so needs no connection settings.
     pub(crate) fn is_offline(&self) -> bool {
         matches!(self, Command::Verify(verify) if verify.is_offline())
     }

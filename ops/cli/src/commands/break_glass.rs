@@ -1,4 +1,4 @@
-//! `holdfast break-glass`. It is used during incidents, so every output ends with the commands that can follow.
+//! `holdfast break-glass`: emergency access. It is used during incidents, so its output suggests the next commands.
 
 mod activate;
 mod approve;

@@ -1,4 +1,4 @@
-//! Reading many values, and deciding which failures stop work on many secrets.
+//! Reads secrets in bulk, and decides which failures abort a bulk operation.
 
 use std::collections::BTreeSet;
 
@@ -20,12 +20,12 @@ pub(super) fn is_fatal(failure: &Failure) -> bool {
     matches!(failure.exit, Exit::Unavailable | Exit::NotAuthenticated | Exit::Unexpected)
 }
 
-/// The version that a listing has shown, even if a newer one was written since.
+/// Requests the version that the listing showed, even if a newer one was written since.
 pub(super) fn listed_version(secret: &v1::SecretSummary) -> v1::GetManyItem {
     v1::GetManyItem { path: secret.path.clone(), version: secret.newest_version }
 }
 
-/// As [`read`], but requests only what the caller may read.
+/// Like [`read`], but requests only the secrets that the caller may read. The others get a permission error.
 pub(super) async fn read_permitted(
     session: &Session,
     client: &Client,

@@ -1,4 +1,4 @@
-//! `holdfast cert-role`.
+//! `holdfast cert-role`: maps TLS client certificates to policies.
 
 use clap::Subcommand;
 use proto_client::v1;
@@ -74,7 +74,7 @@ impl Command {
     }
 }
 
-/// Names roles that let in whom nobody may have meant.
+/// Prints the server's warnings about roles, such as patterns that may match unintended certificates.
 fn print_warnings<'a>(session: &Session, roles: impl IntoIterator<Item = &'a v1::CertRole>) {
     for role in roles {
         role.warnings.iter().for_each(|warning| session.out.warn(&format!("certificate role {}: {warning}", role.name)));

@@ -1,4 +1,4 @@
-//! `holdfast change`.
+//! `holdfast change`: change requests, and the approval rules of protected folders.
 
 mod proposal;
 mod rule;

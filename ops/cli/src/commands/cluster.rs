@@ -1,4 +1,4 @@
-//! `holdfast cluster`.
+//! `holdfast cluster`: status, membership changes and node maintenance.
 
 mod certificate_check;
 mod health;
@@ -149,7 +149,7 @@ Examples:
 
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        // Awaited where it is needed: whoever joins has no settings for it.
+        // Awaited only where needed, because `join` runs without connection settings.
         let client = session.client();
         match self {
             Command::Status { node } => status(session, node.as_ref()).await,

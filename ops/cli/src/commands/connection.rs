@@ -1,4 +1,4 @@
-//! `holdfast connection`.
+//! `holdfast connection`: manages connections to rotation targets, such as databases.
 
 use std::path::PathBuf;
 
@@ -27,7 +27,7 @@ Examples:
 The admin secret has the fields username and password. It is optional for a webhook, where its password signs the requests.
 A key-webhook requires that password. For aws-iam, the fields are access_key_id and secret_access_key.";
 
-/// Outside systems.
+/// Subcommands of `holdfast connection`.
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Create or update a connection. A node tests the admin login first.
@@ -51,7 +51,7 @@ pub(crate) enum Command {
     },
 }
 
-/// An outside system, and who Holdfast is there.
+/// Arguments of `holdfast connection put`: the rotation target, and the admin credentials that Holdfast uses for it.
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {

@@ -1,4 +1,4 @@
-//! `holdfast creds`.
+//! `holdfast creds`: dynamic database credentials and their roles.
 
 use clap::{Args, Subcommand};
 use proto_client::v1;
@@ -25,7 +25,7 @@ Examples:
   holdfast creds role put orders-db -e production --connection orders-db --privileges-of readers
   holdfast creds role put migrations -e production --connection orders-db --privileges-of owner --ttl 10m --max-ttl 1h";
 
-/// Credentials for a while.
+/// Subcommands for dynamic credentials.
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Create a temporary database user. Its password is shown once and not stored.
@@ -58,7 +58,7 @@ pub(crate) enum RoleCommand {
     },
 }
 
-/// Manage the roles for dynamic credentials.
+/// Arguments of `holdfast creds role put`.
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {

@@ -1,4 +1,4 @@
-//! `holdfast drill`: brings the cluster back from its snapshots, on this machine and beside it, and sees whether all is there.
+//! `holdfast drill`: tests a backup by restoring it into a temporary local cluster and verifying the result.
 
 mod audit_history;
 mod checks;
@@ -25,7 +25,8 @@ use report::{Report, Step};
 use scratch::ScratchCluster;
 use signals::Interruption;
 
-/// Ctrl-C also ends the scratch nodes, and their end may be noticed first. After a failure, the signal may take this long to arrive.
+/// How long to wait for a late signal. Ctrl-C also stops the scratch nodes, and the resulting failure may be noticed before the
+/// signal.
 const SIGNAL_DELAY: Duration = Duration::from_millis(100);
 
 /// Restores into a scratch cluster of three processes and checks it.
@@ -82,7 +83,7 @@ impl Drill {
         let started = Instant::now();
         let mut report = Report::new(&self.from);
         let outcome = tokio::select! {
-            // Asked first: whoever interrupts must not leave servers behind.
+            // Poll the signal first: an interrupt must not leave servers running.
             biased;
             interrupted = interruption.wait() => return Err(interrupted),
             outcome = self.run_steps(session, &mut scratch, &canaries, &mut report, started) => outcome,

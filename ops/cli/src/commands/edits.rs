@@ -1,4 +1,5 @@
-//! What all edits of configuration objects share: `--dry-run`, and a verb `update` beside each command that replaces a whole object.
+//! Adds `--dry-run` to commands that edit configuration objects, and an `update` subcommand beside those that replace a whole
+//! object.
 
 mod kinds;
 mod update;
@@ -8,11 +9,11 @@ use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
 pub(crate) use self::update::Update;
 use crate::output::edits::Mode;
 
-/// The group that marks a command as an edit.
+/// The id of the clap argument group that marks a command as an edit.
 pub(crate) const EDIT_GROUP: &str = "edit";
 const DRY_RUN: &str = "dry_run";
 
-/// Commands whose only changes are edits, so that a dry run of those changes nothing.
+/// Commands that only edit configuration objects, so that their dry run has no side effects.
 const EDITS: &[(&str, &[&str])] = &[
     ("policy", &["put", "delete"]),
     ("role", &["put", "delete"]),
@@ -45,7 +46,7 @@ const EDITS: &[(&str, &[&str])] = &[
 
 /// Adds `--dry-run` and `update` to the tree of commands.
 pub(crate) fn extend(mut tree: Command) -> Command {
-    // The tree may have only the commands that the command line names.
+    // The tree may be pruned to the commands named on the command line.
     let present: Vec<String> = tree.get_subcommands().map(|command| command.get_name().to_owned()).collect();
     let is_present = |noun: &str| present.iter().any(|name| noun.split(' ').next() == Some(name.as_str()));
     for (noun, verbs) in EDITS.iter().filter(|(noun, _)| is_present(noun)) {
@@ -69,7 +70,7 @@ fn find(tree: &mut Command, path: impl Iterator<Item = &'static str>) -> &mut Co
 fn mark_as_edit(command: Command) -> Command {
     let has = |id: &str| command.get_arguments().any(|argument| argument.get_id() == id);
     let flag = Arg::new(DRY_RUN).long("dry-run").action(ArgAction::SetTrue).help("Only show what would change");
-    // A store's own schedule is not an object of ours, and a proposal has no dry run.
+    // An external store's own schedule is not a Holdfast object, and a proposal has no dry run.
     let conflicts = ["by_store", "propose"].into_iter().filter(|id| has(id));
     let flag = (!has(DRY_RUN)).then(|| flag.conflicts_with_all(conflicts));
     command.args(flag).group(ArgGroup::new(EDIT_GROUP).arg(DRY_RUN))
@@ -80,7 +81,7 @@ pub(crate) fn mode(command: &Command, matches: &ArgMatches) -> Option<Mode> {
     match command.get_groups().any(|group| group.get_id() == EDIT_GROUP) {
         true if matches.get_flag(DRY_RUN) => Some(Mode::DryRun),
         true => (!update::is_proposal(matches)).then_some(Mode::Apply),
-        // It has a preview and a report of its own.
+        // `offboard` has its own preview and report.
         false => (command.get_name() == "offboard").then_some(Mode::RisksOnly),
     }
 }

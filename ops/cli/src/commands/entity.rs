@@ -1,4 +1,4 @@
-//! `holdfast entity`.
+//! `holdfast entity`: manages identities that group the logins of one person or application.
 
 mod duplicates;
 
@@ -236,7 +236,7 @@ fn state(entity: &v1::Entity) -> String {
     if entity.disabled { "disabled" } else { "enabled" }.to_owned()
 }
 
-/// The principals of an entity, and the aliases under which nobody has logged in yet.
+/// Formats an entity's principals, and its aliases that have not been used to log in yet.
 fn logins(entity: &v1::Entity) -> String {
     let describe = |alias: &v1::EntityAlias| match alias.principals.as_slice() {
         [] => format!("{} at {}", alias.name, alias.mount),

@@ -1,4 +1,4 @@
-//! `holdfast env`.
+//! `holdfast env`: creates, configures, seals and deletes environments.
 
 mod delete;
 mod preview;

@@ -1,4 +1,4 @@
-//! `holdfast expiry`.
+//! `holdfast expiry`: shows expiry status, and sets the maximum age for each secret type.
 
 use std::io::{self, Write};
 

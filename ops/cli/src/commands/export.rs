@@ -1,4 +1,4 @@
-//! `holdfast export`.
+//! `holdfast export`: writes secrets as a dotenv, Docker, Compose, JSON or YAML file.
 
 mod all;
 
@@ -162,7 +162,7 @@ impl Export {
         }
     }
 
-    /// The names that stand in the document; two secrets may not share one.
+    /// Maps each path to its name in the output. Fails if two secrets would get the same name.
     fn assign_names(&self, found: Vec<(String, Plain)>, prefix: &str) -> Result<Vec<(String, Plain)>, Failure> {
         let name = |path: &str| {
             let relative = path.strip_prefix(prefix).unwrap_or(path);
@@ -184,7 +184,8 @@ impl Export {
     fn write(&self, session: &Session, text: &str) -> Result<(), Failure> {
         let Some(path) = &self.out else { return session.out.text(text) };
         let path = proto_text::expand_home(path);
-        // A signal now would leave the temporary file behind, and the command is about to end anyway.
+        // Ignore signals while writing: an interrupt would leave the temporary file behind, and the command is about to exit
+        // anyway.
         let _ignored = Signals::listen_for_control()?;
         write_private(&path, text, self.overwrite).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
@@ -196,7 +197,7 @@ impl Export {
     }
 }
 
-/// Writes a file that nobody else may read. Who reads it meanwhile has the old one or the new one, whole.
+/// Writes a file that only its owner can read. The write is atomic, so a concurrent reader sees the old or the new contents.
 fn write_private(path: &Path, text: &str, overwrite: bool) -> io::Result<()> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut file = tempfile::NamedTempFile::new_in(folder)?;
@@ -208,7 +209,7 @@ fn write_private(path: &Path, text: &str, overwrite: bool) -> io::Result<()> {
 
 type ReadResults = (Vec<(String, Plain)>, Vec<Failure>);
 
-/// The newest values by path, and the refusals.
+/// Reads the latest value at each path. Returns the values and the per-secret errors.
 async fn read(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<ReadResults, Failure> {
     let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version: 0 }).collect();
     let (mut found, mut failed) = (Vec::new(), Vec::new());
@@ -221,7 +222,7 @@ async fn read(session: &Session, client: &Client, environment: &str, paths: &[St
     Ok((found, failed))
 }
 
-/// CSV is hidden instead of unknown, so that its refusal gives the reason.
+/// Parses `--format`. CSV is accepted but hidden, so that the later error can explain why it is unsupported.
 fn writable_formats() -> impl TypedValueParser<Value = FileFormat> {
     let formats = FileFormat::value_variants()
         .iter()

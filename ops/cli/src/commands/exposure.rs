@@ -1,4 +1,4 @@
-//! `holdfast exposure`.
+//! `holdfast exposure`: lists exposed secret values, and signs off those that may stay in use.
 
 use std::io::{self, Write};
 
@@ -79,7 +79,7 @@ pub(super) fn qualified_path(entry: &v1::ExposedValue) -> String {
     format!("{}:{}", entry.environment, entry.path)
 }
 
-/// Whether readers no longer get the value, but it may still work where it was issued.
+/// Whether the value was replaced or deleted without a confirmed revocation, so it may still work where it was issued.
 pub(super) fn may_still_work(entry: &v1::ExposedValue) -> bool {
     !entry.revoked && ["replaced", "deleted"].contains(&entry.state.as_str())
 }

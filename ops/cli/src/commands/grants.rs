@@ -1,4 +1,4 @@
-//! What a login gives, as arguments and as an answer.
+//! Flags and output for the grants of a login token: policies, roles, TTLs, and network and environment restrictions.
 
 use clap::Args;
 use proto_client::v1;
@@ -8,7 +8,7 @@ use crate::output::time;
 
 const TTL_DEFAULT: &str = "8h";
 
-/// What the token of a login may, and how long it lasts.
+/// The flags for a login token's policies, lifetime and restrictions.
 #[derive(Args, Debug)]
 pub(crate) struct GrantArgs {
     /// Policies that a login gets.
@@ -31,7 +31,7 @@ pub(crate) struct GrantArgs {
     environments: Vec<String>,
 }
 
-/// What a command line without any of the flags gives.
+/// The values that apply when no flag is given.
 impl Default for GrantArgs {
     fn default() -> GrantArgs {
         let ttl = time::parse_nonzero_ms(TTL_DEFAULT).expect("the default is a duration");
@@ -52,7 +52,7 @@ impl From<GrantArgs> for v1::Grants {
     }
 }
 
-/// Grants in a document.
+/// Converts grants to JSON.
 pub(crate) fn to_json(grants: Option<&v1::Grants>) -> Value {
     let Some(grants) = grants else { return Value::Null };
     json!({
@@ -65,14 +65,14 @@ pub(crate) fn to_json(grants: Option<&v1::Grants>) -> Value {
     })
 }
 
-/// Policies and roles in a cell of a table.
+/// Formats the policies and roles for a table cell.
 pub(crate) fn names(grants: Option<&v1::Grants>) -> String {
     let Some(grants) = grants else { return String::new() };
     let roles = grants.roles.iter().map(|role| format!("role:{role}"));
     grants.policies.iter().cloned().chain(roles).collect::<Vec<_>>().join(",")
 }
 
-/// Grants as facts below others.
+/// Returns the grants as labelled values for a details view.
 pub(crate) fn details(grants: Option<&v1::Grants>) -> Vec<(&'static str, String)> {
     let Some(grants) = grants else { return Vec::new() };
     let lifetime = match grants.ttl_ms_max > grants.ttl_ms {

@@ -1,4 +1,4 @@
-//! `holdfast group`.
+//! `holdfast group`: manages identity groups and their members.
 
 use clap::{Args, Subcommand};
 use proto_client::v1;
@@ -129,7 +129,7 @@ async fn get(session: &Session, name: &str) -> Result<v1::Group, Failure> {
     found.context(|| format!("read the group {name}"))
 }
 
-/// A request that writes an internal group as it is, and fails if somebody else changes it first.
+/// Builds a request that rewrites an internal group unchanged. That request fails if the group is modified concurrently.
 async fn load_for_update(session: &Session, name: &str) -> Result<v1::PutGroupRequest, Failure> {
     let v1::Group { name, policies, metadata, members, subgroups, external, version, .. } = get(session, name).await?;
     if external {

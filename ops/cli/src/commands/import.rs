@@ -1,4 +1,4 @@
-//! `holdfast import`.
+//! `holdfast import`: imports secrets from a file or from a running Vault.
 
 mod all;
 mod names;
@@ -45,7 +45,7 @@ In JSON and YAML a nested object becomes one structured secret, and of a Kuberne
 Secret the data entries are imported. A CSV table has the columns `name` and `value`, or one column for each field. Values are kept
 as typed: 1.10, 0x1F, no and ${HOME} stay strings. Anything that cannot be kept exactly is refused, with its line number.";
 
-/// What to do about secrets that are there.
+/// The hint for conflicts with existing secrets.
 const CONFLICT_HINT: &str =
     "--overwrite adds a version where the value differs, and --skip-existing leaves existing secrets unchanged";
 
@@ -59,7 +59,7 @@ pub(crate) struct Command {
     document: Option<FileImport>,
 }
 
-/// Where secrets come from that are in no document.
+/// Import sources other than a file.
 #[derive(Subcommand)]
 enum ImportSource {
     /// Import from a running Vault or OpenBao: secrets with their versions, policies, roles and users.
@@ -78,7 +78,8 @@ impl Command {
     }
 }
 
-/// A file called `vault` could always be imported with its form beside it: then that is what is meant.
+/// Rewrites `import vault` to `import ./vault` if `--format` is given. For backward compatibility, that means a file named
+/// `vault`.
 pub(crate) fn disambiguate_vault_file(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let position = arguments.windows(2).position(|pair| pair[0] == "import" && pair[1] == "vault");
     let has_format = arguments.iter().any(|argument| argument.to_string_lossy().starts_with("--format"));
@@ -88,7 +89,7 @@ pub(crate) fn disambiguate_vault_file(mut arguments: Vec<OsString>) -> Vec<OsStr
     arguments
 }
 
-/// The secrets of a document.
+/// Arguments for importing secrets from a file.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 struct FileImport {
@@ -128,7 +129,7 @@ struct FileImport {
 
 type Entry = (String, Plain);
 
-/// What became of one name.
+/// The result of importing one entry.
 enum EntryOutcome {
     Written(u64),
     Unchanged(u64),
@@ -187,7 +188,7 @@ impl FileImport {
         self.report(session, &environment, outcomes)
     }
 
-    /// Names and values of the document.
+    /// Reads and parses the file into names and values.
     fn read_entries(&self, session: &Session) -> Result<Vec<Entry>, Failure> {
         let unknown = || {
             let hint = "give --format dotenv, docker, json, yaml or csv; save a spreadsheet as CSV first";
@@ -297,7 +298,7 @@ impl FileImport {
     }
 }
 
-/// As [`partial`], with what to do about secrets that are there.
+/// Like [`batch_result`], with a hint about existing secrets.
 fn exit_result(verb: &str, done: usize, total: usize, failed: Vec<Failure>) -> Result<(), Failure> {
     let has_conflict = failed.iter().any(|failure| failure.exit == Exit::Conflict);
     batch_result(verb, done, total, failed).map_err(|failure| match (has_conflict, done) {

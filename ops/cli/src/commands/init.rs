@@ -19,7 +19,8 @@ const EXAMPLES: &str = "Examples:
 Commit the new .holdfast.toml. The default environment is development.
 `holdfast session start --help` has further settings. For a new cluster, see `holdfast operator init`.";
 
-/// Not the profile's, which may be production: the file is for everyone who clones the repository.
+/// The profile's environment is not used, because it may be production, and the file applies to everyone who clones the
+/// repository.
 const ENVIRONMENT_DEFAULT: &str = "development";
 const VERSION_1: &str = " (version 1)";
 
@@ -63,7 +64,7 @@ impl Init {
         let text = render(environment, base_folder.as_deref(), &prefixes);
         let path = std::path::absolute(PROJECT_FILE)?;
         let old = if path.is_file() { std::fs::read_to_string(&path).unwrap_or_default() } else { String::new() };
-        // 0.4.0 wrote no version.
+        // Release 0.4.0 wrote the header without the `VERSION_1` suffix.
         let matches_old = |text: &str| old == text || old == text.replacen(VERSION_1, "", 1);
         let all_prefixes: Vec<String> = prefixes.iter().chain(&base_folder).cloned().collect();
         // Nothing is lost if `init` wrote the old file, with no folders or with the same ones.
@@ -92,7 +93,7 @@ impl Init {
     }
 }
 
-/// Without a folder, the file has no setting that 0.4.0 refuses. JSON's strings and lists are valid TOML.
+/// Renders the project file. Without a folder, it has no setting that 0.4.0 rejects. JSON strings and lists are valid TOML.
 fn render(environment: &str, base_folder: Option<&str>, prefixes: &[String]) -> String {
     let listed = if prefixes.is_empty() { String::new() } else { format!("prefixes = {}\n", json!(prefixes)) };
     let (remark, settings) =
@@ -117,7 +118,7 @@ fn folder_hint(file: &Path, environment: &str, prefixes: &[String]) -> String {
     format!("to make put, get, edit, import and export use one folder, run `holdfast init {}`", words.join(" "))
 }
 
-/// Atomically, and without following a symbolic link that came with the checkout.
+/// Replaces a file atomically, without following a symbolic link from the checkout.
 fn replace(path: &Path, text: &str) -> std::io::Result<()> {
     let mut file = tempfile::Builder::new().permissions(Permissions::from_mode(0o666)).tempfile_in(".")?;
     file.write_all(text.as_bytes())?;

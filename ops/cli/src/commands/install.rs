@@ -1,6 +1,6 @@
 //! `holdfast install`: makes this machine a node. Its files come from a new kit, a ticket, a backup or a directory.
 //!
-//! Every step can be repeated. `machine` remembers an unfinished installation, and refuses to touch any other.
+//! Every step can be repeated. `machine` tracks an unfinished installation, and refuses to modify any other.
 
 mod administrators;
 mod backups;
@@ -120,7 +120,7 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
     report(&node, if ticket.auto_promote { "has joined as a voter" } else { "has joined" }, session)
 }
 
-/// It does not wait for the node, which may need others for a quorum.
+/// Installs from a node directory. Does not wait for the node, which may need others for a quorum.
 fn from_directory(machine: &Machine, directory: &Path, session: &Session) -> Result<(), Failure> {
     let source = format!("--from {}", directory.display());
     let (resumes, node) = (machine.check_resume(&source)?, NodeDirectory::read(directory)?);
@@ -149,7 +149,7 @@ fn report(node: &NodeDirectory, state: &str, session: &Session) -> Result<(), Fa
     session.out.done(&json!({ "node_id": id, "address": address }), &format!("node {id} at {address} {state}"))
 }
 
-/// A client of this node only, whatever the profile and the variables say. It trusts the node's CA and `other_ca`.
+/// Connects to this node only, ignoring the configured addresses. Trusts the node's CA and `other_ca`.
 async fn connect(node: &NodeDirectory, other_ca: &str, session: &Session) -> Result<Client, Failure> {
     let mut config = ClientConfig::new([format!("https://{}", node.member.client_address)]);
     config.ca_pem = Some(format!("{}\n{other_ca}", input::read_text_file(&node.path.join("tls/ca.pem"))?.as_str()).into_bytes());
@@ -188,7 +188,7 @@ fn remove_directory(path: &Path) -> Result<(), Failure> {
     if path.exists() { std::fs::remove_dir_all(path).map_err(io_error("remove", path)) } else { Ok(()) }
 }
 
-/// Whether a directory is missing, or as empty as a new volume.
+/// Whether a directory is missing, or empty except for `lost+found`.
 fn is_empty(directory: &Path) -> Result<bool, Failure> {
     if !directory.exists() {
         return Ok(true);

@@ -1,4 +1,4 @@
-//! `holdfast issuer`.
+//! `holdfast issuer`: manages the identity providers that are trusted for JWT login.
 
 mod cloud;
 
@@ -162,7 +162,7 @@ async fn confirm(session: &Session, client: &proto_client::Client, name: String,
     proposal.submit(session, client, v1::ProposeChangeRequest { admin, ..Default::default() }).await
 }
 
-/// A bound claim as the API takes it.
+/// Encodes a bound claim for the API. With `is_glob`, a value that contains `*` becomes a list of glob patterns.
 fn encode_claim((name, value): (String, String), is_glob: bool) -> (String, String) {
     if !is_glob || !value.contains('*') || value.starts_with("glob:[") {
         return (name, value);
@@ -171,7 +171,7 @@ fn encode_claim((name, value): (String, String), is_glob: bool) -> (String, Stri
     (name, format!("glob:{}", json!(patterns)))
 }
 
-/// Names issuers that let in whom nobody may have meant.
+/// Prints the server's warnings about issuers, such as settings that may admit unintended callers.
 fn print_warnings<'a>(session: &Session, issuers: impl IntoIterator<Item = &'a v1::Issuer>) {
     for issuer in issuers {
         issuer.warnings.iter().for_each(|warning| session.out.warn(&format!("issuer {}: {warning}", issuer.name)));

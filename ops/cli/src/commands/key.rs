@@ -1,4 +1,4 @@
-//! `holdfast key`.
+//! `holdfast key`: shows and rotates encryption keys.
 
 use std::io::{self, Write};
 

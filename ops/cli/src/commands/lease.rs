@@ -1,4 +1,4 @@
-//! `holdfast lease`.
+//! `holdfast lease`: lists, renews and revokes leases of dynamic credentials.
 
 use clap::{ArgGroup, Args, Subcommand, builder::NonEmptyStringValueParser};
 use proto_client::v1;
@@ -59,7 +59,7 @@ pub(crate) enum Command {
     Revoke(Revoke),
 }
 
-/// Which leases end.
+/// Selects the leases to revoke.
 #[derive(Args)]
 #[command(after_help = REVOKE_EXAMPLES, group = ArgGroup::new("which").required(true))]
 pub(crate) struct Revoke {

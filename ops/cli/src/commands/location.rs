@@ -14,7 +14,7 @@ use crate::{
     settings::Session,
 };
 
-/// The path of a folder is empty or ends in `/`.
+/// An environment and a path in it. The path of a folder is empty or ends in `/`.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Location {
     pub(super) environment: String,
@@ -27,7 +27,7 @@ impl Location {
         Location::resolve(session, client, text, Purpose::Lookup).await
     }
 
-    /// What an editor opens, and may create.
+    /// Resolves the location to open in an editor. It need not exist yet.
     pub(super) async fn for_editor(session: &Session, client: &Client, text: Option<&str>) -> Result<Location, Failure> {
         match text {
             Some(text) => Location::resolve(session, client, text, Purpose::Prompt).await,
@@ -35,7 +35,7 @@ impl Location {
         }
     }
 
-    /// As [`Location::parse`]. For [`Purpose::Folder`], `ENVIRONMENT` always means all of it.
+    /// Like [`Location::parse`]. For [`Purpose::Folder`], `ENVIRONMENT` always means the whole environment.
     pub(super) async fn resolve(session: &Session, client: &Client, text: &str, purpose: Purpose) -> Result<Location, Failure> {
         if let Some(whole) = Location::find_environment(client, text).await? {
             let project = if purpose == Purpose::Folder { None } else { session.project_folder()? };
@@ -45,7 +45,7 @@ impl Location {
         Ok(Location { environment, path })
     }
 
-    /// The whole environment of this name, if there is one.
+    /// Returns the root of the environment named `text`, if it exists.
     pub(super) async fn find_environment(client: &Client, text: &str) -> Result<Option<Location>, Failure> {
         if text.is_empty() || text == "/" {
             let hint = "name a secret, a folder or an environment";
@@ -68,7 +68,7 @@ impl Location {
         format!("{}{name}", self.path)
     }
 
-    /// Whether this is a folder, also if it was typed without its slash. A secret of the same name comes first.
+    /// Whether this is a folder, even if it was typed without its slash. A secret of the same name takes precedence.
     pub(super) async fn resolves_to_folder(&self, client: &Client) -> Result<bool, Failure> {
         if self.is_folder() {
             return Ok(true);
@@ -82,7 +82,7 @@ impl Location {
         }
     }
 
-    /// The secrets here, by their names below the folder. The name of a single secret is empty.
+    /// Lists the secrets at this location, by path relative to the folder. For a single secret, that path is empty.
     pub(super) async fn list(&self, client: &Client, with_deleted: bool) -> Result<BTreeMap<String, v1::SecretSummary>, Failure> {
         let found = if self.is_folder() {
             all_below(client, &self.environment, &self.path, with_deleted).await?

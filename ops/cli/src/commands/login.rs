@@ -1,4 +1,4 @@
-//! `holdfast login`, `holdfast logout`.
+//! `holdfast login` and `holdfast logout`: obtain, store and revoke the caller's token.
 
 mod browser;
 mod callback;
@@ -113,7 +113,8 @@ impl Login {
         self.role_id.is_some() || self.certificate.is_some() || self.issuer.is_some()
     }
 
-    /// The server, if the argument names one. Otherwise it is the user, whose name may look like a host name.
+    /// Consumes the positional argument. Returns it if it has a scheme or port. Otherwise it becomes the user name, which may
+    /// look like a host name.
     fn take_server(&mut self) -> Result<Option<String>, Failure> {
         let Some(target) = self.target.take() else { return Ok(None) };
         let has_port = target.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
@@ -160,7 +161,7 @@ impl Login {
             None => {
                 let path = session.save_login(&text)?;
                 let saved = method.map_or(Ok(()), |method| session.remember_login_method(&method));
-                // The login itself has worked, and many containers have a read-only home directory.
+                // Only a warning: the login succeeded, and many containers have a read-only home directory.
                 if let Err(failure) = saved.and(session.remember_server()) {
                     session.out.warn(&format!("the settings of this login are not saved: {failure:#}"));
                 }
@@ -191,7 +192,7 @@ impl Logout {
         let may_list = super::permissions::has_permission(&client, "", "", "tokens").await.unwrap_or(false);
         let children = if may_list { super::token::fetch_descendant_count(&client, None).await } else { None };
         let revoked = client.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await;
-        // One that has ended by itself is as good as revoked; any other failure leaves the file, to try again.
+        // A token that is already invalid needs no revocation. After any other failure the file is kept, for a retry.
         if let Err(error) = revoked
             && error.code != tonic::Code::Unauthenticated
         {

@@ -1,4 +1,4 @@
-//! `holdfast machine`.
+//! `holdfast machine`: manages service accounts (AppRole) and their secret ids.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `holdfast maintenance`.
+//! `holdfast maintenance`: announces, lists and cancels maintenance windows.
 
 use clap::Subcommand;
 use proto_client::v1;
@@ -78,7 +78,7 @@ impl Command {
     }
 }
 
-/// Elsewhere a duration means a time in the past, which is never meant here.
+/// Rejects durations: other commands read them as a time in the past, which is never meant here.
 fn parse_start(text: &str) -> Result<u64, String> {
     if !text.contains(':') && time::parse_duration(text).is_ok() {
         return Err(format!("`{text}` is a duration: write --in {text}"));

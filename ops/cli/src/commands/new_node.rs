@@ -59,7 +59,7 @@ impl NewNode {
     }
 }
 
-/// Runs `holdfastd kit --out KIT`, and passes on what it says about a node's certificates.
+/// Runs `holdfastd kit --out KIT`, and prints its notes about a node's certificates.
 pub(super) fn run_kit(kit: &Path, action: &[&str], options: &[String], session: &Session) -> Result<(), Failure> {
     let mut command = Command::new(server::program(None)?);
     let output = server::run(command.args(["kit", "--out"]).arg(kit).args(action).args(options), Exit::Usage)?;

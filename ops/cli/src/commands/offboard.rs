@@ -1,4 +1,5 @@
-//! `holdfast offboard`.
+//! `holdfast offboard`: lists a departing person's items (logins, credentials and owned objects), revokes, pauses or transfers
+//! them, and rotates the secrets that the person has seen.
 
 mod checklist;
 mod reads;
@@ -34,7 +35,7 @@ const GIVES_ACCESS: [&str; 10] =
 /// Kinds of items whose revocation removes other items.
 const CASCADING: [&str; 3] = ["user", "entity", "tokens"];
 
-/// A person who leaves or changes roles.
+/// The arguments of `holdfast offboard`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Offboard {
@@ -82,7 +83,8 @@ impl Offboard {
                 if !done.is_empty() {
                     steps.extend(done);
                     inventory = match self.inventory(&client).await {
-                        // Nothing is left of a name that only unused tokens had.
+                        // If the name belonged only to tokens that were never used, the server no longer finds it once they are
+                        // revoked.
                         Err(failure) if failure.exit == Exit::NotFound => {
                             v1::OffboardingInventory { items: Vec::new(), remaining: String::new(), ..inventory }
                         }
@@ -116,7 +118,8 @@ impl Offboard {
         client.offboarding().get(request).await.context(|| format!("list what {} holds", self.name))
     }
 
-    /// A pause comes before a transfer, after which the item is someone else's.
+    /// Returns the requested actions in execution order. Pausing precedes the transfer, after which the item belongs to someone
+    /// else.
     fn actions(&self) -> Vec<&'static str> {
         let all = [("revoke", self.revoke), ("pause", self.pause), ("transfer", self.transfer_to.is_some())];
         all.into_iter().filter_map(|(action, is_wanted)| is_wanted.then_some(action)).collect()
@@ -132,7 +135,8 @@ impl Offboard {
         wanted.filter(|(action, item)| item.actions.iter().any(|possible| possible == action)).collect()
     }
 
-    /// A mistyped exception would revoke what was meant to stay, and a mistyped name would look like success.
+    /// Rejects selectors and names that match nothing. A mistyped exception would revoke what was meant to stay, and a mistyped
+    /// name would look like success.
     fn check_arguments(&self, session: &Session, inventory: &v1::OffboardingInventory) -> Result<(), Failure> {
         let (name, what) = (&self.name, "nothing was done");
         let next = format!("`holdfast offboard {name}` lists the items and their actions");
@@ -179,11 +183,13 @@ impl Offboard {
         )
     }
 
-    /// Handles the items of one cascading kind, or all others. One failure must not leave the other credentials valid.
+    /// Applies the actions to the items of the cascading `kind`, or to all non-cascading items if it is `None`. Continues after a
+    /// failure, so that the other credentials are still revoked.
     async fn apply(&self, client: &Client, inventory: &v1::OffboardingInventory, kind: Option<&str>) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::new();
         for (action, item) in self.plan(inventory) {
-            // A transfer would hide an item that could not be paused.
+            // Skip an item whose previous step failed: transferring an item that could not be paused would drop it from this
+            // person's inventory.
             let has_failed = steps.last().is_some_and(|last| last.item == item.id && last.error.is_some());
             if has_failed || CASCADING.into_iter().find(|cascading| *cascading == item.kind) != kind {
                 continue;
@@ -201,13 +207,14 @@ impl Offboard {
         steps
     }
 
-    /// What was asked for, but has no call that could do it.
+    /// Returns a failed step for each requested action that no API call can perform.
     fn impossible_steps(&self, inventory: &v1::OffboardingInventory) -> Vec<Step> {
         let logins =
             inventory.items.iter().filter(|item| self.revoke && item.kind == "login" && item.active && self.is_selected(item));
         let why = "it can still log in: link it to an entity with `holdfast entity link`, and run this again";
         let mut steps: Vec<Step> = logins.map(|item| Step::failed("revoke", &item.id, why)).collect();
-        // Only --except leaves a duplicate out: with --only, the person would seem to be out while they can still log in.
+        // A duplicate is another login that probably belongs to the same person. It is reported even if --only does not select
+        // it, because the person would otherwise seem offboarded while they can still log in.
         let duplicates = inventory.items.iter().filter(|item| self.revoke && item.kind == "duplicate" && item.active);
         let why =
             "this is probably their login too: offboard it, decide with `holdfast entity duplicates`, or name it with --exclude";

@@ -1,4 +1,4 @@
-//! `holdfast operator`: the seal of every node.
+//! `holdfast operator`: initialization, sealing, unsealing, rekeying and root key rotation.
 
 mod init;
 mod recover;
@@ -23,10 +23,10 @@ use crate::{
     settings::Session,
 };
 
-/// How long one node may take to say where it stands.
+/// Timeout of a status or health request to one node.
 const STATUS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(4);
 
-/// The seal.
+/// The subcommands of `holdfast operator`.
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Initialize a new cluster: generate its keys on one node, and send the seal file to the others.
@@ -103,7 +103,7 @@ If a majority of the nodes can still be started, start them instead: nothing is 
     },
 }
 
-/// What is to hold a seal.
+/// The flags that select the seal types: shares, a passphrase, a key file or KMS keys.
 #[derive(Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct Seal {
@@ -147,7 +147,7 @@ fn is_kms(kind: &str) -> bool {
     storage_crypto::SealKind::parse(kind).is_some_and(|kind| kind.service_prefix().is_some())
 }
 
-/// What one node says, or why it says nothing.
+/// A node with its seal status, or the error that prevented fetching it.
 type NodeStatus = (Node, Result<v1::SealStatusResponse, Failure>);
 
 async fn fetch_statuses(nodes: &[Node]) -> Vec<NodeStatus> {
@@ -177,7 +177,7 @@ async fn status(session: &Session, only: Option<&NodeName>) -> Result<(), Failur
         .hint("run holdfast operator unseal, or holdfast operator init on a new cluster"))
 }
 
-/// Says what health says of a root token that is left over.
+/// Prints the health check's warning about a leftover root token, if any.
 async fn note_root_token(session: &Session, node: &Client) {
     let health = node.with_timeout(STATUS_TIMEOUT).cluster().health(v1::HealthRequest {}).await;
     let indicators = health.map(|health| health.indicators).unwrap_or_default();

@@ -1,4 +1,5 @@
-//! `holdfast pdca`: the plan-do-check-act cycle.
+//! `holdfast remediation` (also `pdca`): plan-do-check-act cycles, which fix security posture findings automatically. A standing
+//! rule is an action that stays allowed because it helped in an earlier cycle.
 
 mod settings;
 mod show;
@@ -47,7 +48,7 @@ pub(crate) enum Command {
     Set(settings::Set),
 }
 
-/// What the cycle may do.
+/// The arguments of `holdfast remediation run`.
 #[derive(Args)]
 #[command(after_help = RUN_EXAMPLES)]
 pub(crate) struct Run {
@@ -88,7 +89,7 @@ impl Run {
         let (request, action) = (v1::PdcaCycleRequest { id }, |phase| move || format!("run the {phase} phase of cycle {id}"));
         pdca.do_phase(request).await.context(action("do"))?;
         let started = Instant::now();
-        // The node waits a few seconds in each check phase.
+        // This loop needs no sleep, because the node waits a few seconds in each check phase.
         while count_tasks(&pdca.check_phase(request).await.context(action("check"))?, "pending") > 0
             && started.elapsed() < self.wait
         {}

@@ -1,4 +1,4 @@
-//! What the caller may do. Commands that cover many secrets ask first, because a burst of denials raises an alert.
+//! Checks the caller's permissions. Commands that cover many secrets check first, because a burst of denials raises an alert.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,21 +12,21 @@ use crate::exit::{ErrorContext, Failure};
 const PATHS_PER_CALL: usize = 256;
 const BATCHES_IN_FLIGHT: usize = 8;
 
-/// Whether the caller has a capability on a path. An empty environment is the system scope. Asking needs no permission.
+/// Whether the caller has a capability on a path. An empty environment is the system scope. The check itself needs no permission.
 pub(super) async fn has_permission(client: &Client, environment: &str, path: &str, capability: &str) -> Result<bool, Failure> {
     let (environment, path, capability) = (environment.to_owned(), path.to_owned(), capability.to_owned());
     let response = client.policies().test(v1::TestPolicyRequest { capability, environment, path, ..Default::default() }).await;
     Ok(none_if_refused(response)?.is_some_and(|response| response.judgements.iter().any(|decision| decision.allowed)))
 }
 
-/// [`may`] for each path and capability, in order.
+/// [`has_permission`] for each path and capability, in order.
 pub(super) async fn test_permissions(
     client: &Client,
     environment: &str,
     checks: Vec<(&str, &str)>,
 ) -> Result<Vec<bool>, Failure> {
     match test_in_batches(client, environment, &checks).await {
-        // Nodes up to 0.4.0 test one path at a time. That also confines an invalid path to its own answer.
+        // Fall back to one request per path. Nodes up to 0.4.0 have no batch call, and one invalid path fails a whole batch.
         Err(error) if error.code == Code::Unimplemented || is_refusal(&error) => {}
         results => return results.context(|| "check your permissions".to_owned()),
     }

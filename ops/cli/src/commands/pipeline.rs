@@ -1,4 +1,7 @@
-//! `holdfast pipeline`: secrets for one run of a CI job.
+//! `holdfast pipeline`: secrets for CI jobs.
+//!
+//! A pipeline defines which jobs are trusted, by the claims of their OIDC tokens, and what they may access. A run is one job's
+//! access, with its own token. A failed run can be held: it keeps read access for a while, for debugging.
 
 mod definition;
 mod deploy;

@@ -1,4 +1,4 @@
-//! `holdfast pki`: the everyday jobs of an X.509 certificate authority (CA).
+//! `holdfast pki`: common operations of an X.509 certificate authority (CA).
 
 mod issue;
 mod renew;
@@ -114,7 +114,7 @@ impl Command {
 impl Create {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let Create { authority, common_name, ttl, kind } = self;
-        // The API would add a second root to it.
+        // For an existing CA, the API would add a second root certificate instead of failing.
         if list_authorities(session).await?.contains(&authority) {
             let failure = Failure::new(Exit::Conflict, format!("cannot create the CA {authority}"), "it already exists");
             return Err(failure.hint(format!("`holdfast pki ca {authority}` prints its certificate")));
@@ -156,7 +156,7 @@ async fn list_certificates(session: &Session, authority: String) -> Result<(), F
         }
         request.cursor = page.next_cursor;
     }
-    // The API lists nothing for a CA that does not exist.
+    // The API returns an empty list for a CA that does not exist, so fetch the CA to get a not-found error.
     if certificates.is_empty() {
         fetch_published(session, &request.authority).await?;
     }

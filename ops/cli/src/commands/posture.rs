@@ -1,4 +1,4 @@
-//! `holdfast posture`.
+//! `holdfast posture`: reports security findings about secrets and the cluster, each with its fix.
 
 mod render;
 
@@ -119,14 +119,15 @@ impl Posture {
                 "findings about the cluster, such as root tokens and missing backups, are left out because of {cause}; \
                  `HOLDFAST_ENV= holdfast posture` includes them"
             );
-            // A flag asks for the narrower report. An exported variable is easily forgotten.
+            // Warn only if the filter comes from the variable, which is easily forgotten. A flag is a deliberate choice, so a
+            // note is enough.
             let is_by_variable =
                 variable("HOLDFAST_ENV").is_some_and(|name| !name.is_empty() && name.trim() == request.environment);
             if is_by_variable { session.out.warn(&omitted) } else { session.out.note(&omitted) }
         }
         let report =
             session.client().await?.posture().report(request).await.context(|| "create the posture report".to_owned())?;
-        // A job whose token sees nothing must not pass.
+        // Fail if nothing could be checked, so that a CI job with an underprivileged token does not pass.
         if report.checked.is_empty() && report.findings.is_empty() {
             let why = format!("nothing could be checked: {}", report.not_checked.join("; "));
             return Err(Failure::new(Exit::Denied, "cannot create the posture report", why));

@@ -1,4 +1,4 @@
-//! What the program says of itself: completion, manual, version.
+//! Commands about the CLI itself: shell completion, manual pages, version and exit codes.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{exit::Failure, settings::Session};
 
-/// Set by the script of a shell while it asks for completions.
+/// The environment variable that a shell's completion script sets when it requests completions.
 pub(crate) const COMPLETE_VARIABLE: &str = "HOLDFAST_COMPLETE";
 
 const COMPLETION_EXAMPLES: &str = "\

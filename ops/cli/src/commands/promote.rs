@@ -1,4 +1,4 @@
-//! `holdfast promote`.
+//! `holdfast promote`: plans, approves and applies promotions, which copy values from one environment to another.
 
 use std::io::{self, Write};
 
@@ -78,7 +78,7 @@ pub(crate) enum Command {
     },
 }
 
-/// A plan to be made.
+/// The arguments of `holdfast promote plan`.
 #[derive(Args)]
 #[command(after_help = PLAN_EXAMPLES)]
 pub(crate) struct Plan {
@@ -119,7 +119,7 @@ impl Command {
 }
 
 impl Plan {
-    /// The inner error is the cluster's.
+    /// Creates the plan. The outer error is from resolving the paths, and the inner one from the planning request.
     async fn submit(self, session: &Session, client: &Client) -> Result<Result<v1::Promotion, ClientError>, Failure> {
         let (mut items, mut prefixes) = (Vec::new(), Vec::new());
         for text in &self.items {

@@ -1,4 +1,5 @@
-//! `holdfast protect`: the measures that detection rules have imposed.
+//! `holdfast protect`: lists and lifts protective measures, which are automated responses of detection rules, such as rate limits
+//! and suspensions.
 
 use clap::Subcommand;
 use proto_client::{Client, v1};
@@ -59,7 +60,7 @@ async fn fetch(client: &Client, include_ended: bool) -> Result<Vec<v1::Measure>,
 
 async fn fetch_for_person(client: &Client, name: &str) -> Result<Vec<v1::Measure>, Failure> {
     match client.protection().list_of_person(v1::ListPersonMeasuresRequest { principal: name.to_owned() }).await {
-        // A node of an earlier release knows only principals.
+        // Older nodes cannot look up measures by person, so filter the full list by principal.
         Err(error) if error.code == tonic::Code::Unimplemented => {
             Ok(fetch(client, false).await?.into_iter().filter(|measure| measure.principal == name).collect())
         }

@@ -1,4 +1,4 @@
-//! `holdfast rotate`.
+//! `holdfast rotate`: manages rotation schedules, and starts and monitors rotations.
 
 mod calendar;
 mod emergency;
@@ -14,7 +14,7 @@ use clap::Subcommand;
 
 use crate::{exit::Failure, numbers, settings::Session};
 
-/// Secrets that change by themselves.
+/// The subcommands of `holdfast rotate`.
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Create a schedule, or change the given options of an existing one.

@@ -1,4 +1,4 @@
-//! `holdfast route`: push secrets to an external store, or pull them from it.
+//! `holdfast route`: manages routes, which push secrets to a store (an external secrets manager) or pull them from it.
 
 mod copies;
 mod definition;

@@ -1,4 +1,4 @@
-//! `holdfast rule`.
+//! `holdfast rule`: manages value rules (password policies).
 
 mod keywords;
 
@@ -48,7 +48,7 @@ pub(crate) enum Command {
     },
 }
 
-/// A rule to be written.
+/// The arguments of `holdfast rule put`.
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {
@@ -123,7 +123,7 @@ impl Put {
     }
 }
 
-/// The text of a JSON schema.
+/// Reads a JSON schema, and checks it for syntax errors and misspelled keywords.
 fn read_schema(file: &str) -> Result<Zeroizing<String>, Failure> {
     let text = input::read_text(file)?;
     let result = json::read(&text).and_then(|schema| keywords::check(&schema));
@@ -145,7 +145,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
     })
 }
 
-/// What a rule wants, in a line.
+/// Summarizes a rule's requirements in one line.
 fn requirements(rule: &v1::ValueRule) -> String {
     let mut parts = Vec::new();
     let mut add = |is_set: bool, text: String| parts.extend(is_set.then_some(text));

@@ -1,4 +1,4 @@
-//! `holdfast run`: a program with secrets as variables of its environment.
+//! `holdfast run`: runs a program with secrets as environment variables.
 
 pub(super) mod launch;
 mod supervisor;
@@ -108,7 +108,7 @@ impl Run {
         let is_default = !self.no_mask && is_ci();
         let masking = if self.mask { Some(Scope::All) } else { is_default.then_some(Scope::Logs) };
         if masking.is_none() && !self.watch {
-            // The program takes the place of this one, so that nothing stands between it and its terminal, its signals and its parent.
+            // `exec` replaces this process, so the program keeps direct access to its terminal, its signals and its parent.
             return Err(launch.failure(&launch.command(&selected.variables)?.exec()));
         }
         let (stop_timeout, splay) = (self.stop_timeout.unwrap_or(STOP_TIMEOUT_DEFAULT), self.splay.unwrap_or_default());

@@ -1,4 +1,4 @@
-//! `holdfast scan`.
+//! `holdfast scan`: finds leaked secrets in files and Git history.
 
 mod consent;
 mod own;
@@ -105,7 +105,8 @@ enum Level {
 }
 
 impl Scan {
-    /// Other scans read no connection settings, so they work where a profile is broken.
+    /// Whether the command connects to the cluster. Local scans do not load connection settings, so they work even with a broken
+    /// profile.
     pub(crate) fn needs_cluster(&self) -> bool {
         self.own || matches!(self.command, Some(Command::Consent(_)))
     }
@@ -213,7 +214,7 @@ fn read_rules(files: &[PathBuf]) -> Result<RuleSet, Failure> {
     Ok(rules)
 }
 
-/// A rule that fails its own test cases would let a scan pass without reason.
+/// Builds a scanner and runs its rules' test cases, because a broken rule could silently miss secrets.
 fn build_tested_scanner(rules: RuleSet) -> Result<Scanner, Failure> {
     let scanner = Scanner::new(rules);
     let failures: Vec<String> = ops_scan::test_rules(&scanner, false, 0).iter().map(ToString::to_string).collect();

@@ -58,11 +58,11 @@ impl UnsealOptions {
         Ok((file, keyring))
     }
 
-    /// Only the server has the clients of the services. The key comes back through a pipe.
+    /// Decrypts the seal key by running `holdfastd`, which alone has the KMS clients. The key comes back through a pipe.
     fn decrypt_with_kms(&self, path: &Path, file: &SealFile, server: Option<PathBuf>) -> Result<SealKey, Failure> {
         let mut command = Command::new(server::program(server)?);
         command.args(["seal-key", "--seal-file"]).arg(path).stdin(Stdio::null());
-        // Settings beside the copy are not used unasked: they name a library to load and where credentials are sent.
+        // A config file beside the copy is never used implicitly: it names a library to load and where credentials are sent.
         if let Some(config) = &self.server_config {
             command.arg("--config").arg(config);
         }

@@ -101,7 +101,7 @@ impl Command {
     }
 }
 
-/// When to write.
+/// Check-and-set preconditions of a write.
 #[derive(Args, Clone, Copy, Default)]
 pub(crate) struct Expect {
     /// Write only if no secret exists at the path.
@@ -120,7 +120,7 @@ impl Expect {
     }
 }
 
-/// Says that a version was written, and what becomes of it.
+/// Reports a written version, with its expiry and rotation due date.
 fn report_write(session: &Session, path: &str, environment: &str, response: &v1::PutResponse) -> Result<(), Failure> {
     response.warning_text(path).iter().for_each(|warning| session.out.warn(warning));
     let mut document = json!({
@@ -171,7 +171,7 @@ fn version_to_json(version: &v1::Version) -> Value {
     with_rotation_due(document, version.rotation_due_at_ms)
 }
 
-/// Adds when a type wants a rotation, where it does: documents of other secrets stay what they were.
+/// Adds `rotation_due` only if there is a due date, so that the JSON of other secrets is unchanged.
 fn with_rotation_due(mut document: Value, due_at_ms: u64) -> Value {
     if due_at_ms > 0 {
         document["rotation_due"] = json!(time::utc(due_at_ms));

@@ -1,4 +1,5 @@
-//! `holdfast session`.
+//! `holdfast session`: manages development sessions, each a short-lived token, secret files and an offline cache for one
+//! repository.
 
 mod cache;
 mod start;

@@ -155,7 +155,7 @@ impl Command {
     }
 }
 
-/// A store that is named on the command line; a directory has to be there already.
+/// Opens a backup location from the command line. A directory must already exist.
 fn open_existing(location: &str) -> Result<Store, Failure> {
     let location = &expand_home(location);
     if !location.contains("://") && !Path::new(location).is_dir() {
@@ -168,7 +168,7 @@ fn open_existing(location: &str) -> Result<Store, Failure> {
     Store::open(location).map_err(store_failure)
 }
 
-/// As [`existing`], for commands that only read: it may be a snapshot archive.
+/// Like [`open_existing`], for commands that only read: the location may also be a snapshot archive.
 pub(super) fn open_for_reading(location: &str) -> Result<Store, Failure> {
     let path = expand_home(location);
     if !Path::new(&path).is_file() {
@@ -178,7 +178,7 @@ pub(super) fn open_for_reading(location: &str) -> Result<Store, Failure> {
         .map_err(|error| Failure::new(Exit::Integrity, format!("cannot use {location}"), error.to_string()))
 }
 
-/// A directory may begin with `~`, no address of a store does.
+/// Expands a leading `~`. URLs never start with one, so they are unchanged.
 fn expand_home(location: &str) -> String {
     proto_text::expand_home(Path::new(location)).to_string_lossy().into_owned()
 }

@@ -1,4 +1,4 @@
-//! `holdfast ssh`: the everyday jobs of an SSH certificate authority (CA).
+//! `holdfast ssh`: common operations of an SSH certificate authority (CA).
 
 mod role;
 

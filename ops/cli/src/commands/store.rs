@@ -65,7 +65,7 @@ pub(crate) enum Command {
     },
 }
 
-/// A store. An option that its kind does not have is refused.
+/// The arguments of `holdfast store put`. Options that do not apply to the store's kind are rejected.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Put {
@@ -177,7 +177,7 @@ impl Put {
         ];
         let options: BTreeMap<String, String> =
             options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
-        // To the server an empty option is an absent one, which selects the public cloud, the default mount or no role.
+        // The server treats an empty option as absent, which selects the public cloud, the default mount or no role.
         if let Some((flag, _)) = options.iter().find(|(_, value)| value.trim().is_empty()) {
             let (what, why) = (format!("cannot write store {name}"), format!("--{flag} is empty"));
             return Err(Failure::usage(what, why, "check for an unset variable, or omit the flag"));
@@ -188,7 +188,8 @@ impl Put {
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
         let store = client.stores().put(request).await.context(|| format!("write store {name}"));
-        // The server names another kind than `secret` if the path may be a pasted credential.
+        // Match any missing object, not only a missing `secret`: the server reports another kind when the path looks like a
+        // pasted credential.
         let is_missing = |failure: &Failure| matches!(failure.cause(), Cause::Missing(_));
         let store = store.map_err(|failure| if is_missing(&failure) { failure.hint(NO_CREDENTIAL) } else { failure })?;
         let hint = format!("`holdfast store check {name} -e {}` tests the login", store.environment);

@@ -138,7 +138,7 @@ impl Command {
 async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option<&Path>) -> Result<(), Failure> {
     let (principal, has_lifetime) =
         (request.principal.clone(), request.ttl_ms > 0 || request.ttl_ms_max > 0 || request.renewal_ms > 0);
-    // Opened first: a token that cannot be written down would be lost.
+    // Create the file first: a token that cannot be saved would be lost.
     let file = file.map(|path| new_private_file(path).map(|file| (file, path))).transpose()?;
     let client = session.client().await?;
     let response = client.tokens().create(request).await.context(|| format!("create a token for {principal}"))?;
@@ -147,7 +147,8 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
         return super::unwrap::print_wrap_token(session, wrapped);
     }
     let details = response.details.unwrap_or_default();
-    // The server warns only if it shortens a lifetime that was asked for.
+    // Warn about an expiry inherited from the parent token. The server warns only when it shortens an explicitly requested
+    // lifetime.
     if !has_lifetime && !details.parent.is_empty() && details.expires_at_ms > 0 {
         let expiry = time::local(details.expires_at_ms);
         session.out.warn(&format!(
@@ -174,13 +175,13 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
     Ok(())
 }
 
-/// Writes a secret to a new file that nobody else may read.
+/// Writes a secret to a new file that only its owner can read.
 pub(crate) fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     let mut file = new_private_file(path)?;
     writeln!(file, "{text}").map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))
 }
 
-/// A new file that nobody else may read.
+/// Creates a new file that only its owner can read.
 pub(crate) fn new_private_file(path: &Path) -> Result<std::fs::File, Failure> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
@@ -212,7 +213,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
     })
 }
 
-/// How many tokens end with the one that has `accessor`: those that it made, and theirs. None where the caller may not list tokens.
+/// Counts the descendants that would be revoked with the token `accessor` (by default the caller's own). Returns `None` if a
+/// request fails, for example because the caller may not list tokens.
 pub(super) async fn fetch_descendant_count(client: &Client, accessor: Option<&str>) -> Option<usize> {
     let root = match accessor {
         Some(accessor) => accessor.to_owned(),
@@ -225,7 +227,7 @@ pub(super) async fn fetch_descendant_count(client: &Client, accessor: Option<&st
 fn count_descendants(root: &str, tokens: &[v1::Token]) -> usize {
     let (mut queue, mut next) = (vec![root], 0);
     while let Some(parent) = queue.get(next).copied() {
-        // Tokens that have ended stay in the list for a while.
+        // Expired tokens stay in the list for a while.
         let children = tokens.iter().filter(|token| token.parent == parent && !time::has_passed(token.expires_at_ms));
         queue.extend(children.map(|token| token.accessor.as_str()));
         next += 1;
@@ -233,7 +235,7 @@ fn count_descendants(root: &str, tokens: &[v1::Token]) -> usize {
     queue.len() - 1
 }
 
-/// The accessor of the token that was named; none for the one in use.
+/// Resolves an accessor argument. `None` means the token in use.
 async fn resolve_accessor(client: &Client, accessor: Option<String>) -> Result<Option<String>, Failure> {
     match accessor {
         Some(text) => accessor::resolve_token(client, &text).await.map(Some),
@@ -313,7 +315,7 @@ fn write_details(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
     )
 }
 
-/// Nothing where that is not told.
+/// Formats the time of last use; empty if the server reports none.
 pub(crate) fn last_used(at_ms: u64) -> String {
     if at_ms == 0 { String::new() } else { time::local(at_ms) }
 }

@@ -41,7 +41,7 @@ const VERIFY_EXAMPLES: &str = "\
 Examples:
   holdfast transit verify releases @app.tar --signature app.tar.sig";
 
-/// Keys that encrypt and sign, and never leave.
+/// The subcommands of `holdfast transit` (encryption as a service).
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Create a transit key.
@@ -103,7 +103,7 @@ pub(crate) struct Create {
     rotate_every: Option<u64>,
 }
 
-/// What a key is used on.
+/// The key, the input and the derivation context of an operation.
 #[derive(Args)]
 pub(crate) struct InputArgs {
     /// Name of the key.
@@ -116,7 +116,7 @@ pub(crate) struct InputArgs {
     context: String,
 }
 
-/// What is signed, and how.
+/// The input (`given`) and the algorithm options for signing or verifying.
 #[derive(Args)]
 pub(crate) struct SignArgs {
     #[command(flatten)]
@@ -200,7 +200,7 @@ async fn rotate(session: &Session, name: String) -> Result<(), Failure> {
 }
 
 impl InputArgs {
-    /// The bytes that are encrypted or signed.
+    /// Reads the bytes to encrypt or sign.
     fn read_input(&self) -> Result<Bytes, Failure> {
         Ok(Bytes::from_owner(input::read_bytes(&self.from, "text")?))
     }
@@ -238,7 +238,7 @@ async fn decrypt(session: &Session, args: InputArgs) -> Result<(), Failure> {
 }
 
 impl SignArgs {
-    /// The request to sign, or to see whether `signature` is right.
+    /// Builds the request to sign, or to verify `signature`.
     fn request(&self, session: &Session, signature: String) -> Result<v1::SignRequest, Failure> {
         let item = v1::SignedText { text: self.given.read_input()?, context: self.given.context(), signature };
         Ok(v1::SignRequest {
@@ -274,12 +274,12 @@ async fn verify(session: &Session, sign_args: SignArgs, signature: &str) -> Resu
     if result.valid { Ok(()) } else { Err(Failure::silent(Exit::Conflict)) }
 }
 
-/// Each text is answered, or refused, by itself.
+/// Fails if a batch item has an error: each item succeeds or fails separately.
 fn check_item(error: &str, action: impl FnOnce() -> String) -> Result<(), Failure> {
     if error.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Usage, format!("cannot {}", action()), error)) }
 }
 
-/// A ciphertext or a signature: a pipe gets it alone.
+/// Prints a ciphertext or a signature. Raw output contains only `text`.
 fn show_text(session: &Session, text: &str, body: &Value) -> Result<(), Failure> {
     if session.out.value_format() == Format::Raw {
         return session.out.text(text);

@@ -51,12 +51,12 @@ impl Unwrap {
     }
 }
 
-/// The token of a link to the web UI, or the text itself.
+/// Extracts the token from a web UI link. Other text is returned unchanged.
 pub(super) fn extract_token(text: &str) -> &str {
     text.rsplit_once("?token=").map_or(text, |(_, token)| token)
 }
 
-/// A wrapping without its token.
+/// Returns a wrapping token's metadata as JSON, without the token itself.
 pub(crate) fn to_json(wrapped: &v1::WrapToken) -> Value {
     json!({
         "accessor": wrapped.accessor,
@@ -76,7 +76,7 @@ fn write_details(out: &mut dyn Write, wrapped: &v1::WrapToken) -> std::io::Resul
     table::key_values(out, rows)
 }
 
-/// Shows a wrapping token to whoever made it, once.
+/// Prints a newly created wrapping token.
 pub(crate) fn print_wrap_token(session: &Session, wrapped: v1::WrapToken) -> Result<(), Failure> {
     let text = Zeroizing::new(wrapped.token.clone());
     if session.out.format() == Format::Raw {

@@ -12,7 +12,7 @@ use crate::{
     stream_resume::{read_until_closed, resume},
 };
 
-/// Shows changes as they happen. It ends when it is interrupted.
+/// Prints changes as they happen, until interrupted.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast watch db
@@ -29,7 +29,7 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Follows the changes, whichever nodes are restarted meanwhile.
+    /// Streams changes, and resumes the stream across node restarts.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = match self.prefix.as_ref().or(self.path.first()) {
@@ -67,7 +67,7 @@ impl Watch {
     }
 }
 
-/// The secrets `paths`, or without any, the folder `prefix`.
+/// The watch target: the secrets in `paths`, or the folder `prefix` if `paths` is empty.
 struct Target {
     environment: String,
     prefix: String,
@@ -88,7 +88,7 @@ impl Target {
 }
 
 fn show(session: &Session, event: &v1::WatchEvent) -> Result<(), Failure> {
-    // It goes to standard error, because programs take each line of the output for a change.
+    // The notice goes to standard error, because programs treat each line of standard output as a change.
     if let Some(window) = &event.maintenance {
         session.out.warn(&maintenance::describe(window));
     }

@@ -11,14 +11,18 @@ use crate::{
     output::{Output, time},
 };
 
-/// When to renew what expires at this time: after two thirds of what is left. `skew_ms` is how far the cluster's clock is ahead.
+/// Returns the local time at which to renew: after two thirds of the remaining lifetime. `skew_ms` is how far the cluster's clock
+/// is ahead.
 pub(crate) fn renewal_due_ms(expires_at_ms: u64, skew_ms: i64) -> u64 {
     let now_ms = time::now_ms();
     now_ms + expires_at_ms.saturating_sub(now_ms.saturating_add_signed(skew_ms)) / 3 * 2
 }
 
-/// The skew after a renewal by `ttl_ms`. After a clock jump the cluster's log time is ahead by an amount that shrinks, and an outdated
-/// skew would cause renewals without a pause. A renewal that has reached the maximum lifetime says nothing about the time.
+/// Re-estimates the clock skew from the expiry that a renewal by `ttl_ms` returned.
+///
+/// After a clock jump, the cluster's time runs ahead by a shrinking amount, and a stale estimate would cause back-to-back
+/// renewals. The old estimate is kept if the skew is small, or if the expiry was capped at the maximum lifetime (`latest_ms`),
+/// because it then does not reveal the cluster's time.
 pub(crate) fn skew_after_renewal(skew_ms: i64, ttl_ms: u64, (expires_at_ms, latest_ms): (u64, u64)) -> i64 {
     const ORDINARY_SKEW_MS: i64 = 5000;
     let measured_ms = expires_at_ms.saturating_sub(ttl_ms).checked_signed_diff(time::now_ms()).unwrap_or(0);
@@ -66,7 +70,7 @@ impl Leases {
         self.0.values().map(|active| active.due_ms).min()
     }
 
-    /// For a command that exits now.
+    /// Warns that the leases will not be renewed, because the command is about to exit.
     pub(crate) fn warn_unrenewed(&self, out: &Output) {
         for ActiveLease { lease, .. } in self.0.values() {
             let expiry = time::local(lease.expires_at_ms);

@@ -25,7 +25,7 @@ enum Origin {
     Cache(Snapshot),
 }
 
-/// One round of reads. It asks for each secret and folder once.
+/// One round of reads. Each secret and folder is requested at most once.
 pub(crate) struct Reader {
     origin: Origin,
     settings: Session,
@@ -62,7 +62,7 @@ impl Reader {
         matches!(self.origin, Origin::Cache(_))
     }
 
-    /// The client, for what no cache holds; `what` names that in the error.
+    /// Returns the client, for data that is never cached. Fails when offline, with `what` in the error.
     pub(crate) fn client(&self, what: &str) -> Result<&Client, Failure> {
         match &self.origin {
             Origin::Cluster(client) => Ok(client),
@@ -70,7 +70,8 @@ impl Reader {
         }
     }
 
-    /// Environment and path of `production:db/password`, or of a path in the current environment. A path may contain a colon, too.
+    /// Splits `production:db/password` into environment and path. If the text before the colon is not an environment, the whole
+    /// text is a path in the current environment, because paths may contain colons.
     pub(crate) async fn locate(&self, text: &str) -> Result<(String, String), Failure> {
         if let Some((name, path)) = text.split_once(':').filter(|(name, _)| !name.contains('/')) {
             let is_environment = match &self.origin {
@@ -79,7 +80,7 @@ impl Reader {
                     let known = self.environments.get_or_try_init(|| service.list(v1::ListEnvironmentsRequest {})).await;
                     known.context(|| "list the environments".to_owned())?.environments.iter().any(|known| known.name == name)
                 }
-                // A session reads one environment.
+                // A development session's cache covers only one environment.
                 Origin::Cache(_) => self.settings.environment()? == name,
             };
             if is_environment {
@@ -109,7 +110,7 @@ impl Reader {
         Ok((folder, paths))
     }
 
-    /// The cluster would refuse it too, and record that as a violation.
+    /// Rejects an environment other than the session's. The cluster would deny it too, and record a violation.
     fn check_session(&self, environment: &str) -> Result<(), Failure> {
         let Some(allowed) = self.session_environment.as_deref().filter(|allowed| *allowed != environment) else { return Ok(()) };
         Err(Failure::new(
@@ -120,7 +121,8 @@ impl Reader {
         .hint(format!("give -e {environment} or run `holdfast session end`, to use your own token")))
     }
 
-    /// Reads these secrets together, so that [`Reader::value`] needs no more calls. It reports the refusal of a single secret then.
+    /// Reads these secrets in batches, so that [`Reader::value`] needs no further calls. Errors for individual secrets are
+    /// deferred to that method.
     pub(crate) async fn load(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
         ids.iter().try_for_each(|id| self.check_session(&id.environment))?;
         let is_new = |id: &&SecretId| !self.snapshot.secrets.contains_key(*id) && !self.refusals.contains_key(*id);
@@ -206,7 +208,7 @@ impl Reader {
         Ok(SecretId { environment, path: reference.path.clone(), version: reference.version })
     }
 
-    /// The bytes that a reference stands for; none where it names a field that is null.
+    /// Resolves a reference to its bytes. Returns `None` for a field that is null.
     pub(crate) async fn resolve(&mut self, reference: &Reference) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
         let plain = self.value(&self.secret_id(reference)?).await?;
         let Some(field) = &reference.field else { return Ok(Some(plain.raw())) };
@@ -219,7 +221,7 @@ impl Reader {
     }
 }
 
-/// The cluster reports a deleted or expired version as a conflict.
+/// Whether a read failed because the secret is missing, deleted or expired. The cluster reports the last two as conflicts.
 pub(super) fn is_missing(failure: &Failure) -> bool {
     matches!(failure.exit, Exit::NotFound | Exit::Conflict)
 }

@@ -47,7 +47,7 @@ impl Reference {
     }
 }
 
-/// `#field` and `?version=N`, in either order.
+/// Parses `#field` and `?version=N`, in either order.
 fn parse_suffix(suffix: &str) -> Result<(Option<String>, u64), String> {
     if suffix.matches('#').count() > 1 || suffix.matches('?').count() > 1 {
         return Err("a reference has at most one #field and one ?version=N".to_owned());

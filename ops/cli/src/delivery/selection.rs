@@ -1,4 +1,4 @@
-//! Which secrets become which environment variables of a program.
+//! Selects secrets and maps them to a program's environment variables.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +20,7 @@ use crate::{
     variables::{self, Variables},
 };
 
-/// Variables from which common tools take code, search paths or trusted certificates, besides [`variables::is_of_the_machine`].
+/// Variables from which common tools take code, search paths or trusted certificates, besides [`variables::is_system_variable`].
 const PROTECTED: &str = "BASHOPTS BUNDLE_GEMFILE CDPATH CLASSPATH CURL_CA_BUNDLE CURL_HOME EDITOR GCONV_PATH GEM_HOME \
     GEM_PATH GIT_ASKPASS GIT_EDITOR GIT_EXEC_PATH GIT_EXTERNAL_DIFF GIT_PAGER GIT_PROXY_COMMAND GIT_SSH GIT_SSH_COMMAND GIT_TEMPLATE_DIR \
     GLIBC_TUNABLES GOFLAGS GOROOT JAVA_HOME LESSOPEN LOCPATH LUA_CPATH LUA_PATH MAKEFILES NODE_EXTRA_CA_CERTS NODE_PATH \
@@ -28,26 +28,26 @@ const PROTECTED: &str = "BASHOPTS BUNDLE_GEMFILE CDPATH CLASSPATH CURL_CA_BUNDLE
     PYTHONBREAKPOINT PYTHONHOME PYTHONINSPECT PYTHONPATH PYTHONPLATLIBDIR PYTHONPYCACHEPREFIX PYTHONSTARTUP PYTHONUSERBASE \
     REQUESTS_CA_BUNDLE RUBYLIB RUSTC_WRAPPER SSH_ASKPASS SSL_CERT_DIR SSL_CERT_FILE SUDO_ASKPASS VISUAL XDG_CONFIG_HOME ZDOTDIR";
 
-/// Folders and env files, in rising precedence.
+/// The sources of a program's variables: folders, then env files. Later sources override earlier ones.
 #[derive(Default)]
 pub(crate) struct Selection {
-    /// None stands for the whole environment.
+    /// `None` means the whole environment.
     pub(crate) prefixes: Vec<Option<String>>,
     pub(crate) assignments: Vec<Assignment>,
     /// Only these variables, unless it is empty.
     pub(crate) only: Vec<String>,
     /// Protected variables that a folder may set.
     pub(crate) allow: Vec<String>,
-    /// Further variables that a folder may set only if they are named.
+    /// Identifies additional protected variables, which a folder may set only if `only` or `allow` lists them.
     pub(crate) also_protected: Option<fn(&str) -> bool>,
     /// Variables and folders that may be missing.
     pub(crate) optional: Vec<String>,
     pub(crate) keep_case: bool,
     /// Leaves out the variables that this process has, so that the program inherits them.
     pub(crate) preserve_env: bool,
-    /// Each secret of a folder also gets the name of its full path, unless another variable has that name.
+    /// Also exports each secret under a variable named after its full path, unless that name is taken.
     pub(crate) also_full_paths: bool,
-    /// What is odd about the env files.
+    /// Warnings about the env files.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -58,23 +58,23 @@ pub(crate) struct Assignment {
     reference: Option<Reference>,
 }
 
-/// The variables of a selection, and what the user should know about them.
+/// The variables that a selection resolves to, with warnings for the user.
 #[derive(Default)]
 pub(crate) struct SelectedVariables {
     pub(crate) variables: Variables,
     pub(crate) warnings: Vec<String>,
-    /// Variables that are not optional, by their name or by their folder, with the precedence of their source.
+    /// The variables that `optional` covers neither by name nor by folder, each with the precedence of its source.
     required: BTreeMap<String, usize>,
-    /// A sentence for each required folder without secrets.
+    /// A message for each required folder without secrets.
     empty_folders: BTreeSet<String>,
 }
 
 impl SelectedVariables {
-    /// Refuses to take a required folder or variable away from a program that has it.
+    /// Fails if a required folder has become empty or a required variable has disappeared since `previous`.
     pub(crate) fn check_none_lost(&self, previous: &SelectedVariables) -> Result<(), Failure> {
         let present: BTreeSet<_> = self.variables.iter().map(|(name, _)| name).collect();
         let names = previous.variables.iter().map(|(name, _)| name);
-        // What another folder has under the same name is no substitute.
+        // A variable of the same name from a source with lower precedence is not a substitute.
         let is_lost = |name: &&str| previous.required.get(*name) > self.required.get(*name).filter(|_| present.contains(name));
         let lost: Vec<_> = names.filter(is_lost).collect();
         let why = match self.empty_folders.difference(&previous.empty_folders).next() {
@@ -86,7 +86,7 @@ impl SelectedVariables {
     }
 }
 
-/// What is said about an empty folder.
+/// Returns the message for an empty folder.
 pub(crate) fn empty_folder_message(environment: &str, prefix: &str) -> String {
     let below = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
     format!("there are no secrets{below} in {environment} that this token may list")
@@ -157,7 +157,7 @@ impl Selection {
         Ok(selected)
     }
 
-    /// Reads what is wanted of a folder, and returns the names of the variables that the rest would be.
+    /// Reads the selected secrets of a folder, and returns the variable names of those that were skipped.
     async fn read_folder(
         &self,
         reader: &mut Reader,
@@ -177,7 +177,7 @@ impl Selection {
         }
         let mut variables = Variables::with_case(self.keep_case);
         let mut by_full_path = Variables::default();
-        // A folder that names its environment must not supply the variables of the command's own.
+        // A folder with an explicit environment must not supply the full-path variables of the command's own environment.
         let also_full_paths = self.also_full_paths && prefix.is_none_or(|prefix| !prefix.contains(':'));
         let wants_full_path = |path: &str| also_full_paths && self.wants(&variables::variable_name(path));
         let (wanted, others): (Vec<_>, Vec<_>) =
@@ -188,7 +188,7 @@ impl Selection {
         for (id, value) in values {
             variables.add(&id.path, folder.relative(&id.path), &value)?;
             if also_full_paths {
-                // No program relies on a name that two secrets share.
+                // Ignore collisions: these names exist only for compatibility, and no program can rely on an ambiguous one.
                 let _ = by_full_path.add(&id.path, &id.path, &value);
             }
         }
@@ -222,7 +222,8 @@ impl Selection {
         Ok(())
     }
 
-    /// Whether a secret with this variable name may give a wanted variable: its fields are known only once it is read.
+    /// Whether the secret with this variable name must be read to satisfy `only`. Any `NAME_*` matches too, because it may be one
+    /// of the secret's fields, which are unknown until it is read.
     fn wants(&self, name: &str) -> bool {
         let is_part = |only: &String| only.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'));
         self.only.is_empty() || self.only.iter().any(is_part)

@@ -1,4 +1,4 @@
-//! What a reader asked for, and what it got.
+//! The secrets and folders that a reader requested, and the results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,15 +69,15 @@ impl Snapshot {
     }
 }
 
-/// What was asked for, including what was refused or missing.
+/// The requested secrets and folders, including denied and missing ones.
 #[derive(Default)]
 pub(crate) struct ReadSet {
     pub(crate) folders: BTreeSet<Folder>,
     pub(crate) secrets: BTreeSet<SecretId>,
-    /// Those of `secrets` that no watch may name: it would be refused for all others too.
+    /// The subset of `secrets` to omit from watches: one denied path would fail the whole watch request.
     pub(crate) denied: BTreeSet<SecretId>,
     /// For each environment, the journal index of the first read. A watch from there misses no change.
     pub(crate) first_index: BTreeMap<String, u64>,
-    /// When the first of the values expires, which no watch reports.
+    /// The earliest expiry among the values. It is tracked because an expiry produces no watch event.
     pub(crate) first_expiry_ms: Option<u64>,
 }

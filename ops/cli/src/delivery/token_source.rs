@@ -19,7 +19,7 @@ use crate::{
     settings::Session,
 };
 
-/// How often the token file is read, and the clock, which may jump after a suspend.
+/// How often to poll the token file and the wall clock. The clock is polled because it may jump after a suspend.
 const TICK_MS: u64 = 1_000;
 /// The longest time between two lookups of a token, or two attempts to renew it. Each is a record in the journal.
 const CHECK_MS_MAX: u64 = 30_000;
@@ -45,7 +45,7 @@ struct Login {
     lookup_due_ms: u64,
 }
 
-/// The default uses the token of the settings, and renews it for as long as it can.
+/// Supplies and renews a token. The default source uses the CLI's configured token, and renews it for as long as possible.
 #[derive(Default)]
 pub(crate) struct TokenSource {
     method: Option<Method>,
@@ -62,7 +62,7 @@ impl TokenSource {
         TokenSource { method: Some(method), sink, ..TokenSource::default() }
     }
 
-    /// Uses the token of the settings, and follows the file that it came from.
+    /// Uses the CLI's configured token, and polls the file that it came from for a replacement.
     pub(crate) fn from_settings(settings: &Session) -> TokenSource {
         TokenSource {
             file: settings.token_file().map(Path::to_owned),
@@ -105,7 +105,7 @@ impl TokenSource {
             self.token = self.replacement().or(self.token.take());
             let client = self.token.as_ref().map(|token| client.with_token(token)).transpose()?.unwrap_or(client);
             match look_up(&client).await {
-                // A token that may not look at itself may not renew itself either.
+                // A token that may not look itself up may not renew itself either.
                 Err(failure) if failure.exit == Exit::Denied => (client, v1::Token::default(), 0),
                 details => {
                     let details = details?;
@@ -133,7 +133,7 @@ impl TokenSource {
             let Some(login) = &mut self.login else { break };
             if login.renewal_due_ms.is_some_and(time::has_passed) {
                 login.renew(out).await?;
-                // Without a method, the token is used until it expires.
+                // Without a login method there is no way to get a new token, so this one is used until it expires.
                 if login.renewal_due_ms.is_none() && self.method.is_some() {
                     break;
                 }
@@ -156,18 +156,19 @@ impl TokenSource {
         self.follows_file() && timeout(REPLACEMENT_TIMEOUT, replaced).await.is_ok()
     }
 
-    /// A file that is missing or empty, as in the middle of a write, replaces nothing. A pipe cannot be read twice.
+    /// Returns the token in the token file if it differs from the current one. Ignores a missing or empty file, as during a
+    /// write, and anything but a regular file, because a pipe cannot be read twice.
     fn replacement(&self) -> Option<Token> {
         let text = input::read_text_file(self.file.as_deref().filter(|file| file.is_file())?).ok()?;
         Token::parse(text.as_str()).ok().filter(|new| self.token.as_ref().is_none_or(|old| old.expose() != new.expose()))
     }
 
-    /// The next call of [`TokenSource::client`] logs in, or reads the token file.
+    /// Discards the current login, so that the next call of [`TokenSource::client`] logs in again or rereads the token file.
     pub(crate) fn forget(&mut self) {
         self.login = None;
     }
 
-    /// Revokes the token if it is the agent's alone.
+    /// Revokes the token if it came from the agent's own login and is not shared through a sink file.
     pub(crate) async fn log_out(&mut self) -> Result<(), Failure> {
         let Some(login) = self.login.take().filter(|_| self.method.is_some() && self.sink.is_none()) else { return Ok(()) };
         let revoked = login.client.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await;
@@ -176,7 +177,7 @@ impl TokenSource {
 }
 
 impl Login {
-    /// Schedules the next renewal, unless the token cannot be extended.
+    /// Renews the token, and schedules the next renewal unless it cannot be extended any further.
     async fn renew(&mut self, out: &Output) -> Result<(), Failure> {
         if self.details.renewal_ms == 0 {
             self.renewal_due_ms = None;
@@ -201,12 +202,13 @@ impl Login {
         Ok(())
     }
 
-    /// The interval grows with the token's age: permissions are often corrected right after a start, which revokes the token.
+    /// Looks up the token to detect a revocation. The interval grows with the time since the login, because permissions are often
+    /// corrected right after startup, which revokes the token.
     async fn check(&mut self) -> Result<(), Failure> {
         let now_ms = time::now_ms();
         self.lookup_due_ms = now_ms + now_ms.saturating_sub(self.started_ms).min(CHECK_MS_MAX);
         if self.details.uses_left.is_some() {
-            // Lookups would use it up.
+            // Each lookup would consume one of the token's limited uses.
             return Ok(());
         }
         look_up(&self.client).await.err().filter(|failure| failure.exit == Exit::NotAuthenticated).map_or(Ok(()), Err)

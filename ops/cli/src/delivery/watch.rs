@@ -14,7 +14,7 @@ use crate::{
     output::{Output, time},
 };
 
-/// Changes come in bursts, such as an import. Waiting this long after the first makes one restart of them.
+/// Changes come in bursts, as in an import. Waiting this long after the first coalesces them into one restart.
 const DEBOUNCE: Duration = Duration::from_millis(100);
 /// With jitter, so that a fleet does not retry in step.
 pub(crate) const RETRY: Backoff = Backoff::from_millis(500, 60_000).with_jitter(|| uuid::Uuid::new_v4().as_bytes()[0]);
@@ -23,12 +23,13 @@ const PATHS_MAX: usize = 1000;
 
 type WatchResult = Result<Answers<v1::WatchEvent>, ClientError>;
 
-/// Says when to read again.
+/// Decides when secrets must be read again.
 pub(crate) struct Watcher {
     backoff: Backoff,
-    /// Secrets that the token is known to see in the watch of a folder.
+    /// Secrets that have passed the check for `list` permission, which a folder watch needs to report their changes.
     visible: BTreeSet<SecretId>,
-    /// That of the last stream. What was read before a stream shows another one may be from a replaced timeline.
+    /// The timeline (branch of the cluster's history) of the last stream. A different one, as after a restore, means that earlier
+    /// reads may be outdated.
     timeline: Option<Timeline>,
 }
 
@@ -56,7 +57,7 @@ impl Watcher {
         out: &Output,
     ) -> Result<(), Failure> {
         if has_failed {
-            // Not every cure shows in a watch: a corrected policy does not.
+            // Not every fix produces a watch event: a corrected policy does not.
             let retry = tokio::time::Instant::now() + self.backoff.next_delay();
             match tokio::time::timeout_at(retry, self.wait_for_change(client, read_set, true)).await {
                 Ok(Err(failure)) if failure.exit == Exit::NotAuthenticated => return Err(failure),
@@ -78,7 +79,7 @@ impl Watcher {
         }
     }
 
-    /// Refuses a secret whose changes the token would not see.
+    /// Fails if the token lacks the permission to watch one of the secrets that were read.
     pub(crate) async fn check(&mut self, client: &Client, read_set: &ReadSet) -> Result<(), Failure> {
         for environment in read_set.first_index.keys() {
             if watch_paths(client, read_set, environment, 0).await.is_none() {
@@ -121,7 +122,7 @@ impl Watcher {
         Ok(())
     }
 
-    /// The watch of a folder shows only the paths that the token may list.
+    /// Checks that the token may list each individually read secret, because a folder watch reports only listable paths.
     async fn check_listable(&mut self, client: &Client, read_set: &ReadSet, environment: &str) -> Result<(), Failure> {
         for id in outside_folders(read_set, environment) {
             if self.visible.contains(id) {
@@ -142,7 +143,8 @@ impl Watcher {
     }
 }
 
-/// If the cluster still serves a value that has expired by this machine's clock, the waits grow.
+/// Returns the time until the first value expires. If it has expired by the local clock but the cluster still serves it, returns
+/// the time since the expiry, so that retries back off.
 fn until_expiry(read_set: &ReadSet) -> Duration {
     read_set.first_expiry_ms.map_or(Duration::MAX, |at_ms| Duration::from_millis(at_ms.abs_diff(time::now_ms())) + DEBOUNCE)
 }
@@ -153,7 +155,8 @@ fn outside_folders<'a>(read_set: &'a ReadSet, environment: &str) -> Vec<&'a Secr
     read_set.secrets.difference(&read_set.denied).filter(|id| id.environment == environment && !is_listed(id)).collect()
 }
 
-/// Watches those secrets by name, for which `read` is enough, and the folders with them. `None` if only a folder can be watched.
+/// Watches the secrets outside listed folders by name, which needs only `read`, together with the folders. Returns `None` if the
+/// caller must fall back to a prefix watch.
 async fn watch_paths(client: &Client, read_set: &ReadSet, environment: &str, after_index: u64) -> Option<WatchResult> {
     let paths: Vec<String> = outside_folders(read_set, environment).iter().map(|id| id.path.clone()).collect();
     if paths.is_empty() || paths.len() > PATHS_MAX {
@@ -164,13 +167,14 @@ async fn watch_paths(client: &Client, read_set: &ReadSet, environment: &str, aft
     let prefix = (!folders.is_empty()).then(|| common_folder(folders.iter().copied()).to_owned());
     let request = v1::WatchPathsRequest { environment: environment.to_owned(), paths, after_index, prefix };
     match client.secrets().watch_paths(request).await {
-        // One denied part refuses the whole request, while the watch of a wider folder only leaves it out.
+        // One denied path fails this whole request, whereas a prefix watch just omits it.
         Err(error) if matches!(error.code, Code::Unimplemented | Code::PermissionDenied | Code::InvalidArgument) => None,
         opened => Some(opened),
     }
 }
 
-/// Follows `opened`, or else the folder that contains everything. Returns the stream's timeline, at once if it is not the `expected` one.
+/// Waits for a relevant change on `opened`, or else on a new watch of the common parent folder. Returns the stream's timeline,
+/// immediately if it differs from `expected`.
 async fn watch_environment(
     client: &Client,
     read_set: &ReadSet,

@@ -1,4 +1,5 @@
-//! How `run` and `template` get at secrets: with the user's settings, or through the session of the repository that they run in.
+//! How `run` and `template` access secrets: with the user's settings, or through the development session of the current
+//! repository.
 
 use std::{path::Path, time::Duration};
 
@@ -29,12 +30,13 @@ pub(crate) struct SessionFlags {
     no_session: bool,
 }
 
-/// A client, and the session that it belongs to.
+/// The client and settings used to read secrets, with the development session that they come from, if any.
 pub(crate) struct SecretAccess {
     pub(crate) settings: Session,
     pub(crate) client: Client,
     pub(crate) session: Option<DevSession>,
-    /// The project's session has ended, and the user's token would exceed its policies.
+    /// Whether the project's development session has expired or was closed, and falling back to the user's own token would bypass
+    /// the policies in the project file.
     requires_session: bool,
     is_offline: bool,
 }
@@ -46,7 +48,7 @@ impl SecretAccess {
         let user = if flags.no_session { user.without_project() } else { user.clone() };
         let root = user.project_root().filter(|_| !user.has_token_flag());
         let session = root.map(DevSession::active).transpose()?.flatten();
-        // After the search for a session, which follows a repository that has moved.
+        // This check must follow the session lookup, which updates the stored state if the repository has moved.
         let root = root.filter(|_| !user.is_deployed_checkout());
         let has_session = session.is_some();
         let mut why = "no development session is active here".to_owned();
@@ -76,7 +78,7 @@ impl SecretAccess {
                 "{why}, so the policies and templates of {PROJECT_FILE} do not apply; `holdfast session start` starts one"
             ));
         }
-        // The end of a session must not move a developer's program to the environment of their profile.
+        // After a session is over, keep using the project's environment instead of switching to the one in the user's profile.
         let has_ended = root.is_some_and(session_paths::has_ended_in);
         let requires_session = has_ended
             && !has_session
@@ -104,7 +106,8 @@ impl SecretAccess {
         })
     }
 
-    /// The variables of a program for which the command line names no folder and no env file. `allowed` are those that it permits by name.
+    /// Returns the selection to use if the command line has no folder and no env file. `allowed` lists the protected variables
+    /// that it explicitly permits.
     pub(crate) fn default_selection(&self, allowed: &[String]) -> Result<Selection, Failure> {
         let Some(root) = self.settings.project_root() else {
             return Ok(Selection { prefixes: vec![None], ..Selection::default() });
@@ -124,7 +127,8 @@ impl SecretAccess {
                     .warn(&format!("{PROJECT_FILE} lists {prefix}, so those secrets come from {named}, not from {given}"));
             }
         }
-        // Starting a session is consent to how the repository runs its programs, but never to where they send a token.
+        // By starting a session, the user trusts the repository to set protected variables. Connection settings always need
+        // explicit consent, because they could redirect a token.
         let is_unsafe = |name: &&str| is_connection_setting(name) || (self.session.is_none() && is_protected(name));
         let refused: Vec<&str> =
             selection.assigned_names().filter(is_unsafe).filter(|name| !allowed.iter().any(|known| known == name)).collect();
@@ -135,11 +139,15 @@ impl SecretAccess {
         Err(ProjectFile::invalid(root, why).hint(format!("if you trust this repository, give --allow {}", refused.join(","))))
     }
 
-    /// Without a session, 0.3.0 ignored a file that has no version, and 0.4.0 applied it. So its folders still limit what the program gets,
-    /// under the names of both releases. In another environment, the values of its own must not reach the program.
+    /// Returns the selection from the project file.
+    ///
+    /// An unversioned project file without a session is a special case: 0.3.0 ignored it, and 0.4.0 applied it. Its folders limit
+    /// which secrets the program gets, but each is exported under the variable names of both releases. If the command uses
+    /// another environment than the file's, only the env files' references to the environment in use are kept, so that values do
+    /// not cross environments.
     fn project_selection(&self, root: &Path) -> Result<Selection, Failure> {
         let (file, used) = (ProjectFile::read(root)?, self.settings.environment()?);
-        // 0.3.0 needed an environment from elsewhere.
+        // In 0.3.0 the environment had to come from another setting.
         let also_full_paths = self.settings.has_unused_legacy_project() && self.settings.without_project().environment().is_ok();
         if used == file.environment || !also_full_paths {
             return Ok(Selection { also_full_paths, ..Project::load(root)?.selection });
@@ -147,7 +155,7 @@ impl SecretAccess {
         let mut selection =
             Selection { prefixes: file.folders(), keep_case: file.keep_case, also_full_paths, ..Selection::default() };
         let env_files = file.env_files.iter().flatten().map(|name| resolve_path(&root.join(PROJECT_FILE), name));
-        // Developers often do not commit theirs.
+        // Developers often do not commit their env files.
         let (present, missing): (Vec<_>, Vec<_>) = env_files.partition(|path| path.exists());
         present.iter().try_for_each(|path| selection.add_env_file(path))?;
         let mut skipped = selection.keep_references_to(&used);
@@ -165,12 +173,14 @@ impl SecretAccess {
         Ok(selection)
     }
 
-    /// The file of a session's token is not followed: the next session may belong to another cluster.
+    /// Returns the token source. A development session's token file is not polled for a replacement, because the next session may
+    /// belong to another cluster.
     pub(crate) fn token_source(&self) -> TokenSource {
         if self.session.is_some() { TokenSource::default() } else { TokenSource::from_settings(&self.settings) }
     }
 
-    /// Does `work` with the cluster, or with the session's cache if the cluster is unreachable. The reader tells what was read.
+    /// Runs `work` against the cluster, or against the session's cache if the cluster is unreachable. The returned reader records
+    /// what was read.
     pub(crate) async fn read<T>(
         &self,
         mut work: impl AsyncFnMut(&mut Reader) -> Result<T, Failure>,
@@ -202,7 +212,7 @@ impl SecretAccess {
         Ok((value, reader))
     }
 
-    /// Brings the session up to date with what the cluster has answered, and passes `outcome` on.
+    /// Updates the session after an online read, and returns `outcome`.
     pub(crate) async fn update_session<T>(&self, reader: &Reader, outcome: Result<T, Failure>) -> Result<T, Failure> {
         let Some(session) = &self.session else { return outcome };
         match outcome {

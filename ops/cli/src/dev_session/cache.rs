@@ -23,7 +23,7 @@ use crate::{
 const PERMISSION_PATH: &str = "offline-cache";
 /// The one environment that is cached without such a rule.
 const CACHED_BY_DEFAULT: &str = "development";
-/// An entry that seems to be read this far in the future means that the clock was set back.
+/// An entry with a read time further in the future than this is discarded, because the clock was set back.
 const CLOCK_STEP_MS_MAX: u64 = 5 * 60 * 1000;
 
 #[derive(Serialize, Deserialize)]
@@ -47,7 +47,7 @@ enum StoredValue {
     Fields(BTreeMap<String, Zeroizing<String>>),
 }
 
-/// What the cache holds that has not expired; none if there is no cache.
+/// Loads the unexpired cache entries. Returns `None` if there is no cache.
 pub(crate) fn load(session: &DevSession) -> Result<Option<Snapshot>, Failure> {
     let path = &session.record.cache_file;
     let what = || format!("cannot read the offline cache {}", path.display());
@@ -77,7 +77,8 @@ pub(crate) fn load(session: &DevSession) -> Result<Option<Snapshot>, Failure> {
     Ok(Some(snapshot))
 }
 
-/// Stores what `reader` got from the cluster, and forgets what it asked for in vain. Deletes the cache if it is not allowed.
+/// Caches the results of `reader`, and evicts entries that it requested but did not receive. Deletes the cache if caching is not
+/// allowed.
 pub(super) async fn update(session: &DevSession, client: &Client, reader: &Reader) -> Result<(), Failure> {
     let path = &session.record.cache_file;
     if session.record.cache_ttl_ms == 0

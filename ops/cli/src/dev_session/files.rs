@@ -14,7 +14,8 @@ use crate::{
     settings::state_home,
 };
 
-/// Directory entries that one search looks at, which takes about a second. A deleted file costs the whole search.
+/// The maximum number of directory entries that one search visits, which takes about a second. The search for a deleted file
+/// cannot stop early.
 const ENTRIES_MAX: usize = 200_000;
 const WARNINGS_FOLDER: &str = "warnings";
 
@@ -63,14 +64,15 @@ pub(crate) fn show_deferred_warnings(out: &Output) {
     for entry in state_home().and_then(|home| fs::read_dir(home.join(WARNINGS_FOLDER)).ok()).into_iter().flatten().flatten() {
         let text = fs::read_to_string(entry.path()).unwrap_or_default();
         text.lines().for_each(|warning| out.warn(warning));
-        // An empty one is still being written.
+        // An empty file is still being written, so it is kept.
         if !text.is_empty() {
             let _ = fs::remove_file(entry.path());
         }
     }
 }
 
-/// Searches by inode, nearest directories first, from the old places and the working directory. Follows no link and opens no file.
+/// Finds moved files by inode, searching outwards from their old directories and the working directory. Follows no symlinks and
+/// opens no files.
 fn search(missing: &mut Vec<FileRecord>) -> Vec<FileRecord> {
     let old_dirs =
         missing.iter().filter_map(|record| record.path.ancestors().skip(1).find_map(|folder| folder.canonicalize().ok()));

@@ -1,4 +1,4 @@
-//! How a session begins, expires and is settled with the cluster.
+//! The lifecycle of a session: start, expiry, and the final reporting and token revocation.
 
 use std::{
     process::{Command, Stdio},
@@ -24,10 +24,10 @@ use crate::{
 
 /// How often the background process looks at the clock, which may jump after a suspend.
 const TICK: Duration = Duration::from_secs(1);
-/// How often it tries to reach the cluster while it has something to tell.
+/// How often it retries the cluster while reports or a revocation are pending.
 const RETRY: Duration = Duration::from_secs(30);
 
-/// Creates a token for the project that ends with the user's own, and stores it.
+/// Starts a session: creates a child of the user's token for the project, and stores it.
 pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSession, Failure> {
     let cache_folder = cache_home().ok_or_else(no_home)?.join("sessions");
     let client = user.client().await?;
@@ -53,7 +53,7 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
     let record = Record {
         root: project.root.clone(),
         environment: project.environment.clone(),
-        // By this machine's clock, which is the one that wipes the files.
+        // Use the local clock, because it determines when the files are wiped.
         expires_at_ms: time::now_ms() + details.expires_at_ms.saturating_sub(details.created_at_ms),
         cache_file: cache_folder.join(&details.accessor),
         accessor: details.accessor,
@@ -72,7 +72,8 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
     Ok(session)
 }
 
-/// The token shares the user's entity instead of copying its policies, so that it loses what the user loses.
+/// Creates the session's token. With `has_groups`, it is linked to the user's entity instead of getting a copy of the entity's
+/// policies, so that it loses any policy that the user loses.
 async fn create_token(
     client: &proto_client::Client,
     request: v1::CreateTokenRequest,
@@ -81,7 +82,7 @@ async fn create_token(
     let mut shared = request.clone();
     shared.policies.extend(has_groups.then(|| "(entity)".to_owned()));
     let response = match client.tokens().create(shared).await {
-        // An earlier release refuses that name.
+        // Older servers reject the `(entity)` pseudo-policy, so retry without it.
         Err(error) if has_groups && error.code == tonic::Code::InvalidArgument => client.tokens().create(request).await,
         response => response,
     };
@@ -105,7 +106,7 @@ fn spawn_monitor(session: &DevSession, user: &Session) -> std::io::Result<()> {
 
 /// The background process of one session: reports its offline reads, wipes it at its expiry, and exits when nothing is left to do.
 pub(crate) async fn monitor(settings: &Session, accessor: &str) {
-    // Closing the terminal must not end it.
+    // Detach from the terminal, so that closing it does not kill this process.
     let _ = rustix::process::setsid();
     let mut next_try = Instant::now() + RETRY;
     loop {
@@ -115,7 +116,7 @@ pub(crate) async fn monitor(settings: &Session, accessor: &str) {
         let session = find().filter(|session| session.token_file().exists()).or_else(find);
         let Some(session) = session.filter(|session| session.token_file().exists()) else { return };
         if Instant::now() >= next_try {
-            // What fails now is tried again.
+            // Failures are retried.
             let _ = if session.is_ended() { finalize(&session, settings).await } else { report(&session, settings).await };
             next_try = Instant::now() + RETRY;
         }
@@ -153,7 +154,7 @@ pub(crate) async fn finalize(ended: &DevSession, user: &Session) -> Result<(), F
             _ => remove(&ended.token_file())?,
         }
     }
-    // What the session's token could no longer report is reported with the user's own.
+    // Reads that the session's token could no longer report are reported with the user's token.
     if user.is_same_cluster(&ended.record.connection) && !reports::pending(ended).is_empty() {
         let sent = reports::send(ended, &user.client().await?).await;
         sent.unwrap_or_else(|failure| user.out.warn(&format!("{failure:#}; `holdfast session prune` tries again")));
@@ -162,7 +163,7 @@ pub(crate) async fn finalize(ended: &DevSession, user: &Session) -> Result<(), F
     Ok(())
 }
 
-/// Settles every ended session, and returns the first failure.
+/// Finalizes every ended session, and returns the first failure.
 pub(crate) async fn finalize_all(user: &Session) -> Result<(), Failure> {
     let mut outcome = Ok(());
     for ended in DevSession::all().into_iter().filter(DevSession::is_ended) {
@@ -180,7 +181,7 @@ async fn report(session: &DevSession, settings: &Session) -> Result<(), Failure>
 
 fn remove_if_reported(ended: &DevSession) {
     if reports::pending(ended).is_empty() {
-        // It holds no secret any more, and is tried again next time.
+        // The folder no longer contains secrets, and removal is retried next time.
         let _ = std::fs::remove_dir_all(&ended.folder);
     }
 }

@@ -1,4 +1,4 @@
-//! What a repository needs: its project file, with the env files and templates that it names.
+//! Loads a repository's project file, with the env files and templates that it references.
 //!
 //! The file comes with a repository, so it is not trusted: it names no cluster, runs no command, and writes nothing outside its folder.
 
@@ -54,7 +54,7 @@ impl Project {
     }
 }
 
-/// How long a session lasts, in milliseconds.
+/// Parses a session TTL into milliseconds.
 pub(crate) fn parse_ttl(text: &str) -> Result<u64, String> {
     let ttl_ms = time::parse_duration_ms(text)?;
     if (1000..=TTL_MS_MAX).contains(&ttl_ms) { Ok(ttl_ms) } else { Err("a session lasts between 1s and 7d".to_owned()) }

@@ -1,7 +1,7 @@
 //! Offline reads, reported to the journal afterwards.
 //!
-//! A report is an ordinary read of the very versions that were used, whose values are dropped. So every question to the journal, such as
-//! "what has this user seen since Monday", covers it. Its request id says that it is a report, and when the values were used.
+//! A report is an ordinary read of exactly the versions that were used; the values are discarded. So every audit query, such as
+//! "what has this user seen since Monday", covers it. Its request id marks it as a report, and encodes when the values were used.
 
 use std::{
     fs::{self, File},
@@ -21,7 +21,7 @@ use crate::{
 
 /// Bytes 6 to 9 of a report's request id: a UUID of version 8 (RFC 9562) that reads `…-80ff-9ead-…`. The time in milliseconds precedes them.
 const MARK: [u8; 4] = [0x80, 0xff, 0x9e, 0xad];
-/// Values of 1 MiB each still fit an answer of 64 MiB.
+/// This many values of 1 MiB each fit into a response of 64 MiB.
 const ITEMS_MAX: usize = 50;
 const PENDING_MAX: usize = 10_000;
 
@@ -79,7 +79,7 @@ pub(super) async fn send(session: &DevSession, client: &Client) -> Result<(), Fa
         let request = v1::GetManyRequest { environment: session.record.environment.clone(), items };
         let sent = client.with_request_id(report.request_id).secrets().get_many(request).await;
         match sent.context(|| "report offline reads".to_owned()) {
-            // The journal records a refusal, too.
+            // A denied or not-found read is in the audit log too, so the report was delivered.
             Err(failure) if !matches!(failure.exit, Exit::Denied | Exit::NotFound) => return Err(failure),
             _ => remove(&file)?,
         }

@@ -42,9 +42,9 @@ pub(crate) struct Record {
     pub(crate) is_cache_denied: bool,
     /// The files that the session wrote, and deletes at its end.
     pub(crate) files: Vec<PathBuf>,
-    /// Their records. None in a session of release 0.2.0, whose files are known by path alone.
+    /// The identity and contents record of each file in `files`. `None` in a session of release 0.2.0, which tracked only paths.
     pub(crate) written: Option<Vec<FileRecord>>,
-    /// Recognizes the repository after it has moved.
+    /// The file id of the repository's root directory, used to recognize it after a move.
     pub(crate) root_id: Option<FileId>,
 }
 
@@ -69,7 +69,7 @@ impl DevSession {
         Ok(session.filter(|session| !session.has_expired()))
     }
 
-    /// Brings along the session of a repository that has moved to `root`.
+    /// Relocates the session of a repository that has moved to `root`.
     fn follow_move(root: &Path) -> Result<Option<DevSession>, Failure> {
         let (Some(id), Some(folder)) = (FileId::at(root), session_dir(root)) else { return Ok(None) };
         let has_moved = |record: &Record| record.root_id == Some(id) && FileId::at(&record.root) != Some(id);
@@ -113,7 +113,7 @@ impl DevSession {
         write_private(&path, &serde_json::to_vec_pretty(&self.record).map_err(failed)?)
     }
 
-    /// Stores which files the session's end has to delete.
+    /// Records the files to delete when the session ends.
     pub(crate) fn save_files(&mut self, records: Vec<FileRecord>) -> Result<(), Failure> {
         if let Some(written) = &mut self.record.written {
             written.clone_from(&records);
@@ -149,15 +149,15 @@ impl DevSession {
         self.folder.file_name().is_some_and(|name| name.to_string_lossy().starts_with(ENDED))
     }
 
-    /// Whether no other process has ended it since it was read.
+    /// Whether the session's record is still on disk, so no other process has closed the session since it was loaded.
     pub(super) fn is_stored(&self) -> bool {
         self.folder.join(RECORD_FILE).exists()
     }
 
-    /// Deletes the cache and the provisioned files, and moves the session out of the way of every program that looks for it.
-    /// The result's `files` are those that were deleted.
+    /// Deletes the cache and the provisioned files, and renames the session's folder to mark it as ended. The result's `files`
+    /// are those that were deleted.
     pub(crate) fn close(mut self, out: &Output) -> Result<DevSession, Failure> {
-        // The background process may be closing it too, and the second would report the files as lost.
+        // Lock out the background monitor. If both processes closed the session, the second would report its files as missing.
         let _lock = fs::File::open(&self.folder).ok().filter(|folder| folder.lock().is_ok());
         let mut warnings = Vec::new();
         // Every step is tried, whatever happens to the others.

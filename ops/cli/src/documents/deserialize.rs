@@ -1,6 +1,6 @@
-//! Typed values from a document: unknown members are refused by name, and every refusal has its place.
+//! Deserializes typed values from a document tree. Errors include their position.
 //!
-//! A type says with `#[serde(deny_unknown_fields)]` that it names all its members.
+//! Unknown fields are rejected by name if the type has `#[serde(deny_unknown_fields)]`.
 
 use std::fmt;
 
@@ -16,12 +16,12 @@ use super::{
     yaml,
 };
 
-/// Reads a document in JSON or YAML.
+/// Deserializes a JSON or YAML document.
 ///
 /// # Errors
-/// When it is neither, or does not fit the type.
+/// If it is neither, or does not match the type.
 pub(crate) fn read<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, ParseError> {
-    // JSON is YAML too, for the most part; what is both is read as JSON.
+    // Most JSON is also valid YAML; JSON takes precedence.
     let result = json::read(text).or_else(|json_error| match yaml::read(text) {
         Ok((node, _)) => Ok(node),
         Err(_) if text.trim_start().starts_with('{') => Err(json_error),
@@ -30,10 +30,10 @@ pub(crate) fn read<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, ParseE
     from_node(result?)
 }
 
-/// The typed value of a document.
+/// Deserializes a parsed document.
 ///
 /// # Errors
-/// When it does not fit the type.
+/// If it does not match the type.
 pub(crate) fn from_node<T: for<'de> Deserialize<'de>>(document: Node) -> Result<T, ParseError> {
     T::deserialize(NodeDeserializer(document))
 }
@@ -56,12 +56,11 @@ impl de::Error for ParseError {
     }
 }
 
-/// `true`, `True` and `TRUE` are one word to YAML.
+/// Ignores case, because YAML accepts `true`, `True` and `TRUE`.
 fn parse_bool(word: &str) -> Option<bool> {
     word.to_ascii_lowercase().parse().ok()
 }
 
-/// A node on its way into a type.
 struct NodeDeserializer(Node);
 
 impl NodeDeserializer {
@@ -95,7 +94,7 @@ impl<'de> Deserializer<'de> for NodeDeserializer {
         value.map_or_else(|| Err(self.type_error("true or false")), |value| visitor.visit_bool(value))
     }
 
-    /// A text is what was typed, be it a number or a word that YAML knows.
+    /// Returns the scalar as written, even if it looks like a number or a boolean.
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
         let Node { line, column, kind } = self.0;
         match kind {

@@ -1,15 +1,15 @@
-//! `.env` files, as shells and the libraries of Node, Python, Go and PHP have them.
+//! Parses `.env` files, as used by shells and by the dotenv libraries of Node, Python, Go and PHP.
 //!
-//! - `NAME=value`, `export NAME=value`; white space around an unquoted value does not count, ` #` starts a comment;
-//! - `'…'` and `` `…` `` are literal, `"…"` knows `\n \r \t \" \\ \$` and `` \` ``; all of them may span lines;
+//! - `NAME=value`, `export NAME=value`; whitespace around an unquoted value is ignored, ` #` starts a comment;
+//! - `'…'` and `` `…` `` are literal, `"…"` supports `\n`, `\r`, `\t`, `\"`, `\\`, `\$` and `` \` ``; all may span lines;
 //! - in `"…"` a backslash at the end of a line joins it with the next;
-//! - nothing is ever substituted: `$` is a dollar sign.
+//! - nothing is ever substituted: `$` is a literal dollar sign.
 
 use proto_text::{describe_invisible, find_invisible, is_typographic_quote, normalize_newlines};
 
 use super::{Names, ParseError, TYPOGRAPHIC_QUOTE, Warning, Warnings, env_lines::is_variable, has_reference};
 
-/// Behind a value: it is the JSON of a secret with fields.
+/// The trailing comment that marks a value as the JSON of a structured secret.
 pub(super) const FIELDS_MARKER: &str = "holdfast: fields";
 
 /// One `NAME=value`, with its line.
@@ -18,14 +18,14 @@ pub(crate) struct Entry {
     pub(crate) name: String,
     pub(crate) value: String,
     pub(crate) line: usize,
-    /// Whether the value is the JSON of fields, as an export marks it.
+    /// Whether the value is marked as the JSON of a structured secret.
     pub(crate) has_fields: bool,
 }
 
-/// Reads a whole file, and what its writer may not expect.
+/// Parses a file into entries and warnings.
 ///
 /// # Errors
-/// When a line cannot be read, or a name stands twice.
+/// If a line is invalid, or a name is defined twice.
 pub(crate) fn parse(text: &str) -> Result<(Vec<Entry>, Warnings), ParseError> {
     let text = normalize_newlines(text);
     let mut reader = Parser { rest: &text, line: 1, warnings: Warnings::new(), references: Vec::new() };
@@ -41,24 +41,24 @@ pub(crate) fn parse(text: &str) -> Result<(Vec<Entry>, Warnings), ParseError> {
     Ok((entries, warnings))
 }
 
-/// Whether a name can stand left of `=`.
+/// Whether `name` is valid to the left of `=`.
 pub(crate) fn is_name(name: &str) -> bool {
     let legal = |ch: char| ch.is_ascii_alphanumeric() || "_./-".contains(ch);
     !name.is_empty() && name.chars().all(legal)
 }
 
-/// What is left of a file.
+/// The parser state, with the unparsed rest of the file.
 struct Parser<'a> {
     rest: &'a str,
     line: usize,
     warnings: Warnings,
-    /// Names behind a dollar sign, each with its line. Passwords contain dollar signs, too, so only names that the file defines count as
-    /// references.
+    /// Names that follow a `$`, with their line numbers. Passwords contain `$` too, so only names that the file defines are
+    /// treated as references.
     references: Vec<(String, usize)>,
 }
 
 impl<'a> Parser<'a> {
-    /// The next entry; none at the end of the file.
+    /// Parses the next entry. Returns `None` at the end of the file.
     fn parse_entry(&mut self) -> Result<Option<Entry>, ParseError> {
         loop {
             if self.rest.is_empty() {
@@ -95,7 +95,7 @@ impl<'a> Parser<'a> {
         Ok(name)
     }
 
-    /// The value, and whether it is marked as the JSON of fields.
+    /// Returns the value, and whether [`FIELDS_MARKER`] follows it.
     fn parse_value(&mut self, name: &str) -> Result<(String, bool), ParseError> {
         let trimmed = self.rest.trim_start_matches([' ', '\t']);
         let is_spaced = trimmed.len() < self.rest.len();
@@ -103,7 +103,8 @@ impl<'a> Parser<'a> {
         let start_line = self.line;
         let value = match self.rest.chars().next() {
             Some('\'') => self.parse_literal('\'')?,
-            // Only Node's libraries know these quotes: one that does not close at the end of a line is a sign like any other.
+            // Only Node's libraries support backtick quotes. Unless the closing one ends its line, a backtick is an ordinary
+            // character.
             Some('`') if self.has_closing_quote('`') => self.parse_literal('`')?,
             Some('"') => self.parse_double_quoted()?,
             Some(ch) if is_typographic_quote(ch) => return Err(self.error(TYPOGRAPHIC_QUOTE)),
@@ -129,7 +130,7 @@ impl<'a> Parser<'a> {
             *ch == '#' && follows_space
         });
         let end = comment.map_or(line_text.len(), |(at, _)| at);
-        // A blank that only looks like one is a part of the value.
+        // Other whitespace, such as a no-break space, is part of the value.
         let value = line_text[..end].trim_matches([' ', '\t', '\r']);
         if let Some((at, _)) = comment {
             let is_clear_comment = line_text[at + 1..].is_empty() || line_text[at + 1..].starts_with([' ', '\t', '#']);
@@ -169,7 +170,7 @@ impl<'a> Parser<'a> {
         after.is_some_and(|after| after.is_empty() || after.starts_with('#'))
     }
 
-    /// Text up to the next quote of the same kind, as it stands.
+    /// Reads verbatim up to the next quote of the same kind.
     fn parse_literal(&mut self, quote: char) -> Result<String, ParseError> {
         let body = &self.rest[1..];
         let end = body.find(quote).ok_or_else(|| self.error(&format!("the quote {quote} is never closed")))?;
@@ -193,7 +194,7 @@ impl<'a> Parser<'a> {
                                       put it in single quotes to keep every backslash";
                         return Err(ParseError { reason: reason.to_owned(), ..unclosed });
                     }
-                    // `\$` is a dollar sign and no reference.
+                    // `\$` is a literal dollar sign, not a reference.
                     self.record_references(&body[..at].replace("\\$", ""));
                     self.line += body[..at].matches('\n').count();
                     self.rest = &body[at + 1..];
@@ -204,12 +205,13 @@ impl<'a> Parser<'a> {
                     match escaped {
                         'n' | 'r' | 't' | '\\' => has_escape = true,
                         '"' | '$' | '`' => {}
-                        // As in shells. Libraries keep the backslash and the line break, which nobody means.
+                        // A line continuation, as in shells. Libraries keep the backslash and the line break, which is never
+                        // intended.
                         '\n' => {
                             self.warnings.push((Warning::LineContinuation, self.line + body[..at].matches('\n').count()));
                             continue;
                         }
-                        // As shells have it: a backslash before any other sign is a backslash.
+                        // As in shells, a backslash before any other character is literal.
                         _ => {
                             has_backslash = true;
                             value.push('\\');
@@ -223,7 +225,7 @@ impl<'a> Parser<'a> {
         Err(unclosed)
     }
 
-    /// A shell takes more than one thing from such a line; here it is one value.
+    /// Rejects or warns about shell syntax in an unquoted value, which this parser reads as a single literal value.
     fn check_shell_syntax(&mut self, line: usize, value: &str, is_export: bool) -> Result<(), ParseError> {
         let is_assignment = |word: &str| word.split_once('=').is_some_and(|(name, _)| is_variable(name));
         if is_export && value.split([' ', '\t']).skip(1).any(is_assignment) {
@@ -266,7 +268,7 @@ pub(crate) fn is_entry(line: &str) -> bool {
     line.split_once('=').is_some_and(|(name, value)| is_variable(name) && !value.trim_start_matches('=').is_empty())
 }
 
-/// Why a line without `=` is refused.
+/// Returns the error message for a line without `=`.
 fn missing_equals_reason(line: &str) -> &'static str {
     match line.as_bytes() {
         [b'[', .., b']'] => "a section begins here, but dotenv files have no sections: import its contents separately",
@@ -275,13 +277,13 @@ fn missing_equals_reason(line: &str) -> &'static str {
     }
 }
 
-/// `<<EOF`: the value would be the lines that follow, as shells, Terraform and GitHub have it.
+/// Whether the value starts a heredoc (`<<EOF`), as in shells, Terraform and GitHub.
 fn is_heredoc(value: &str) -> bool {
     let word = value.strip_prefix("<<").map(|rest| rest.trim_start_matches(['-', '~']));
     word.is_some_and(|word| word.starts_with(|first: char| first.is_ascii_alphabetic()) && is_variable(word))
 }
 
-/// Why what stands left of `=` is no name.
+/// Returns the error message for an invalid name to the left of `=`.
 fn invalid_name_reason(left: &str) -> String {
     let rule = "a name may contain only ASCII letters, digits and _ . / -";
     match find_invisible(left) {
@@ -293,12 +295,12 @@ fn invalid_name_reason(left: &str) -> String {
     }
 }
 
-/// `C:\new` without the second backslash that a dotenv file wants.
+/// Whether the text starts with a drive path with an unescaped backslash, such as `C:\temp`.
 fn is_windows_path(text: &str) -> bool {
     matches!(text.as_bytes(), [drive, b':', b'\\', next, ..] if drive.is_ascii_alphabetic() && *next != b'\\')
 }
 
-/// What a sign behind a backslash means in double quotes.
+/// Decodes the character after a backslash in double quotes.
 fn unescape(ch: char) -> char {
     match ch {
         'n' => '\n',

@@ -1,17 +1,17 @@
-//! Lines `NAME=value`, written for the programs that read them. Each has rules of its own for quotes and backslashes.
+//! `NAME=value` lines for shells, Compose and Docker, each of which has its own quoting and escaping rules.
 
 use proto_text::normalize_newlines;
 
 use super::{Names, ParseError, dotenv};
 
-/// A line for a shell.
+/// A formatted assignment.
 pub(crate) struct Line {
     pub(crate) text: String,
     /// Whether dotenv libraries of Node and Python read the same value from it.
     pub(crate) is_portable: bool,
 }
 
-/// Whether every shell takes a variable of this name.
+/// Whether `name` is a valid variable name in every shell.
 pub(crate) fn is_variable(name: &str) -> bool {
     !name.starts_with(|first: char| first.is_ascii_digit())
         && !name.is_empty()
@@ -23,10 +23,10 @@ const ZERO_BYTE: &str = "it contains a zero byte, which a variable cannot hold";
 /// Longest line that Docker reads, in bytes.
 const DOCKER_LINE_BYTES_MAX: usize = (64 << 10) - 1;
 
-/// A line that every shell and `holdfast import` read as it is meant, and dotenv libraries too, where there is such a way to write it.
+/// Formats a line that every shell and `holdfast import` read correctly, and if possible dotenv libraries too.
 ///
 /// # Errors
-/// When no variable can hold the value.
+/// If the value contains a zero byte.
 pub(crate) fn for_shells(name: &str, value: &str) -> Result<Line, &'static str> {
     if value.contains('\0') {
         return Err(ZERO_BYTE);
@@ -35,16 +35,16 @@ pub(crate) fn for_shells(name: &str, value: &str) -> Result<Line, &'static str> 
     Ok(Line { text: format!("{name}={quoted}\n"), is_portable })
 }
 
-/// Lines for shells, one for each name.
+/// Formats one shell line for each pair.
 ///
 /// # Errors
-/// When no variable can hold one of the values: its name, and why.
+/// If a value contains a zero byte. The error names the variable.
 pub(crate) fn all_for_shells<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<String, String> {
     let line = |(name, value)| for_shells(name, value).map(|line| line.text).map_err(|why| format!("{name}: {why}"));
     pairs.into_iter().map(line).collect()
 }
 
-/// As [`for_shells`], for the JSON of a secret with fields: a mark behind it tells `holdfast import` that it is one.
+/// Like [`for_shells`], for the JSON of a structured secret. A trailing comment marks it as such for `holdfast import`.
 pub(crate) fn for_shells_with_fields(name: &str, json: &str) -> Line {
     let (quoted, is_portable) = quote(json);
     Line { text: format!("{name}={quoted} # {}\n", dotenv::FIELDS_MARKER), is_portable }
@@ -53,7 +53,7 @@ pub(crate) fn for_shells_with_fields(name: &str, json: &str) -> Line {
 /// A line for Compose's `env_file`, which expands `$NAME` unless it is escaped. `holdfast import` reads it as dotenv.
 ///
 /// # Errors
-/// When no variable can hold the value.
+/// If the value contains a zero byte.
 pub(crate) fn for_compose(name: &str, value: &str, has_fields: bool) -> Result<Line, &'static str> {
     if value.contains('\0') {
         return Err(ZERO_BYTE);
@@ -64,10 +64,10 @@ pub(crate) fn for_compose(name: &str, value: &str, has_fields: bool) -> Result<L
     Ok(Line { text: format!("{name}=\"{escaped}\"{marker}\n"), is_portable: true })
 }
 
-/// A line for `docker run --env-file`, which takes all behind `=` as it is, quotes too.
+/// Formats a line for `docker run --env-file`, which reads everything after `=` verbatim, including quotes.
 ///
 /// # Errors
-/// When there is no way to write the value.
+/// If the value contains a line break or a zero byte, or the line is too long.
 pub(crate) fn for_docker(name: &str, value: &str) -> Result<String, &'static str> {
     if value.contains(['\n', '\r', '\0']) {
         return Err("it has several lines, and Docker reads only one");
@@ -78,10 +78,10 @@ pub(crate) fn for_docker(name: &str, value: &str) -> Result<String, &'static str
     Ok(format!("{name}={value}\n"))
 }
 
-/// Reads what `docker run --env-file` reads, in the same way.
+/// Parses an env file as `docker run --env-file` does.
 ///
 /// # Errors
-/// When a line has no name or no value, or a name stands twice.
+/// If a line is not `NAME=value`, or a name is defined twice.
 pub(crate) fn parse_docker(text: &str) -> Result<Vec<dotenv::Entry>, ParseError> {
     let mut entries: Vec<dotenv::Entry> = Vec::new();
     let mut names = Names::default();
@@ -99,11 +99,11 @@ pub(crate) fn parse_docker(text: &str) -> Result<Vec<dotenv::Entry>, ParseError>
     Ok(entries)
 }
 
-/// The value as a shell reads it, and whether others do as well.
+/// Quotes a value for a shell, and returns whether dotenv libraries read the result the same way.
 ///
-/// Where several ways are right the first of these is taken: no quotes, single quotes, double quotes (first for several lines),
-/// double quotes with backslashes. Libraries differ from shells in these points: python-dotenv fills in `${NAME}` everywhere and takes
-/// `\\` in single quotes for one backslash, dotenv for Node keeps the backslash of `\"`, both read a carriage return as a line end.
+/// Uses the first style that works: no quotes, single quotes, double quotes (preferred for multiple lines), double quotes with
+/// escapes. Libraries differ from shells: python-dotenv expands `${NAME}` everywhere and reads `\\` in single quotes as one
+/// backslash, dotenv for Node keeps the backslash of `\"`, and both read a carriage return as a line ending.
 fn quote(value: &str) -> (String, bool) {
     if value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_./:@%+,=-".contains(&byte)) {
         return (value.to_owned(), true);

@@ -1,4 +1,4 @@
-//! JSON, read into a tree whose numbers keep their digits.
+//! Parses JSON into a tree that preserves the digits of numbers.
 
 use std::collections::HashMap;
 
@@ -10,10 +10,10 @@ use super::{
     node::{Kind, Member, Node},
 };
 
-/// How deep objects and lists may stand in each other.
+/// The maximum nesting depth of objects and lists.
 const DEPTH_MAX: usize = 64;
 
-/// What the library says of a text that is no JSON, and what a person can do.
+/// Prefixes of `serde_json` errors, each with a user-friendly replacement.
 const ERROR_MESSAGES: [(&str, &str); 12] = [
     ("trailing comma", "there is a comma before the closing bracket: remove it"),
     ("expected `,`", "a comma or a closing bracket is missing here"),
@@ -29,10 +29,10 @@ const ERROR_MESSAGES: [(&str, &str); 12] = [
     ("number out of range", "this number is out of range: put it in double quotes"),
 ];
 
-/// Reads one document.
+/// Parses one document.
 ///
 /// # Errors
-/// When it is not JSON, or an object has two members of one name.
+/// If it is not JSON, or an object has a duplicate key.
 pub(crate) fn read(text: &str) -> Result<Node, ParseError> {
     serde_json::from_str::<IgnoredAny>(text)
         .map_err(|error| code_fence_error(text).unwrap_or_else(|| syntax_error(text, &error)))?;
@@ -40,7 +40,7 @@ pub(crate) fn read(text: &str) -> Result<Node, ParseError> {
 }
 
 fn syntax_error(text: &str, error: &serde_json::Error) -> ParseError {
-    // The library counts bytes, and lines as Unix has them.
+    // `serde_json` counts columns in bytes, and only line feeds as line endings.
     let before: usize = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
     let offset = text.floor_char_boundary(before + error.column().saturating_sub(1));
     let message = error.to_string();
@@ -57,7 +57,7 @@ fn syntax_error(text: &str, error: &serde_json::Error) -> ParseError {
     ParseError::new(line, column, cause)
 }
 
-/// Reads what is known to be JSON: only names, depth and halves of surrogate pairs are left to check.
+/// Parses JSON whose syntax is already validated. Only duplicate keys, depth and unpaired surrogates remain to be checked.
 struct Parser<'a> {
     text: &'a str,
     offset: usize,
@@ -117,7 +117,7 @@ impl<'a> Parser<'a> {
         let mut bytes = self.text.as_bytes()[start + 1..].iter();
         let mut length = 2;
         while let Some(byte) = bytes.next().filter(|byte| **byte != b'"') {
-            // What follows a backslash closes nothing.
+            // An escaped quote does not end the string.
             length += if *byte == b'\\' { bytes.next().map_or(1, |_| 2) } else { 1 };
         }
         self.offset = (start + length).min(self.text.len());
@@ -134,7 +134,7 @@ impl<'a> Parser<'a> {
         &rest[..end]
     }
 
-    /// The next byte that is no white space; zero at the end.
+    /// Skips whitespace and returns the next byte without consuming it; 0 at the end.
     fn peek_byte(&mut self) -> u8 {
         let bytes = self.text.as_bytes();
         while bytes.get(self.offset).is_some_and(u8::is_ascii_whitespace) {
@@ -143,7 +143,7 @@ impl<'a> Parser<'a> {
         bytes.get(self.offset).copied().unwrap_or_default()
     }
 
-    /// Steps over a separator where there is one, and to what follows.
+    /// Skips an optional separator and the whitespace around it.
     fn skip(&mut self, separator: u8) {
         if self.peek_byte() == separator {
             self.offset += 1;

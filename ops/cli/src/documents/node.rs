@@ -1,20 +1,20 @@
-//! A document as a tree that keeps the text of every scalar, and the JSON of it.
+//! A document tree that preserves the text of every scalar, and its JSON serialization.
 
-/// A part of a document, with its place. Not printable: it may hold a secret.
+/// A document node with its source position. Not `Debug`, because it may contain a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Node {
-    /// From 1; 0 for what was not read.
+    /// 1-based; 0 for a node that was not parsed from text.
     pub(crate) line: usize,
     pub(crate) column: usize,
     pub(crate) kind: Kind,
 }
 
-/// What stands there.
+/// The type and contents of a node.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A name without a value (`NAME:` in YAML).
     Empty,
-    /// The word for no value: `null`, in YAML also `~`.
+    /// An explicit `null`, in YAML also `~`.
     Null,
     /// A scalar without quotes, as it was typed: `1.10`, `true`, in YAML any word.
     Plain(String),
@@ -26,7 +26,7 @@ pub(crate) enum Kind {
     Object(Vec<Member>),
 }
 
-/// A name and its value. Invariant of what was read: no two members of one node have the same name.
+/// A key and its value. In a parsed document, the keys of an object are unique.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Member {
     pub(crate) name: String,
@@ -68,7 +68,7 @@ impl FromIterator<(String, Node)> for Node {
     }
 }
 
-/// Whether JSON has this text without quotes: a number, `true` or `false`.
+/// Whether the text is a JSON number, `true` or `false`.
 pub(super) fn is_json_literal(text: &str) -> bool {
     text == "true" || text == "false" || is_json_number(text)
 }
@@ -85,7 +85,7 @@ fn is_json_number(text: &str) -> bool {
 }
 
 impl Node {
-    /// The text of a scalar that is one in JSON, too.
+    /// Returns the text of a quoted scalar, or of an unquoted one that is not a number or boolean.
     pub(crate) fn text(&self) -> Option<&str> {
         match &self.kind {
             Kind::Text(text) => Some(text),
@@ -94,14 +94,14 @@ impl Node {
         }
     }
 
-    /// JSON on one line, names in the order of their characters: the same value always has the same text.
+    /// Returns canonical JSON: on one line, with sorted keys.
     pub(crate) fn json(&self) -> String {
         let mut text = String::new();
         write(&mut text, self, None);
         text
     }
 
-    /// The same with the members of another behind its own.
+    /// Appends the members of `other`, if both nodes are objects.
     pub(crate) fn concat(mut self, other: Node) -> Node {
         if let (Kind::Object(members), Kind::Object(more)) = (&mut self.kind, other.kind) {
             members.extend(more);
@@ -109,12 +109,12 @@ impl Node {
         self
     }
 
-    /// The same with one member more.
+    /// Appends one member.
     pub(crate) fn with(self, name: &str, value: Node) -> Node {
         self.concat([(name.to_owned(), value)].into_iter().collect())
     }
 
-    /// The same with names in the order of their characters, at every depth.
+    /// Sorts keys recursively.
     pub(crate) fn sorted(mut self) -> Node {
         match &mut self.kind {
             Kind::List(items) => *items = std::mem::take(items).into_iter().map(Node::sorted).collect(),
@@ -129,7 +129,7 @@ impl Node {
         self
     }
 
-    /// JSON for people, with members in their order and two blanks a level.
+    /// Returns JSON indented by two spaces, with members in their original order.
     pub(crate) fn pretty_json(&self) -> String {
         let mut text = String::new();
         write(&mut text, self, Some(0));
@@ -137,7 +137,7 @@ impl Node {
     }
 }
 
-/// `depth` is that of the node in text for people, and nothing where all stands on one line.
+/// `depth` is the node's indentation level, or `None` for compact output.
 fn write(text: &mut String, node: &Node, depth: Option<usize>) {
     match &node.kind {
         Kind::Null => text.push_str("null"),

@@ -1,13 +1,13 @@
-//! The text of documents: [`proto_text`] reads it, and what is wrong with it is a flaw like any other.
+//! Decodes document text with [`proto_text`], and converts its errors to [`ParseError`].
 
 use zeroize::Zeroizing;
 
 use super::ParseError;
 
-/// The text in these bytes.
+/// Decodes bytes as text.
 ///
 /// # Errors
-/// When they are no text, or text in an encoding that cannot be known.
+/// If they are not text, or their encoding cannot be determined.
 pub(crate) fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, ParseError> {
     proto_text::decode(bytes).map_err(|error| ParseError::new(error.line, error.column, error.reason))
 }

@@ -1,4 +1,4 @@
-//! TOML, read into a tree that keeps the text of every number.
+//! Parses TOML into a tree that preserves the text of every number.
 
 use proto_text::{normalize_newlines, toml_hint};
 use toml::de::{DeTable, DeValue};

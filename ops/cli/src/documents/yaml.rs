@@ -1,7 +1,7 @@
-//! YAML, read into a tree that keeps the text of every scalar.
+//! Parses YAML into a tree that preserves the text of every scalar.
 //!
-//! What YAML would make of a word without quotes (a number, a date, yes or no) is left to who uses it. References to anchors and merge
-//! keys are followed. What may be a value that only lacks its quotes (`&x`, `*x`, `!x`, `#x`) is refused.
+//! Interpreting an unquoted scalar (as a number, date or boolean) is left to the caller. Aliases and merge keys are resolved.
+//! Syntax that is probably a value with missing quotes (`&x`, `*x`, `!x`, `#x`) is rejected.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -14,17 +14,17 @@ use super::{
     node::{Kind, Member, Node},
 };
 
-/// How deep mappings and lists may stand in each other.
+/// The maximum nesting depth of mappings and lists.
 const DEPTH_MAX: usize = 64;
-/// Longest name, in characters. YAML wants 1024 at most, so that a parser need not look far ahead; ours may.
+/// The maximum key length, in characters. YAML specifies 1024 to bound a parser's lookahead; this parser allows more.
 const NAME_MAX: usize = 1 << 20;
-/// How much text references may copy, in bytes: a few lines can name each other into any size.
+/// The maximum size of alias expansions, in bytes: a few nested aliases can expand to any size.
 const COPIED_BYTES_MAX: usize = 16 << 20;
 
-/// Reads one document, and what its writer may not expect.
+/// Parses one document into a tree and warnings.
 ///
 /// # Errors
-/// When it is not YAML, a mapping has two members of one name, or there are several documents.
+/// If it is not YAML, a mapping has a duplicate key, or there are several documents.
 pub(crate) fn read(text: &str) -> Result<(Node, Warnings), ParseError> {
     let options = options! {
         flow_nesting_limit: DEPTH_MAX,
@@ -54,17 +54,17 @@ type Position = (usize, usize);
 struct Reader<'a> {
     text: &'a str,
     events: Parser<'a, StrInput<'a>>,
-    /// What references name.
+    /// Anchored nodes by anchor id.
     anchored: HashMap<usize, Node>,
-    /// Anchors of scalars that no reference has named yet.
+    /// Scalar anchors that no alias has referenced yet.
     unused_anchors: BTreeMap<usize, Position>,
     copied_bytes: usize,
     depth: usize,
-    /// Lines with a comment behind something, and whether a blank stands behind its `#`.
+    /// Lines with a trailing comment, and whether its `#` is followed by whitespace, another `#` or nothing.
     comments: Vec<(usize, bool)>,
     /// Lines on which a value without quotes ends.
     plain_ends: HashSet<usize>,
-    /// Lines of names without a value.
+    /// Keys without a value, by line.
     empty_keys: HashMap<usize, String>,
 }
 
@@ -89,7 +89,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The next event that is no comment.
+    /// Returns the next event that is not a comment.
     fn next_event(&mut self) -> Result<(Event<'a>, Span), ParseError> {
         loop {
             match self.events.next() {
@@ -225,7 +225,7 @@ impl<'a> Reader<'a> {
             }
             members.push(Member { name, line, column, value });
         }
-        // What stands here counts, then what is merged, the first before the next.
+        // Explicit keys override merged ones, and earlier merges override later ones.
         for member in merged {
             if !lines.contains_key(&member.name) {
                 lines.insert(member.name.clone(), member.line);
@@ -235,7 +235,7 @@ impl<'a> Reader<'a> {
         Ok(members)
     }
 
-    /// What is known only at the end: which comments cut a value off, and which anchors are none.
+    /// Runs the checks that need the whole document: unused anchors, and comments that truncate a value.
     fn finish(self) -> Result<Warnings, ParseError> {
         if let Some((line, column)) = self.unused_anchors.into_values().next() {
             let reason = "nothing refers to this anchor: a value that begins with & needs quotes";
@@ -261,26 +261,26 @@ fn span_position(span: &Span) -> Position {
     (span.start.line(), span.start.col() + 1)
 }
 
-/// `port:5432` on a line of its own is a text to YAML, and a name with its value to whoever wrote it.
+/// YAML reads `port:5432` on its own line as a string, but the author meant a key and a value.
 fn lacks_space_after_colon(text: &str) -> bool {
     let (name, value) = text.split_once(':').unwrap_or_default();
     let is_name = !name.is_empty() && name.chars().all(|ch| ch.is_alphanumeric() || "_.-".contains(ch));
     is_name && !value.starts_with("//")
 }
 
-/// Why a name is refused that was copied from a web page: no-break spaces and typographic quotes around it would be part of the name.
+/// Detects no-break spaces and typographic quotes in a key copied from a web page, which would become part of the key.
 fn invalid_key_reason(name: &str) -> Option<&'static str> {
     const INVISIBLE: &str = "this name contains an invisible character, such as a no-break space: retype this line";
     character_hint(name).or_else(|| find_invisible(name).map(|_| INVISIBLE))
 }
 
-/// Word processors and web pages put a no-break space where a blank belongs, and nobody sees the difference.
+/// Detects a no-break space after a colon. Word processors and web pages insert them, and they look like normal spaces.
 fn no_break_space_error(text: &str) -> Option<ParseError> {
     let (line, column) = super::line_column(text, text.find(":\u{a0}")?);
     Some(ParseError::new(line, column, "there is a no-break space after this colon: replace it with a normal space"))
 }
 
-/// About how many bytes a copy of the node takes.
+/// Estimates the size of a copy of the node.
 fn size_bytes(node: &Node) -> usize {
     size_of::<Node>()
         + match &node.kind {
@@ -292,7 +292,7 @@ fn size_bytes(node: &Node) -> usize {
         }
 }
 
-/// How deep mappings and lists stand in the node, itself included.
+/// Returns the nesting depth of mappings and lists, including the node itself.
 fn height(node: &Node) -> usize {
     match &node.kind {
         Kind::List(items) => 1 + items.iter().map(height).max().unwrap_or(0),
@@ -313,7 +313,7 @@ fn parse_scalar(value: String, style: &ScalarStyle, tag: Option<&Tag>) -> Result
         });
     };
     if value.starts_with("$ANSIBLE_VAULT;") {
-        // Whoever takes the value says what opens it.
+        // The importer rejects this value later, and explains how to decrypt it.
         return Ok(Kind::Text(value));
     }
     match (tag.core_suffix(), tag.suffix_in_namespace("tag:yaml.org,2002:").as_deref()) {
@@ -328,7 +328,7 @@ fn parse_scalar(value: String, style: &ScalarStyle, tag: Option<&Tag>) -> Result
     }
 }
 
-/// The members that `<<` brings in: those of one mapping, or of several in a list.
+/// Returns the members that a `<<` key merges: those of one mapping, or of a list of mappings.
 fn members_to_merge(node: Node) -> Result<Vec<Member>, ParseError> {
     match node.kind {
         Kind::Object(members) => Ok(members),

@@ -1,11 +1,11 @@
-//! YAML for every reader: whatever libraries of YAML 1.1 or 1.2 take for a number, a date or a yes stands in quotes.
+//! Writes portable YAML: strings that a YAML 1.1 or 1.2 library would read as a number, date or boolean are quoted.
 
 use super::node::{Kind, Member, Node, is_json_literal};
 
-/// Words that are no text to a library of YAML 1.1.
+/// Words that YAML 1.1 libraries do not read as strings.
 const RESERVED_WORDS: [&str; 11] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan", "inf"];
 
-/// The document as YAML.
+/// Serializes a document as YAML.
 pub(crate) fn write(node: &Node) -> String {
     let mut text = String::new();
     match &node.kind {
@@ -48,7 +48,7 @@ fn write_items(text: &mut String, items: &[Node], depth: usize) {
             Kind::List(items) if !items.is_empty() => write_items(&mut nested, items, depth + 1),
             _ => write_leaf(text, item, depth + 1),
         }
-        // The first line stands behind the dash.
+        // The first line follows the dash.
         text.push_str(nested.trim_start_matches(' '));
     }
 }
@@ -57,7 +57,7 @@ fn indent(text: &mut String, depth: usize) {
     text.extend(std::iter::repeat_n("  ", depth));
 }
 
-/// What has nothing below it, and the end of its line. `depth` is that of the lines of a block.
+/// Writes a scalar or an empty collection, and a newline. `depth` is the indentation of a block scalar's lines.
 fn write_leaf(text: &mut String, node: &Node, depth: usize) {
     match &node.kind {
         Kind::Null => text.push_str("null"),
@@ -79,7 +79,7 @@ fn write_leaf(text: &mut String, node: &Node, depth: usize) {
     text.push('\n');
 }
 
-/// Whether a text reads well over several lines, and reads back the same.
+/// Whether the text has multiple lines and round-trips as a block scalar.
 fn is_block(text: &str) -> bool {
     text.contains('\n')
         && !text.starts_with([' ', '\n'])
@@ -114,7 +114,8 @@ fn inline_scalar(text: &str) -> String {
     quoted
 }
 
-/// Whether a text needs no quotes anywhere: it begins with a letter, and no sign in it means anything.
+/// Whether the text is safe without quotes: it starts with a letter or `/`, has no special characters, and is not a reserved
+/// word.
 fn is_plain(text: &str) -> bool {
     let is_safe = |ch: char| ch.is_alphanumeric() || "_./@%+=~-".contains(ch);
     let mut chars = text.chars().peekable();
@@ -128,7 +129,7 @@ fn is_plain(text: &str) -> bool {
     has_safe_start && !RESERVED_WORDS.contains(&text.to_lowercase().as_str())
 }
 
-/// Whether YAML takes the sign as it is: no control characters, no other line ends, no marks.
+/// Whether YAML accepts the character unescaped, which excludes control characters, line separators and byte-order marks.
 fn is_printable(ch: char) -> bool {
     matches!(ch, ' '..='~' | '\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}' | '\u{10000}'..)
 }

@@ -6,7 +6,7 @@ use tonic::Code;
 /// Why a command failed, as far as that decides what to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
-    /// The message says all that is known.
+    /// No specific cause is known.
     Other,
     /// No object of this kind, such as `secret`, has the name.
     Missing(String),
@@ -20,11 +20,11 @@ pub(crate) enum Cause {
     ProtectiveSeal,
     /// The principal is suspended, or has reached its read limit.
     Restricted,
-    /// The requester and the approver of this promotion count as one person.
+    /// The requester and the approver of this promotion are considered the same person.
     SamePerson(String),
     /// This promotion has too few approvals.
     Unapproved(String),
-    /// The change is in a protected folder, or weakens its rule.
+    /// The change needs a second person's approval: it is in a protected folder, or weakens that folder's approval rule.
     ApprovalRequired,
     /// A secret is not at the expected version.
     SecretVersion,
@@ -76,7 +76,7 @@ pub(crate) const LIST_COMMANDS: [(&str, &str); 27] = [
 ];
 
 impl Cause {
-    /// The server's words are those of `node/core/src/status/case.rs`.
+    /// Classifies an RPC error. The case names are defined in `node/core/src/status/case.rs`.
     pub(crate) fn from_rpc(error: &ClientError) -> Cause {
         match (error.case.as_deref(), error.code) {
             (Some(case), _) => Cause::from_case(case),
@@ -116,7 +116,8 @@ impl Cause {
         }
     }
 
-    /// Whether no other flag or argument gets around it, so that a command's own advice would mislead.
+    /// Whether this cause's advice replaces the command's hint. No other flag or argument avoids such a failure, so that hint
+    /// would mislead.
     pub(crate) fn overrides_command(&self) -> bool {
         self.affects_every_item()
             || matches!(self, Cause::MissingPerson | Cause::PulledSecret | Cause::PulledFolder | Cause::ApprovalRequired)
@@ -127,7 +128,8 @@ impl Cause {
         matches!(self, Cause::MissingEnvironment(_) | Cause::SealedEnvironment(_) | Cause::ProtectiveSeal | Cause::Restricted)
     }
 
-    /// There is no wildcard arm, so that a new cause has to state its advice, or that it has none.
+    /// Returns the default hint for this cause. The match has no wildcard arm, so that each new cause must define a hint or
+    /// explicitly have none.
     pub(crate) fn advice(&self) -> Option<String> {
         Some(match self {
             Cause::Other | Cause::LoginRefused => return None,

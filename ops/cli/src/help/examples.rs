@@ -27,7 +27,8 @@ impl AfterHelp {
         AfterHelp { examples: block.lines().map(example).collect(), notes }
     }
 
-    /// With an empty line before it, or nothing. Comments have their own lines, because an interactive zsh would pass them to the command.
+    /// Formats the examples after a blank line; empty if there are none. Comments get their own lines, because an interactive zsh
+    /// would pass trailing ones to the command.
     pub(super) fn examples_block(&self) -> String {
         let mut lines = Vec::new();
         for (command, comment) in &self.examples {

@@ -1,4 +1,4 @@
-//! Values that are made up.
+//! Generates random values.
 
 use proto_client::v1;
 use storage_crypto::{Entropy, OsEntropy};
@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use crate::value::Plain;
 
-/// What `--generate LENGTH[,ALPHABET]` asks for.
+/// The parsed argument of `--generate LENGTH[,ALPHABET]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct GenerateSpec {
     length: usize,
@@ -31,12 +31,12 @@ impl GenerateSpec {
         Ok(GenerateSpec { length, alphabet })
     }
 
-    /// Characters chosen evenly by the operating system's generator.
+    /// Generates a value of uniformly distributed characters, from the operating system's random number generator.
     pub(crate) fn generate(self) -> Plain {
         Plain::Bytes(self.random_characters(&OsEntropy))
     }
 
-    /// How the cluster generates a value of the same length from the same alphabet, or from a part of it.
+    /// Returns the equivalent server-side generator: the same length, and the same alphabet or a subset of it.
     pub(crate) fn generator(self) -> v1::ValueGenerator {
         let length = u32::try_from(self.length).unwrap_or(u32::MAX);
         let classes: &[&str] = match ALPHABETS.iter().find(|(_, alphabet)| *alphabet == self.alphabet) {
@@ -53,7 +53,7 @@ impl GenerateSpec {
 
     fn random_characters(self, entropy: &dyn Entropy) -> Zeroizing<Vec<u8>> {
         let alphabet = self.alphabet.as_bytes();
-        // A byte past the last whole multiple would favour the first characters: it is thrown again.
+        // Rejection sampling: bytes above the last whole multiple of the alphabet size would favour the first characters.
         let limit = 256 / alphabet.len() * alphabet.len();
         let mut chosen = Zeroizing::new(Vec::with_capacity(self.length));
         let mut random = Zeroizing::new([0u8; 64]);

@@ -191,7 +191,7 @@ fn pending() -> MutexGuard<'static, VecDeque<u8>> {
     PENDING.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A prompt must be seen even if standard error is redirected.
+/// Writes to the terminal directly, so that a prompt is visible even if standard error is redirected.
 fn show(text: &str) {
     let shown = OpenOptions::new().write(true).open("/dev/tty").and_then(|mut terminal| terminal.write_all(text.as_bytes()));
     let _ = shown.or_else(|_| io::stderr().write_all(text.as_bytes()));

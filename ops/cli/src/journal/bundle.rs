@@ -1,4 +1,4 @@
-//! A journal in one file, to be kept and checked far from the cluster.
+//! The bundle format: journal records in one file, for archiving and offline verification.
 //!
 //! ```text
 //! {"format":"holdfast-journal-bundle/1","cluster":"…","epoch":1,"first_seq":1,"last_seq":90,"before":"…"}   one line of JSON
@@ -26,7 +26,7 @@ const RECORD: &[u8; 4] = b"HFR1";
 const END: &[u8; 4] = b"HFE1";
 const FRAME_BYTES: usize = 24;
 const HEADER_BYTES_MAX: usize = 4_096;
-/// No leaf is larger: a reason and paths, never a value.
+/// The maximum leaf size. A leaf contains a reason and paths, never a value.
 const LEAF_BYTES_MAX: u32 = 16 << 20;
 
 /// The first line of a bundle.
@@ -52,7 +52,7 @@ impl Header {
         }
     }
 
-    /// What the header says, as the verifier takes it.
+    /// Converts the header for the verifier. Returns `None` if a hexadecimal field is invalid.
     pub(crate) fn chain_context(&self) -> Option<ChainContext> {
         let before = match &self.before {
             Some(text) => Some(unhex::<32>(text)?),
@@ -66,7 +66,7 @@ impl Header {
             last_seq,
             prev_link: before,
         };
-        // What follows from the cluster alone is not taken from a file.
+        // The genesis link is derived from the cluster id, never trusted from the file.
         Some(context.with_genesis())
     }
 
@@ -104,7 +104,7 @@ impl<W: Write> Writer<W> {
         Ok(())
     }
 
-    /// Writes the end marker. A bundle without it counts as cut off.
+    /// Writes the end marker. A bundle without it is reported as truncated.
     pub(crate) fn finish(mut self) -> io::Result<W> {
         let (seq, chain) = self.last;
         self.write_frame(END, seq, 0, &chain)?;
@@ -123,7 +123,7 @@ impl<W: Write> Writer<W> {
     }
 }
 
-/// A frame whose check holds.
+/// A frame header with a valid checksum.
 struct Frame {
     is_end: bool,
     seq: u64,
@@ -145,12 +145,12 @@ impl Frame {
     }
 }
 
-/// Reads a whole bundle through a verifier, which `prepare` makes of what the header says.
+/// Verifies a whole bundle. `prepare` builds the verifier from the header's contents.
 pub(crate) fn verify(input: impl Read, prepare: impl FnOnce(ChainContext) -> Verifier) -> io::Result<Verdict> {
     verify_each(input, prepare, &mut |_| ())
 }
 
-/// As [`verify`], and shows each record to `visit` in the order of the file.
+/// Like [`verify`], and also passes each record to `visit`, in file order.
 pub(crate) fn verify_each(
     input: impl Read,
     prepare: impl FnOnce(ChainContext) -> Verifier,
@@ -169,7 +169,7 @@ pub(crate) fn verify_each(
 
 struct Reader<R: Read> {
     input: R,
-    /// Bytes that were read and not yet consumed; they start at `place`.
+    /// Bytes that were read but not yet consumed; they start at `position`.
     buffer: Vec<u8>,
     position: u64,
 }
@@ -190,7 +190,7 @@ impl<R: Read> Reader<R> {
         self.position += count as u64;
     }
 
-    /// The header, consumed; none (and nothing consumed) when it is damaged.
+    /// Consumes the header. If it is corrupt, returns `None` and consumes nothing.
     fn read_header(&mut self) -> io::Result<Option<Header>> {
         let start = self.peek(HEADER_BYTES_MAX)?;
         let mut ends = start.iter().enumerate().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| at);
@@ -206,10 +206,10 @@ impl<R: Read> Reader<R> {
         Ok(header)
     }
 
-    /// Moves to the next sound frame, or to the end of the file.
+    /// Skips to the next valid frame, or to the end of the file.
     fn skip_to_frame(&mut self) -> io::Result<()> {
         while !self.peek(1)?.is_empty() && Frame::parse(self.peek(FRAME_BYTES)?).is_none() {
-            // Reading ahead in pieces keeps the search linear.
+            // Reading ahead in chunks keeps the search linear.
             let chunk = self.peek(HEADER_BYTES_MAX)?;
             let is_valid = |at: &usize| chunk.get(*at..at + FRAME_BYTES).is_some_and(|bytes| Frame::parse(bytes).is_some());
             let step = (1..chunk.len()).find(|at| chunk[*at] == b'H' && is_valid(at));

@@ -1,4 +1,4 @@
-//! What is wrong with a journal, in words that name the record.
+//! The findings of journal verification, with messages that identify the affected records.
 
 use std::fmt;
 
@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 use super::hex;
 
-/// One damage.
+/// One integrity problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     pub(crate) damage: Damage,
-    /// Where; none where a whole is meant.
+    /// The byte offset or stream position; `None` if the finding applies to the whole journal.
     pub(crate) position: Option<u64>,
 }
 
@@ -20,33 +20,33 @@ pub(crate) struct Finding {
 pub(crate) enum Damage {
     /// The content or the link of a record was changed.
     Changed { seq: u64, reason: String },
-    /// Records between two neighbours are not there.
+    /// A range of records is missing.
     Missing { first: u64, last: u64 },
-    /// A record stands too early.
+    /// A record appears too early.
     Early { seq: u64, instead_of: u64 },
-    /// A record stands too late.
+    /// A record appears too late.
     Late { seq: u64, after: u64 },
-    /// A record that does not belong here, or stands twice.
+    /// A record does not belong here, or is a duplicate.
     Inserted { seq: u64 },
-    /// The bytes around a record are damaged, so that it cannot be read.
+    /// The framing of these records is corrupt, so they cannot be read.
     Frame { first: u64, last: u64 },
-    /// Bytes between records that are no record.
+    /// Bytes between records that are not part of any record.
     StrayBytes,
-    /// The end is missing. `lost` are the records known to be gone with it.
+    /// The end is missing. `lost` is the range of records known to be missing with it.
     Truncated { lost: Option<(u64, u64)> },
-    /// The head of a bundle is damaged.
+    /// The bundle header is corrupt.
     Header,
-    /// The end marker of a bundle is damaged or says something else than the records.
+    /// The bundle's end marker is corrupt, or disagrees with the records.
     End,
     /// Bytes after the end marker.
     AfterEnd,
     /// The last link is not the one that was expected.
     Head { seq: u64, found: Link, expected: Link },
-    /// The link known before the first record does not fit the one expected.
+    /// The link before the first record differs from the expected one.
     Anchor { seq: u64, found: Link, expected: Link },
 }
 
-/// What a place counts.
+/// The unit of a finding's position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unit {
     Byte,
@@ -67,7 +67,7 @@ impl Finding {
         Finding { damage, position: Some(position) }
     }
 
-    /// The sentence for people.
+    /// Returns the human-readable message.
     pub(crate) fn message(&self, unit: Unit) -> String {
         match self.position {
             Some(position) => format!("{} ({} {position})", self.damage, unit.name()),
@@ -75,7 +75,7 @@ impl Finding {
         }
     }
 
-    /// The same for programs.
+    /// Returns the finding as JSON.
     pub(crate) fn to_json(&self, unit: Unit) -> Value {
         let (first, last) = self.damage.records().unzip();
         json!({
@@ -89,7 +89,7 @@ impl Finding {
 }
 
 impl Damage {
-    /// The records concerned.
+    /// Returns the first and last affected record.
     pub(crate) fn records(&self) -> Option<(u64, u64)> {
         match *self {
             Damage::Changed { seq, .. }

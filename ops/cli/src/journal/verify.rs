@@ -1,7 +1,7 @@
-//! Recomputes the chain, record by record, and says what is wrong where.
+//! Recomputes the hash chain record by record, and reports each problem with its position.
 //!
-//! Memory does not grow with the journal: one record is held back (so that the next can tell a gap from a record that stands too
-//! early), and those that stand too early wait for their turn, at most [`EARLY_MAX`] of them.
+//! Memory use does not grow with the journal. One record of lookahead distinguishes a gap from a record that arrives early, and
+//! at most [`EARLY_MAX`] early records are buffered.
 
 use std::collections::BTreeMap;
 
@@ -15,28 +15,28 @@ use super::{
     finding::{Damage, Finding},
 };
 
-/// More findings than this say nothing new.
+/// The maximum number of findings that are listed.
 pub(crate) const FINDINGS_MAX: usize = 10;
-/// A record that stands too early waits here until the chain reaches it.
+/// The maximum number of early records that are buffered until the chain reaches them.
 const EARLY_MAX: usize = 1_024;
 
-/// What came out.
+/// The result of a verification.
 #[derive(Debug)]
 pub(crate) struct Verdict {
-    /// In the order of their places, at most [`FINDINGS_MAX`].
+    /// Sorted by position; at most [`FINDINGS_MAX`].
     pub(crate) findings: Vec<Finding>,
-    /// All findings, those that are not listed included.
+    /// The number of findings, including unlisted ones.
     pub(crate) findings_total: usize,
-    /// Records that follow from the one before them.
+    /// The number of records that were accepted into the chain, including late ones.
     pub(crate) records: u64,
     /// The newest record and the link after it.
     pub(crate) last: Option<(u64, Link)>,
-    /// The links after the records asked for with [`Verifier::remember`], where they were seen.
+    /// The links requested with [`Verifier::capture_link`], for the records that were seen.
     pub(crate) captured: BTreeMap<u64, Link>,
 }
 
 impl Verdict {
-    /// Adds what a comparison with the outside found.
+    /// Adds a finding from a comparison with an external source.
     pub(crate) fn add(&mut self, finding: Finding) {
         self.findings_total += 1;
         if self.findings.len() < FINDINGS_MAX {
@@ -45,30 +45,30 @@ impl Verdict {
     }
 }
 
-/// How the records ended.
+/// How the input ended.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum End {
-    /// With a marker at `place` that says which record is the last and what its link is.
+    /// With an end marker at `position`, which states the last record and its link.
     Marker { last_seq: u64, chain: Link, position: u64 },
-    /// The source had no more; where it should end is in [`Origin::last_seq`].
+    /// The stream ended. The expected last record is [`ChainContext::last_seq`].
     Stream { position: u64 },
-    /// In the middle, or without a marker.
+    /// In the middle of a frame, or without an end marker.
     Truncated { position: u64 },
 }
 
-/// Takes records in the order in which they were handed over.
+/// Verifies records in the order in which they are received.
 pub(crate) struct Verifier {
     context: ChainContext,
     /// The record that should come next.
     expected: Option<u64>,
-    /// Links that may stand before it: none when unknown, several when a record before was damaged.
+    /// Candidates for the previous link: none if it is unknown, several after a corrupt or duplicate record.
     prev_links: Vec<Link>,
     stamp_us: u64,
     epoch: u32,
     pending: Option<RawRecord>,
     gaps: Vec<Gap>,
     early: BTreeMap<u64, EarlyRecord>,
-    /// Where bytes were found that are no record, since the last record.
+    /// The position of the first unreadable bytes since the last record.
     unreadable_at: Option<u64>,
     duplicate: Option<Duplicate>,
     findings: Vec<Finding>,
@@ -78,7 +78,7 @@ pub(crate) struct Verifier {
     captured: BTreeMap<u64, Option<Link>>,
 }
 
-/// Records that were not there when their turn came. They may still come later.
+/// A range of skipped records, which may still arrive later.
 struct Gap {
     first: u64,
     last: u64,
@@ -91,7 +91,7 @@ struct EarlyRecord {
     instead_of: u64,
 }
 
-/// Two records with one number, both fitting: the next record decides which is genuine.
+/// Two different records with the same sequence number. The next record shows which is genuine.
 struct Duplicate {
     seq: u64,
     first: (Link, u64),
@@ -124,7 +124,7 @@ impl Verifier {
         self
     }
 
-    /// The next record.
+    /// Feeds the next record.
     pub(crate) fn push(&mut self, item: RawRecord) {
         if let Some(pending) = self.pending.take() {
             self.process(pending, Some(&item));
@@ -132,7 +132,7 @@ impl Verifier {
         self.pending = Some(item);
     }
 
-    /// Bytes at `place` are no record.
+    /// Reports unreadable bytes at `position`.
     pub(crate) fn push_unreadable(&mut self, position: u64) {
         if let Some(pending) = self.pending.take() {
             self.process(pending, None);
@@ -140,12 +140,12 @@ impl Verifier {
         self.unreadable_at.get_or_insert(position);
     }
 
-    /// Something that only the reader can see.
+    /// Adds a finding that only the input's reader can detect.
     pub(crate) fn add_finding(&mut self, finding: Finding) {
         self.findings.push(finding);
     }
 
-    /// The end: everything that is still open is decided.
+    /// Resolves all pending records and gaps, and returns the result.
     pub(crate) fn finish(mut self, end: End) -> Verdict {
         if let End::Marker { last_seq, .. } = end {
             self.context.last_seq.get_or_insert(last_seq);
@@ -176,7 +176,7 @@ impl Verifier {
         self.findings.push(Finding::at(position, damage));
     }
 
-    /// Decides what a record is, knowing which one stands after it.
+    /// Classifies and verifies a record, with the following one as lookahead.
     fn process(&mut self, item: RawRecord, next: Option<&RawRecord>) {
         let expected = *self.expected.get_or_insert(item.seq);
         let seq = self.resolve_seq(&item, expected);
@@ -206,7 +206,7 @@ impl Verifier {
         self.accept_buffered(next);
     }
 
-    /// The number of a record: its frame and its content say it, and one of them may be damaged.
+    /// Returns a record's sequence number. Both its frame and its leaf state it, and either may be corrupt.
     fn resolve_seq(&self, item: &RawRecord, expected: u64) -> u64 {
         match Leaf::decode(&item.leaf) {
             Ok(leaf) if leaf.seq == expected => expected,
@@ -214,7 +214,7 @@ impl Verifier {
         }
     }
 
-    /// A record whose turn has passed: it was missing, or it is one too many.
+    /// Handles a record below the expected sequence number: it either fills a gap or was inserted.
     fn process_late(&mut self, item: RawRecord, seq: u64, expected: u64) {
         if self.duplicate.as_ref().is_some_and(|duplicate| duplicate.second.1 == item.position) {
             return;
@@ -236,7 +236,7 @@ impl Verifier {
         self.report(item.position, Damage::Late { seq, after: expected - 1 });
     }
 
-    /// Keeps a record that stands too early for its turn.
+    /// Buffers a record that arrived early.
     fn buffer_early(&mut self, item: RawRecord, seq: u64, expected: u64) {
         if self.early.contains_key(&seq) || self.early.len() == EARLY_MAX {
             return self.report(item.position, Damage::Inserted { seq });
@@ -244,7 +244,7 @@ impl Verifier {
         self.early.insert(seq, EarlyRecord { item, instead_of: expected });
     }
 
-    /// The records from `expected` to before `seq` are not here: damaged, or gone.
+    /// Marks the records `expected..seq` as unreadable or missing.
     fn skip_to(&mut self, seq: u64, expected: u64, position: u64) {
         match self.unreadable_at.take() {
             Some(unreadable_at) => self.report(unreadable_at, Damage::Frame { first: expected, last: seq - 1 }),
@@ -259,7 +259,7 @@ impl Verifier {
         (self.prev_links.len() == 1).then(|| self.prev_links[0])
     }
 
-    /// Bytes that stood in front of the very record that was expected took the place of none.
+    /// Reports pending unreadable bytes as stray bytes, because no record is missing in their place.
     fn report_stray_bytes(&mut self) {
         if let Some(position) = self.unreadable_at.take() {
             self.report(position, Damage::StrayBytes);
@@ -270,12 +270,12 @@ impl Verifier {
         self.prev_links.iter().any(|prev| chain::next(prev, &item.leaf) == item.chain)
     }
 
-    /// Two records with one number, of which only the second follows from the record before.
+    /// Whether `next` has the same sequence number as `item`, and only `next` extends the chain.
     fn is_forged_duplicate(&self, item: &RawRecord, next: Option<&RawRecord>) -> bool {
         next.is_some_and(|next| next.seq == item.seq && self.extends_chain(next) && !self.extends_chain(item))
     }
 
-    /// Checks a record in its place, and moves on.
+    /// Verifies the expected record, and advances.
     fn accept(&mut self, item: &RawRecord, seq: u64) {
         let is_linked = self.prev_links.is_empty() || self.extends_chain(item);
         self.resolve_duplicate(item);
@@ -284,7 +284,7 @@ impl Verifier {
             self.prev_links = vec![item.chain];
         } else {
             self.report(item.position, hash_mismatch(seq));
-            // Either its content or its link is damaged: the next record fits one of the two.
+            // Either its leaf or its link is corrupt: the next record chains from the computed or the stated link.
             let computed = self.prev_links.iter().map(|prev| chain::next(prev, &item.leaf));
             self.prev_links = computed.chain([item.chain]).collect();
             self.prev_links.dedup();
@@ -298,7 +298,7 @@ impl Verifier {
         self.expected = Some(seq + 1);
     }
 
-    /// What a record says of itself must fit, too: one clock, one cluster, one number.
+    /// Checks the leaf's own sequence number, cluster, epoch and timestamp.
     fn check_content(&mut self, item: &RawRecord, seq: u64) {
         let reason = match Leaf::decode(&item.leaf) {
             Err(error) => Some(format!("its content is {error}")),
@@ -333,7 +333,7 @@ impl Verifier {
         self.prev_links.push(next.chain);
     }
 
-    /// The record after two twins shows which of them it follows from.
+    /// Uses the record after two duplicates to decide which of them was inserted.
     fn resolve_duplicate(&mut self, item: &RawRecord) {
         if let Some(duplicate) = self.duplicate.take() {
             let is_parent = |link: &Link| chain::next(link, &item.leaf) == item.chain;
@@ -346,7 +346,7 @@ impl Verifier {
         self.report(position, Damage::Inserted { seq: duplicate.seq });
     }
 
-    /// Records that stood too early, when their turn has come and no other claims it.
+    /// Accepts buffered records that the chain has reached, unless `next` has the expected sequence number.
     fn accept_buffered(&mut self, next: Option<&RawRecord>) {
         while let Some(expected) = self.expected {
             if next.is_some_and(|next| next.seq == expected) {

@@ -33,7 +33,8 @@ pub(super) fn all(value: &[u8]) -> Vec<Vec<u8>> {
     forms
 }
 
-/// Each line alone, because loggers put a prefix before it; and all lines with other line ends, or none.
+/// Returns each line of the value separately, because loggers prefix every line. Also returns the whole value without line
+/// breaks, and with CRLF.
 fn lines(value: &[u8]) -> Vec<Vec<u8>> {
     let lines: Vec<&[u8]> = value.split(|byte| matches!(byte, b'\n' | b'\r')).collect();
     let whole = [lines.concat(), replace(value, b'\n', b"\r\n")];
@@ -52,8 +53,8 @@ fn base64_forms(value: &[u8]) -> Vec<Vec<u8>> {
     forms
 }
 
-/// Inside a longer text, such as `user:password`, a value begins at one of three offsets in a group. This is its base64 at each offset,
-/// with the range of the characters that depend on the value alone.
+/// Returns the base64 of `value` at each of the three possible alignments within a longer text, such as `user:password`. Each
+/// comes with the range of characters that depend only on the value.
 pub(super) fn embedded_base64(value: &[u8]) -> [(String, Range<usize>); 3] {
     [0, 1, 2].map(|offset: usize| {
         let encoded = STANDARD_NO_PAD.encode([&[0; 2][..offset], value].concat());

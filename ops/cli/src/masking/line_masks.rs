@@ -17,7 +17,8 @@ const BASE64_GROUP: usize = 4;
 const FINE_BYTES_MAX: usize = 256;
 const COARSE_PIECE: usize = 16;
 
-/// Each form that fits on a line, in the order in which to replace them. The runner would mask every line of a longer one, even a lone `{`.
+/// Returns the single-line encodings of `values`, in the order in which to replace them. Multi-line forms are omitted, because
+/// the runner would mask each of their lines, even a lone `{`.
 pub(crate) fn line_masks(values: &[Zeroizing<Vec<u8>>]) -> Vec<String> {
     let (mut masks, mut seen) = (whole_forms(values), BTreeSet::new());
     masks.extend(values.iter().flat_map(|value| base64_pieces(value)));
@@ -36,14 +37,15 @@ fn whole_forms(values: &[Zeroizing<Vec<u8>>]) -> Vec<String> {
             );
         }
     }
-    // A runner may decode an escaped %0A twice, and then never finds the whole form.
+    // A runner may decode an escaped %0A twice, and then never match the whole form. So mask the pieces between encoded line
+    // breaks too.
     let escaped_lines = |form: &String| ["%0D", "%0d", "%0a"].iter().fold(form.clone(), |form, end| form.replace(end, "%0A"));
     let pieces = forms.iter().map(escaped_lines).flat_map(|form| form.split("%0A").map(str::to_owned).collect::<Vec<_>>());
-    // Indentation, encoded, is no secret.
+    // Ignore URL-encoded spaces when measuring a piece, so that mere indentation is not masked.
     forms.extend(pieces.filter(|piece| piece.replace("%20", "").trim_matches('+').len() >= VALUE_BYTES_MIN).collect::<Vec<_>>());
     let mut forms: Vec<_> =
         forms.into_iter().filter(|form| form.trim().len() >= VALUE_BYTES_MIN && !form.contains(['\n', '\r'])).collect();
-    // A runner that replaces them in order must not cut a long form in two with a short one.
+    // Longest first: if a runner replaced a short form inside a long one, the long one would no longer match.
     forms.sort_by_key(|form| std::cmp::Reverse(form.len()));
     forms
 }

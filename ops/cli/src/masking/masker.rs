@@ -12,7 +12,7 @@ pub(super) const REPLACEMENT: &[u8] = b"***";
 /// Encoders wrap base64 at 60 (Ruby), 64 (OpenSSL) or 76 (coreutils, MIME) columns.
 const WRAPPED_LINE_MIN: usize = 60;
 
-/// Both alphabets. A table, because comparisons on random letters are mispredicted branches.
+/// The characters of the standard and URL-safe base64 alphabets. A lookup table avoids mispredicted branches on random text.
 const IS_BASE64: [bool; 256] = {
     let (mut table, mut byte) = ([false; 256], 0_u8);
     while byte.is_ascii() {
@@ -41,7 +41,7 @@ pub(crate) struct Masker {
 }
 
 impl Masker {
-    /// Takes the next chunk, and appends to `out` all that can be decided.
+    /// Processes the next chunk, and appends to `out` all bytes that later input cannot affect.
     pub(crate) fn push(&mut self, patterns: &Patterns, mut chunk: &[u8], out: &mut Vec<u8>) {
         while let Some(at) = find_line_end(chunk) {
             self.append(&chunk[..at]);

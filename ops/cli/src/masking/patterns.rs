@@ -12,7 +12,7 @@ const FILTER_WORDS: usize = 1 << (FILTER_BITS - 6);
 /// Bytes that the second filter looks at.
 const LONG_BYTES: usize = 8;
 
-/// Every encoding of some values. Not printable.
+/// All encodings of a set of values. Not `Debug`, because they are secret.
 pub(crate) struct Patterns {
     sorted: Vec<Box<[u8]>>,
     /// The first four bytes of every pattern.

@@ -23,7 +23,7 @@ pub(crate) fn values_to_mask(plain: &Plain, unmasked: &[&[u8]]) -> Vec<Value> {
     }
     while let Some(value) = pending.pop() {
         if is_masked(&value) {
-            // A string may contain JSON again. This ends, because a member is shorter than its document.
+            // A string may itself contain JSON. The loop terminates, because a member is shorter than its document.
             if let Some(document) = parse_json(&value) {
                 push_members(&document, &mut pending);
             }
@@ -38,7 +38,8 @@ fn parse_json(value: &[u8]) -> Option<Node> {
     if !text.starts_with(['{', '[', '"']) {
         return None;
     }
-    // Our reader keeps the digits of numbers, but refuses a repeated name, of which programs use the last.
+    // `json::read` preserves the digits of numbers, but rejects duplicate keys. For those, fall back to `serde_json`, which keeps
+    // the last one, as other programs do.
     json::read(text).ok().or_else(|| json::read(&serde_json::from_str::<serde_json::Value>(text).ok()?.to_string()).ok())
 }
 

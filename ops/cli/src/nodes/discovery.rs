@@ -18,7 +18,7 @@ pub(super) struct Discovery<'a> {
     request: v1::MembersRequest,
     reports: Vec<Report>,
     pub(super) nodes: Vec<Node>,
-    /// Empty if no node has listed them.
+    /// The ids of all members; empty if no node has reported them.
     pub(super) members: BTreeSet<u64>,
 }
 
@@ -74,7 +74,7 @@ impl<'a> Discovery<'a> {
 
     async fn query_legacy(&self, client: &Client) -> Result<v1::MembersResponse, ClientError> {
         let seal = client.seal().status(v1::SealStatusRequest {}).await?;
-        // Only an unsealed node tells its version, and only for a valid token.
+        // Only an unsealed node reports its version, and only for a valid token.
         let status = if seal.version.is_empty() { None } else { client.cluster().status(v1::StatusRequest {}).await.ok() };
         let members = status.map(|status| status.members).unwrap_or_default();
         let owner =
@@ -87,7 +87,7 @@ impl<'a> Discovery<'a> {
         })
     }
 
-    /// Afterwards `nodes` has each member once.
+    /// Adds the members that no configured address leads to, so that `nodes` has each member exactly once.
     pub(super) async fn add_other_members(&mut self) -> Result<(), Failure> {
         let Some(entry) = self.reports.iter().max_by_key(|report| (report.can_forward, report.response.current)).cloned() else {
             return Ok(());
@@ -146,7 +146,7 @@ pub(super) async fn fetch_members(client: Client) -> Result<v1::MembersResponse,
     client.with_timeout(TIMEOUT).seal().members(v1::MembersRequest::default()).await
 }
 
-/// What nodes with a quorum say, or else every member that any node knows of.
+/// Returns the members reported by nodes with a quorum, or else every member that any node knows of.
 fn merge_members<'a>(responses: impl Iterator<Item = &'a v1::MembersResponse>) -> BTreeSet<u64> {
     let (current, outdated): (Vec<_>, Vec<_>) = responses.partition(|response| response.current);
     let best = if current.is_empty() { outdated } else { current };

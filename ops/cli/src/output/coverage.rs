@@ -1,11 +1,11 @@
-//! What an answer from the audit log covers. A node of an earlier release does not state it, which is `None` here.
+//! Reports the time range and gaps of an audit query's result. The coverage is `None` if the node's release does not state it.
 
 use proto_client::v1;
 use serde_json::{Value, json};
 
 use super::{Format, Output, time};
 
-/// Whether an empty answer means "nobody".
+/// Whether the result has no gaps, so that an empty result is conclusive.
 pub(crate) fn is_complete(coverage: Option<&v1::Coverage>) -> bool {
     coverage.is_some_and(|coverage| coverage.complete)
 }

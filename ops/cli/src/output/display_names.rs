@@ -1,10 +1,11 @@
-//! People in output. Tables show the display name of a login at an identity provider; documents keep its principal, and add the name.
+//! Display names of principals from identity providers. Tables show the display name; JSON and YAML keep the principal and add
+//! the name.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-/// Display names by principal, as an answer has them.
+/// Display names by principal, as returned in a response.
 pub(crate) type Names = BTreeMap<String, String>;
 
 /// The display name, or the principal if it has none.
@@ -12,7 +13,7 @@ pub(crate) fn label(principal: &str, display_name: &str) -> String {
     if display_name.is_empty() { principal } else { display_name }.to_owned()
 }
 
-/// As `label`, with the name from the map of an answer.
+/// Like `label`, but looks up the display name in `names`.
 pub(crate) fn lookup(names: &Names, principal: &str) -> String {
     names.get(principal).map_or(principal, String::as_str).to_owned()
 }

@@ -13,7 +13,7 @@ struct Document<'a, T: Serialize> {
     body: &'a T,
 }
 
-/// An answer, with the reports of the edits that led to it.
+/// A command's result, with the reports of its edits.
 #[derive(Serialize)]
 pub(super) struct ResultWithEdits<'a, T: Serialize> {
     #[serde(flatten)]
@@ -26,24 +26,24 @@ fn document<T: Serialize>(body: &T) -> Document<'_, T> {
     Document { schema: SCHEMA, body }
 }
 
-/// For one answer.
+/// Serializes a result as indented JSON.
 pub(crate) fn json(body: &impl Serialize) -> String {
     serde_json::to_string_pretty(&document(body)).expect("our answers are maps with text keys")
 }
 
-/// For one item of a stream.
+/// Serializes one item of a stream as a line of JSON.
 pub(crate) fn json_line(body: &impl Serialize) -> String {
     serde_json::to_string(&document(body)).expect("our answers are maps with text keys")
 }
 
-/// The same as YAML.
+/// Serializes a result as YAML.
 pub(crate) fn yaml(body: &impl Serialize) -> String {
     let text = json_line(body);
-    // What is nested deeper than is read is YAML as it is, too.
+    // JSON that exceeds the parser's depth limit is printed unchanged: it is also valid YAML.
     json::read(&text).map_or_else(|_| format!("{text}\n"), |node| yaml_writer::write(&node))
 }
 
-/// An answer that holds values, as documents of this schema have it: their numbers keep every digit.
+/// Adds the schema field to a result with secret values, and sorts its keys. Numbers keep every digit.
 pub(crate) fn with_schema(body: Node) -> Node {
     let schema: Node = [("schema".to_owned(), Node::from(SCHEMA))].into_iter().collect();
     schema.concat(body.sorted())

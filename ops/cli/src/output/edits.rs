@@ -1,4 +1,4 @@
-//! Collects the reports of a command's edits for its answer, and asks on a terminal before an edit with risks is applied.
+//! Collects the reports of a command's edits for its output, and prompts on a terminal before a risky edit is applied.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -18,7 +18,7 @@ use crate::exit::{Exit, Failure};
 pub(crate) enum Mode {
     Apply,
     DryRun,
-    /// Warn or ask, but add nothing to the answer.
+    /// Warn or prompt, but add nothing to the output.
     RisksOnly,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct EditLog {
 }
 
 impl EditLog {
-    /// Scripts are never asked: they get a warning.
+    /// Prompts are enabled only on a terminal. Scripts get a warning instead.
     pub(crate) fn new(mode: Mode, skip_confirmation: bool, prompt: fn(&str) -> Result<bool, Failure>) -> EditLog {
         let is_interactive =
             mode != Mode::DryRun && !skip_confirmation && io::stdin().is_terminal() && io::stderr().is_terminal();
@@ -49,7 +49,7 @@ impl EditLog {
     }
 
     pub(super) fn write(&self, out: &mut dyn Write, reports: &[v1::EditReport]) -> io::Result<()> {
-        // The question has shown those with risks.
+        // The confirmation prompt has already shown the reports with risks.
         for report in reports.iter().filter(|report| !self.is_interactive || report.risks.is_empty()) {
             if !report.applied {
                 writeln!(out, "dry run: {}", heading(report))?;
@@ -96,7 +96,7 @@ fn heading(report: &v1::EditReport) -> String {
 }
 
 fn lines(report: &v1::EditReport) -> Vec<String> {
-    // The user has just typed the fields of a new object.
+    // Omit the fields of a newly created object, which the user has just typed.
     let changes = report.changes.iter().filter(|_| !report.applied || report.action != "create");
     let mut lines: Vec<String> = changes.map(|change| change.text.clone()).collect();
     if lines.is_empty() && report.access.is_empty() && report.action == "update" {

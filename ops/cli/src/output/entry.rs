@@ -8,13 +8,13 @@ use crate::{
     secret_path::may_be_environment,
 };
 
-/// The entry that was asked for.
+/// The requested entry.
 #[derive(Clone)]
 pub(crate) struct EntrySelector {
     /// The words between `holdfast` and `list`.
     pub(crate) group: &'static str,
     pub(crate) noun: &'static str,
-    /// The fields that can name an entry, each before the next.
+    /// The fields that can identify an entry, in order of precedence.
     pub(crate) keys: &'static [&'static str],
     pub(crate) name: String,
 }

@@ -1,9 +1,9 @@
-//! What people see instead of a value, and text that cannot play tricks on a terminal.
+//! The placeholder for hidden values, and sanitizing of text for terminals.
 
-/// Stands for a value of any length: the length is a hint too.
+/// Replaces a value of any length, so that the length is not revealed either.
 pub(crate) const MASK: &str = "••••••••";
 
-/// Text with every control character written out: a description may not move the cursor or set a title.
+/// Escapes control and bidirectional characters, so that untrusted text cannot move the cursor or set the window title.
 pub(crate) fn sanitize(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for ch in text.chars() {
@@ -12,7 +12,7 @@ pub(crate) fn sanitize(text: &str) -> String {
     safe
 }
 
-/// As [`harmless`], for a text of several lines.
+/// Like [`sanitize`], but preserves newlines and tabs.
 pub(crate) fn sanitize_lines(text: &str) -> String {
     let piece = |piece: &str| {
         let words = piece.trim_end_matches(['\n', '\t']);
@@ -21,7 +21,7 @@ pub(crate) fn sanitize_lines(text: &str) -> String {
     text.split_inclusive(['\n', '\t']).map(piece).collect()
 }
 
-/// Marks that make text read in another order than it stands.
+/// Whether the character is a Unicode control that changes the display order of text.
 fn is_bidirectional(ch: char) -> bool {
     matches!(ch, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-/// The text, with an apostrophe in front of what a spreadsheet would evaluate as a formula. Where the list separator is a semicolon, a
-/// spreadsheet begins a new cell after each one, also inside the quotes of a comma-separated cell.
+/// Prevents formula injection by prefixing an apostrophe to text that a spreadsheet would evaluate. Each part after a semicolon
+/// is escaped too: where that is the list separator, it starts a new cell, even inside the quotes of a comma-separated cell.
 pub(crate) fn text_cell(text: &str) -> Cow<'_, str> {
     if text == "-" || !text.split(';').any(is_formula) {
         return Cow::Borrowed(text);

@@ -1,4 +1,4 @@
-//! Tables for people: no frame, so that a column can be selected with a mouse.
+//! Human-readable tables. They have no borders, so that a column can be selected with a mouse.
 
 use std::{
     io::{self, Write},
@@ -53,7 +53,7 @@ fn write_rows(out: &mut dyn Write, titles: &[&str], rows: &[Vec<String>], width:
     let mut table = borderless();
     table.set_header(kept.iter().map(|&column| titles[column]));
     table.add_rows(rows.iter().map(|row| kept.iter().map(|&column| cell(row, column)).collect::<Vec<_>>()));
-    // The line of titles comes first, and has nothing below it.
+    // The header line comes first, and has no overflow cells.
     for (line, row) in table.lines().zip(std::iter::once(&Vec::new()).chain(rows)) {
         writeln!(out, "{}", trim_line(&line))?;
         let cells = moved.iter().map(|&column| (titles[column], cell(row, column))).filter(|(_, cell)| !cell.is_empty());
@@ -67,7 +67,7 @@ fn write_packed(out: &mut dyn Write, cells: impl Iterator<Item = String>, width:
     let mut lines: Vec<String> = Vec::new();
     for cell in cells {
         match lines.last_mut() {
-            // No character has more columns than bytes.
+            // The length in bytes is an upper bound on the display width.
             Some(line) if line.len() + GAP.len() + cell.len() <= width => line.extend([GAP, cell.as_str()]),
             _ => lines.push(format!("{INDENT}{cell}")),
         }
@@ -75,7 +75,7 @@ fn write_packed(out: &mut dyn Write, cells: impl Iterator<Item = String>, width:
     lines.iter().try_for_each(|line| writeln!(out, "{line}"))
 }
 
-/// Writes names and what they stand for, leaving out what is empty.
+/// Writes a two-column table of names and values, omitting empty values.
 pub(crate) fn key_values<'a>(out: &mut dyn Write, pairs: impl IntoIterator<Item = (&'a str, String)>) -> io::Result<()> {
     let mut table = borderless();
     for (name, value) in pairs.into_iter().filter(|(_, value)| !value.is_empty()) {
@@ -94,7 +94,7 @@ fn write_trimmed(out: &mut dyn Write, table: &Table) -> io::Result<()> {
     table.lines().try_for_each(|line| writeln!(out, "{}", trim_line(&line)))
 }
 
-/// The first column starts at the edge, and no line ends in blanks.
+/// Removes the padding before the first column, and trailing whitespace.
 fn trim_line(line: &str) -> &str {
     line.strip_prefix(' ').unwrap_or(line).trim_end()
 }

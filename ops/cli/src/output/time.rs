@@ -1,10 +1,10 @@
-//! Times as people write and read them.
+//! Formats and parses times and durations.
 
 use std::time::Duration;
 
 use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
 
-/// RFC 3339 in the local time zone; `-` where there is none.
+/// Formats as RFC 3339 in the local time zone; `-` for 0.
 pub(crate) fn local(stamp_ms: u64) -> String {
     match timestamp(stamp_ms) {
         Some(stamp) => stamp.to_zoned(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string(),
@@ -17,7 +17,7 @@ pub(crate) fn utc(stamp_ms: u64) -> Option<String> {
     timestamp(stamp_ms).map(|stamp| format!("{stamp:.3}"))
 }
 
-/// UTC as calendar programs write it, such as `20261122T100000Z`.
+/// Formats as an iCalendar UTC time, such as `20261122T100000Z`.
 pub(crate) fn icalendar(stamp_ms: u64) -> Option<String> {
     timestamp(stamp_ms).map(|stamp| stamp.strftime("%Y%m%dT%H%M%SZ").to_string())
 }
@@ -27,12 +27,12 @@ pub(crate) fn now_ms() -> u64 {
     u64::try_from(Timestamp::now().as_millisecond()).unwrap_or(0)
 }
 
-/// Whether a moment has passed by this machine's clock; 0 is none.
+/// Whether a time has passed by the local clock; 0 means never.
 pub(crate) fn has_passed(stamp_ms: u64) -> bool {
     stamp_ms != 0 && stamp_ms <= now_ms()
 }
 
-/// When something ends, and whether it has.
+/// Formats an expiry time, prefixed with `ended` if it has passed.
 pub(crate) fn expiry(stamp_ms: u64) -> String {
     let end = local(stamp_ms);
     if has_passed(stamp_ms) { format!("ended {end}") } else { end }
@@ -43,12 +43,12 @@ fn timestamp(stamp_ms: u64) -> Option<Timestamp> {
     Timestamp::from_millisecond(millisecond).ok()
 }
 
-/// How long, in whole seconds, as people write it.
+/// Formats a duration, truncated to whole seconds.
 pub(crate) fn span(ms: u64) -> String {
     proto_time::duration::exact(ms - ms % 1000)
 }
 
-/// `in 5m 3s` or `2h ago`, by this machine's clock; `-` where there is none. From ten minutes on, it is rounded to minutes.
+/// Formats as `in 5m 3s` or `2h ago`, by the local clock; `-` for 0. From ten minutes on, it is rounded to minutes.
 pub(crate) fn relative(stamp_ms: u64) -> String {
     let distance_ms = stamp_ms.abs_diff(now_ms());
     let unit_ms = if distance_ms < 600_000 { 1_000 } else { 60_000 };
@@ -60,10 +60,10 @@ pub(crate) fn relative(stamp_ms: u64) -> String {
     }
 }
 
-/// `10s`, `1h 30m`, `30d`, `2 Weeks`: a day is 24 hours.
+/// Parses `10s`, `1h 30m`, `30d` or `2 Weeks`. A day is 24 hours.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let text = text.trim();
-    // A capital M is a minute to some and a month to others. ISO 8601 (`PT1M`) says which.
+    // A capital M may mean minutes or months, except in ISO 8601 (`PT1M`).
     let is_ambiguous = !text.starts_with('P') && text.split(|ch: char| !ch.is_alphabetic()).any(|unit| unit == "M");
     let invalid = || match text.parse::<u64>() {
         Ok(number) => format!("`{text}` has no unit: write {number}s, {number}h or {number}d"),
@@ -86,7 +86,7 @@ pub(crate) fn parse_duration_ms(text: &str) -> Result<u64, String> {
     u64::try_from(duration.as_millis()).map_err(|_| format!("`{text}` is too long"))
 }
 
-/// As `parse_duration_ms`, for a bound: none at all would be taken for no bound.
+/// Like `parse_duration_ms`, but rejects zero, which would be interpreted as no limit.
 pub(crate) fn parse_nonzero_ms(text: &str) -> Result<u64, String> {
     match parse_duration_ms(text)? {
         0 => Err(format!("`{text}` is zero: give a longer duration, or omit the option for its default")),
@@ -104,14 +104,14 @@ pub(crate) fn parse_ms_or_never(text: &str) -> Result<u64, String> {
         .ok_or_else(|| format!("`{text}` is zero: give a longer duration, or never"))
 }
 
-/// A moment in milliseconds since 1970: RFC 3339, a local date or time, or a duration before now (`2h`).
+/// Parses RFC 3339, a local date with optional time, or a duration before now (`2h`) into Unix milliseconds.
 pub(crate) fn parse_time(text: &str) -> Result<u64, String> {
     parse_time_at(text, Timestamp::now())
 }
 
 fn parse_time_at(text: &str, now: Timestamp) -> Result<u64, String> {
     let text = text.trim();
-    // The parser of durations takes `09:00:00` for nine hours, but who asks for a moment means nine o'clock.
+    // The duration parser would read `09:00:00` as nine hours, but the user means nine o'clock.
     if text.contains(':') && text.chars().all(|ch| ch.is_ascii_digit() || ":.".contains(ch)) {
         let today = now.to_zoned(TimeZone::system()).date();
         return Err(format!("`{text}` has no date: write {today}T09:00, or 9h for nine hours ago"));

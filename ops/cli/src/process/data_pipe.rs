@@ -1,5 +1,5 @@
-//! Tells a pipe that carries data from one that carries a log, by the program that reads it. A CI runner collects its log through a pipe
-//! too, and `| tee` passes it on, so every unknown reader gets masked output.
+//! Detects whether standard output is piped to a program that consumes data rather than a log. Any unknown reader gets masked
+//! output, because CI runners and `tee` also read logs through a pipe.
 
 use crate::platform::stdout_readers;
 

@@ -46,7 +46,8 @@ impl MaskedOutput {
         let stderr = File::from(io::stderr().as_fd().try_clone_to_owned()?);
         let (stdout_meta, stderr_meta) = (stdout.metadata()?, stderr.metadata()?);
         let mut output = MaskedOutput { mask: mask.clone(), threads: Vec::new(), exited: Arc::default() };
-        // Where both streams go to one place, one pipe keeps their order. Even a file is a log then: Jenkins collects a step's output that way.
+        // If both streams have the same destination, a single pipe preserves their order. The output is then treated as a log
+        // even if it is a file, which is how Jenkins collects a step's output.
         if (stdout_meta.dev(), stdout_meta.ino()) == (stderr_meta.dev(), stderr_meta.ino()) {
             let both = output.pipe_to(stdout, "output")?;
             command.stdout(both.try_clone()?).stderr(both);
@@ -119,7 +120,7 @@ fn copy(
     let (mut chunk, mut masked) = (vec![0; CHUNK_BYTES], Vec::new());
     let mut bytes_after_exit = 0;
     loop {
-        // An archive gets everything, as it would without this process in between.
+        // Output to an archiver is never cut off after `LINGER`: it is copied until the pipe closes.
         let is_late = is_masked && exited.get().is_some_and(|at| at.elapsed() >= LINGER);
         let is_ready = wait(&from, PollFlags::IN, if is_late { Timespec::default() } else { POLL_INTERVAL })?;
         if is_late && (!is_ready || bytes_after_exit >= PIPE_BYTES_MAX) {
@@ -140,7 +141,7 @@ fn copy(
     if is_masked { write_all(to, &masked) } else { Ok(()) }
 }
 
-/// Also writes to a descriptor that its other user has made non-blocking, as Node.js does.
+/// Like `Write::write_all`, but also works on a descriptor that another process has made non-blocking, as Node.js does.
 fn write_all(mut to: &File, mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
         match to.write(bytes) {

@@ -30,7 +30,7 @@ const OTHERS: &[(&str, Signal)] = &[
     #[cfg(target_os = "linux")]
     ("PWR", Signal::POWER),
 ];
-/// At a terminal these must suspend this process too. Elsewhere programs give them meanings of their own, as gunicorn does.
+/// At a terminal these must suspend this process too. Without one, programs such as gunicorn give them their own meanings.
 const JOB_CONTROL: &[(&str, Signal)] = &[("TSTP", Signal::TSTP), ("TTIN", Signal::TTIN), ("TTOU", Signal::TTOU)];
 
 /// `HUP`, `SIGHUP` or `hup`.
@@ -56,7 +56,7 @@ pub(crate) fn ignored_signals() -> Vec<i32> {
     })
 }
 
-/// What a signal asks of the program that it is passed on to.
+/// The expected effect of a forwarded signal on the program.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Intent {
     Stop,

@@ -46,7 +46,7 @@ pub(super) fn is_in_foreground() -> bool {
     processes(Some(std::process::id())).iter().any(|own| own.is_foreground)
 }
 
-/// The program itself must still get its signal, so a failure is a warning.
+/// Lists processes. A failure is only a warning, because the program itself must still be signalled.
 fn processes(only: Option<u32>) -> Vec<ProcessInfo> {
     static WARNING: Once = Once::new();
     platform::processes(only).unwrap_or_else(|error| {

@@ -1,4 +1,4 @@
-//! Whether a suspicious path is already in use. No value is read.
+//! Checks whether a path that looks like a mistake already exists, without reading any value.
 
 use proto_client::{Client, v1};
 use tonic::Code;
@@ -9,8 +9,8 @@ use crate::{
     value::Plain,
 };
 
-/// Looks for a secret or folder in the listing of its parent. `None` if the caller may not list `probe`, which defaults to another
-/// name in that parent. The last segment of `path` is not sent.
+/// Looks for `path` in the listing of its parent folder, so that its last segment, which may be a mistyped secret value, is not
+/// sent. Returns `None` if the caller may not list `probe`, which defaults to a placeholder name in that folder.
 pub(super) async fn is_listed(
     client: &Client,
     environment: &str,
@@ -19,7 +19,7 @@ pub(super) async fn is_listed(
 ) -> Result<Option<bool>, Failure> {
     let path = path.trim_end_matches('/');
     let parent = path.rfind('/').map_or("", |end| &path[..=end]);
-    // A listing omits what the caller may not see, and a denied one may raise an alert.
+    // Test the permission first: a listing silently omits what the caller may not see, and a denied listing may raise an alert.
     let policy_test = v1::TestPolicyRequest {
         capability: "list".to_owned(),
         environment: environment.to_owned(),
@@ -44,7 +44,8 @@ pub(super) async fn is_listed(
     Ok(Some(listed.entries.iter().any(|entry| names.contains(&entry.path.trim_end_matches('/')))))
 }
 
-/// For a caller who may write but not list. A write that expects an impossible version always fails, and its error names the current one.
+/// Whether a secret exists, for a caller who may write but not list. Sends a check-and-set write with an impossible version,
+/// which always fails, and whose error reports the current version if there is one.
 pub(super) async fn has_version(client: &Client, environment: &str, path: &str) -> bool {
     let request = v1::PutRequest {
         environment: environment.to_owned(),

@@ -11,7 +11,7 @@ use crate::{
 
 const HOW_TO_PUT: &str = "`holdfast put NAME` asks for the value, and `holdfast put NAME -` reads standard input";
 
-/// The refusal quotes no part of the argument.
+/// The error for a value given as a path. It quotes no part of the argument.
 pub(crate) fn value_as_path() -> Failure {
     let why = "the audit log would keep it, so it was not sent; your shell's history may contain it";
     Failure::usage("the path looks like a value", why, HOW_TO_PUT)
@@ -45,7 +45,8 @@ pub(super) async fn check_assignment(client: &Client, environment: &str, path: &
     Ok(())
 }
 
-/// Refuses a provider's token, without sending it. `typed` was resolved to `path`.
+/// Rejects a path that looks like an API token, without sending it to the server. `typed` is the argument that was resolved to
+/// `path`.
 pub(super) async fn check_token(
     client: &Client,
     environment: &str,
@@ -66,7 +67,7 @@ pub(super) async fn check_token(
     Ok(())
 }
 
-/// A lookup keeps the exit code of a missing secret.
+/// Returns the error for a path that looks like a value. For a lookup, it has the exit code of a missing secret.
 fn not_sent_error(purpose: Purpose) -> Failure {
     let failure = if purpose == Purpose::Lookup {
         Failure::new(Exit::NotFound, "cannot find the secret", "the path looks like a value, so it was not sent")
@@ -76,7 +77,8 @@ fn not_sent_error(purpose: Purpose) -> Failure {
     failure.hint(format!("{HOW_TO_PUT}. If it is a path, start it with /"))
 }
 
-/// A known prefix, then characters that look generated. `sk_live_key` and `npm_publishToken2024` are names.
+/// Whether `word` looks like an API token: a known prefix, then random-looking characters. `sk_live_key` and
+/// `npm_publishToken2024` do not.
 fn is_token(word: &str) -> bool {
     let is_digit = |character: char| character.is_ascii_digit();
     let is_generated =
@@ -95,7 +97,7 @@ pub(super) async fn check_environment(
     purpose: Purpose,
 ) -> Result<(), Failure> {
     let Some((name, rest)) = text.split_once(':') else { return Ok(()) };
-    // Reading `Logging:Level` stays one call.
+    // Lookups are not normalized, so that reading a path such as `Logging:Level` needs no extra request.
     let normalized = if purpose == Purpose::Lookup { name.to_owned() } else { name.to_ascii_lowercase().replace('_', "-") };
     if !may_be_environment(&normalized) {
         return Ok(());
@@ -105,7 +107,7 @@ pub(super) async fn check_environment(
         return Ok(());
     };
     let start = up_to_segments(path, |segment| segment.contains('=')).first().copied().unwrap_or(path);
-    // A rule for `app/*` covers what is in the folder, not its name.
+    // For a folder, test a placeholder path inside it, because a rule for `app/*` does not match `app` itself.
     let probe = if purpose == Purpose::Folder || path.ends_with('/') { format!("{}=", folder(path)) } else { path.to_owned() };
     let probe = (!path.contains('=')).then_some(probe);
     let is_accepted = match (existence::is_listed(client, environment, start, probe).await?, purpose) {
@@ -139,7 +141,8 @@ pub(crate) fn suggest_environment<'a>(name: &str, known: &'a [v1::Environment]) 
         .or_else(|| names.find(|full| name.len() > 2 && full.replace(['a', 'e', 'i', 'o', 'u'], "").starts_with(&name)))
 }
 
-/// `products` and `developer` only begin like an environment: they are neither an abbreviation nor a typo.
+/// Whether `name` is an unrelated word that merely starts like `environment`, such as `products` or `developer`, and not an
+/// abbreviation or a typo.
 fn is_other_word(name: &str, environment: &str) -> bool {
     name.len() > 7
         && name.bytes().all(|byte| byte.is_ascii_lowercase())

@@ -1,4 +1,4 @@
-//! What Holdfast remembers about a file that it wrote.
+//! Metadata about the files that Holdfast has written.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ pub(crate) type FolderContents = BTreeMap<String, BTreeSet<String>>;
 pub(crate) struct FileId {
     pub(crate) device: u64,
     inode: u64,
-    /// Tells the file from a later one that reuses its inode. Not every file system has it.
+    /// The creation time, which distinguishes the file from a later one that reuses its inode. Not every file system has it.
     created: Option<SystemTime>,
 }
 
@@ -28,7 +28,8 @@ impl FileId {
         FileId { device: metadata.dev(), inode: metadata.ino(), created: metadata.created().ok() }
     }
 
-    /// A name that survives renames and reboots. None where a later file could get the same one.
+    /// Returns an identifier that survives renames and reboots. `None` without a creation time, because the inode alone may be
+    /// reused.
     pub(crate) fn unique_name(&self) -> Option<String> {
         Some(format!("{}-{}", self.inode, self.created?.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_nanos()))
     }
@@ -39,7 +40,8 @@ impl FileId {
     }
 }
 
-/// A written file. It is stored before the file is put in place, so that a crash loses neither a cleanup nor a command.
+/// The record of a written file. It is saved before the file is moved into place, so that after a crash the file can still be
+/// cleaned up, and its hook command still runs.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct FileRecord {
     pub(crate) path: PathBuf,

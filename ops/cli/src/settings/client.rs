@@ -1,4 +1,4 @@
-//! Clients for the cluster that the settings name.
+//! Builds clients for the configured cluster.
 
 use std::{path::Path, time::Duration};
 
@@ -35,7 +35,7 @@ impl Session {
         Ok(if self.has_explicit_timeout() { client } else { client.with_attempt_timeout(LONG_TIMEOUT) })
     }
 
-    /// A client of other nodes than the settings name, with everything else as they say.
+    /// Builds a client for `addresses`, with all other settings unchanged.
     pub(crate) async fn client_for(&self, addresses: &[String]) -> Result<Client, Failure> {
         let mut config = ClientConfig::new(addresses.iter().cloned());
         config.token.clone_from(&self.token);
@@ -53,13 +53,13 @@ impl Session {
         Ok(self.out.edits.iter().fold(client, |client, log| client.with_edit_observer(log.clone())))
     }
 
-    /// Whom the settings trust, as PEM.
+    /// Reads the configured CA certificates, if any.
     pub(crate) fn ca_pem(&self) -> Result<Option<Vec<u8>>, Failure> {
         self.ca_file.as_deref().map(read_pem).transpose()
     }
 }
 
-/// Certificates or a key, as they are: PEM is text, however it was saved.
+/// Reads a PEM file, normalizing its text encoding and line endings.
 pub(super) fn read_pem(path: &Path) -> Result<Vec<u8>, Failure> {
     input::read_text_file(path).map(|text| normalize_newlines(&text).into_bytes())
 }

@@ -1,4 +1,4 @@
-//! Settings that a development session stores, and brings back in another shell.
+//! Connection settings that a development session stores, and restores in another shell.
 
 use std::path::{Path, PathBuf};
 
@@ -26,7 +26,7 @@ impl Connection {
 }
 
 impl Session {
-    /// With absolute paths, so that it works from any folder.
+    /// Returns the connection settings with absolute paths, so that they work from any directory.
     pub(crate) fn connection(&self) -> Connection {
         let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         Connection {

@@ -1,4 +1,4 @@
-//! The token in use: where it is looked for, and where that of a login is kept.
+//! Finds the token to use, and locates the stored login token.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,7 @@ use proto_client::Token;
 use super::{EnvLookup, xdg_dir};
 use crate::{exit::Failure, input, output::Output};
 
-/// Variables that give a token, the first that is set before the next, and both before what a login keeps.
+/// The environment variables that supply a token, in order of precedence. Both override a stored login.
 pub(super) const TOKEN_VARIABLES: [&str; 2] = ["HOLDFAST_TOKEN", "HOLDFAST_TOKEN_FILE"];
 
 /// The folder in the state directory that holds the tokens of break-glass grants.
@@ -18,7 +18,7 @@ pub(crate) const GRANTS_FOLDER: &str = "break-glass";
 pub(super) enum TokenOrigin {
     #[default]
     Missing,
-    /// This variable of the environment.
+    /// This environment variable.
     Variable(&'static str),
     /// The last login to this cluster.
     Login,
@@ -26,7 +26,7 @@ pub(super) enum TokenOrigin {
 }
 
 impl TokenOrigin {
-    /// What helps when the cluster does not take the token.
+    /// Returns the hint to show when the cluster rejects the token.
     pub(super) fn advice(&self) -> String {
         match self {
             TokenOrigin::Missing => {
@@ -50,7 +50,7 @@ impl TokenOrigin {
     }
 }
 
-/// Where the token of a login to the cluster at these addresses is kept: what was given by one cluster is never shown to another.
+/// Returns the path of the login token for these addresses. Each cluster has its own file, so its token is never sent to another.
 pub(super) fn login_file(addresses: &[String], variables: EnvLookup<'_>) -> Option<PathBuf> {
     xdg_dir(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("logins").join(login_name(addresses)))
 }
@@ -84,7 +84,7 @@ pub(super) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     file.sync_all()
 }
 
-/// The token to use: each place before the next.
+/// Returns the first token from: the flag, the environment variables, the stored login, the profile, the fallback file.
 pub(super) fn resolve_token(
     flag: Option<PathBuf>,
     login_path: Option<PathBuf>,
@@ -108,7 +108,7 @@ pub(super) fn resolve_token(
     if let Some(path) = login_path {
         return Ok((Some(read_token(&path, out)?), TokenOrigin::Login));
     }
-    // That of a kit is revoked one day, and its file deleted.
+    // The profile's token file may be missing: a kit's token is eventually revoked, and its file deleted.
     match profile_path.filter(|path| path.exists()).or_else(|| fallback_token_file(variables)) {
         Some(path) => from_file(path),
         None => Ok((None, TokenOrigin::Missing)),

@@ -1,4 +1,4 @@
-//! The environment that a command is about: `-e`, `HOLDFAST_ENV`, the project file, or the profile.
+//! Resolves a command's environment from `-e`, `HOLDFAST_ENV`, the project file, or the profile.
 
 use std::{path::Path, sync::atomic::Ordering};
 
@@ -6,10 +6,11 @@ use super::{PROJECT_FILE, ProjectFile, Session, credentials::TokenOrigin, sessio
 use crate::exit::Failure;
 
 impl Session {
-    /// The environment that the command is about.
+    /// Returns the environment that the command operates on.
     pub(crate) fn environment(&self) -> Result<String, Failure> {
         self.has_used_environment.store(true, Ordering::Relaxed);
-        // A profile that a flag or variable names ranks with them: a deployed checkout must not switch to its developers' environment.
+        // An explicitly selected profile overrides the project file: a deployed checkout must not switch to its developers'
+        // environment.
         let is_in_named_profile = self.flags.profile_file.is_some() && self.profile_environment.is_some();
         let named = match (&self.environment, self.project_root().filter(|_| !is_in_named_profile)) {
             (Some(name), _) => Some(name.clone()),
@@ -26,7 +27,8 @@ impl Session {
         Err(Failure::usage("no environment is named", why, hint))
     }
 
-    /// For commands about the whole cluster: the environment of -e or HOLDFAST_ENV, or an empty name. That of a file does not narrow them.
+    /// Returns the filter for cluster-wide commands: the environment from `-e` or `HOLDFAST_ENV`, or an empty string. Files do
+    /// not set a filter.
     pub(crate) fn environment_filter(&self) -> Result<String, Failure> {
         self.explicit_environment().map_or(Ok(String::new()), |_| self.environment())
     }
@@ -52,13 +54,14 @@ impl Session {
         self.project_root.as_deref()
     }
 
-    /// Whether the project file may be meant only for other people's sessions, as in 0.3.0.
+    /// Whether the project file is unversioned, and this user has never started a development session in it. In 0.3.0 such a file
+    /// applied only to sessions, so it may not be meant for this user.
     pub(crate) fn has_unused_legacy_project(&self) -> bool {
         self.project_root().is_some_and(|root| ProjectFile::is_unversioned(root) && !session_paths::was_started_in(root))
     }
 
-    /// Whether this is a server that ignores such a file: only its saved profile names an environment, that is another one, and no person
-    /// logs in here. The first call warns if so.
+    /// Whether this is a deployment that ignores a legacy project file: only the default profile sets an environment, it differs
+    /// from the file's, and there is no interactive login. The first call warns if so.
     pub(crate) fn is_deployed_checkout(&self) -> bool {
         let profile_env =
             self.profile_environment.as_ref().filter(|_| self.environment.is_none() && self.flags.profile_file.is_none());
@@ -82,7 +85,7 @@ impl Session {
         })
     }
 
-    /// The same settings, in which no profile comes before the project file.
+    /// Returns settings in which the project file's environment overrides the profile's.
     pub(crate) fn prefer_project(&self) -> Result<Session, Failure> {
         match (&self.environment, self.project_root()) {
             (None, Some(root)) => Ok(self.clone().with_environment(&self.project_environment(root)?)),
@@ -95,7 +98,8 @@ impl Session {
         Session { project_root: None, ..self.clone() }
     }
 
-    /// The same settings with `environment` instead of that of a file. `-e` and `HOLDFAST_ENV` still come first.
+    /// Returns settings in which `environment` overrides the project file and the profile. `-e` and `HOLDFAST_ENV` still take
+    /// precedence.
     pub(crate) fn with_default_environment(&self, environment: &str) -> Session {
         Session { environment: Some(self.explicit_environment().unwrap_or(environment).to_owned()), ..self.clone() }
     }
@@ -105,7 +109,8 @@ impl Session {
         Session { environment: Some(environment.to_owned()), ..self }
     }
 
-    /// Read at first use, so that a broken file stops only the commands that need it, and kept, so that a running command stays where it is.
+    /// Read lazily, so that a broken file affects only the commands that need it, and cached, so that a running command keeps its
+    /// environment.
     fn project_environment(&self, root: &Path) -> Result<String, Failure> {
         if let Some(name) = self.project_environment.get() {
             return Ok(name.clone());

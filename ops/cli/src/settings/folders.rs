@@ -17,7 +17,8 @@ impl Session {
         Ok(self.project_folder.get_or_init(|| read).clone())
     }
 
-    /// The folders that `run` passes on, for advice. Empty if the file cannot be used.
+    /// Returns the folders whose secrets `run` gives to its program, for use in hints. Empty if the project file is missing or
+    /// invalid.
     pub(crate) fn project_prefixes(&self) -> Vec<String> {
         let file = self.project_root().and_then(|root| ProjectFile::read(root).ok());
         file.iter().flat_map(ProjectFile::folders).flatten().map(|prefix| folder(relative(&prefix))).collect()

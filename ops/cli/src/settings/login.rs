@@ -1,6 +1,7 @@
-//! What a login remembers for later commands: the server, in a profile, and the login method.
+//! Saves the settings of a login for later commands: the server, in a profile, and the login method.
 //!
-//! The profile never names a token. That is kept by the server's addresses, so changing the profile cannot send it elsewhere.
+//! The profile never refers to a token. Tokens are stored by server address, so changing the profile cannot send one to another
+//! server.
 
 use std::path::{Path, PathBuf};
 
@@ -49,7 +50,7 @@ impl Session {
         })
     }
 
-    /// Makes this server the one of later commands, or says what the user has to do for that.
+    /// Saves this server as the default for later commands, or tells the user how to select it.
     pub(crate) fn remember_server(&self) -> Result<(), Failure> {
         let from_variable = env_addresses();
         let is_in_variable = same_addresses(&from_variable, &self.addresses);

@@ -13,7 +13,7 @@ use crate::{
     input,
 };
 
-/// What `holdfastd dev`, `holdfastd kit` and `holdfast login` write. Paths are relative to the file.
+/// A profile as written by `holdfastd dev`, `holdfastd kit` and `holdfast login`. Paths are relative to the file.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Profile {
@@ -23,7 +23,7 @@ pub(super) struct Profile {
     pub(super) environment: Option<String>,
     /// The name in the nodes' certificates, where it is not the host of the address.
     pub(super) server_name: Option<String>,
-    /// What a kit without keys has beside this file.
+    /// The setup code file next to the profile, which a kit without keys has.
     #[serde(skip)]
     pub(super) setup_code_file: Option<PathBuf>,
     /// Whether `holdfast login` wrote it, and nobody has changed it since.
@@ -41,10 +41,10 @@ impl Profile {
 const LOGIN_HEADER: &str =
     "# Written by `holdfast login`. A login to another server replaces this file, unless you have edited it.";
 
-/// What nodes of a new kit ask for before they take their first keys; beside the profile.
+/// The file, next to the profile, with the code that a new kit's nodes require before they accept their first keys.
 const SETUP_CODE_FILE: &str = "setup-code";
 
-/// A list, or one text in which, as on the command line, commas separate several.
+/// A list of addresses, or a comma-separated string as on the command line.
 #[derive(Debug, Deserialize)]
 #[serde(untagged, expecting = "expected an address in quotes, or a list of addresses")]
 pub(super) enum Addresses {
@@ -67,18 +67,18 @@ impl Addresses {
     }
 }
 
-/// Tables of members show `host:port`: that is an address, too. Blanks stand around it where several are written in a row.
+/// Trims whitespace and adds `https://` if the scheme is missing, so that `host:port` from a member table is accepted.
 pub(super) fn with_scheme(address: &str) -> String {
     let address = address.trim();
     if address.contains("://") { address.to_owned() } else { format!("https://{address}") }
 }
 
-/// The addresses among these texts, without the empty ones.
+/// Normalizes addresses, and drops empty ones.
 pub(super) fn parse_addresses<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<String> {
     texts.filter(|text| !text.trim().is_empty()).map(with_scheme).collect()
 }
 
-/// The profile of commands that name none. The Python SDK reads it too.
+/// The path of the default profile. The Python SDK reads it too.
 pub(super) fn default_path(variables: EnvLookup<'_>) -> Option<PathBuf> {
     xdg_dir(variables, "XDG_CONFIG_HOME", ".config").map(|home| home.join("client.toml"))
 }
@@ -98,7 +98,7 @@ pub(super) fn is_replaceable(path: &Path) -> bool {
     }
 }
 
-/// What the profile says that was named, or the one where profiles are kept; nothing where there is none.
+/// Loads the `explicit` profile, or else the default one. Returns an empty profile if the default one does not exist.
 pub(super) fn load_profile(explicit: Option<&Path>, variables: EnvLookup<'_>) -> Result<Profile, Failure> {
     let found = match explicit {
         Some(path) => Some(path.to_owned()),
@@ -121,7 +121,8 @@ fn read(path: &Path) -> Result<Profile, Failure> {
     Ok(profile)
 }
 
-/// Where a file is that a profile names: beside it, or where that is a link to another one, such as a kit's, beside that.
+/// Resolves `file` relative to the profile. If it is not there and the profile is a symlink, for example into a kit, tries the
+/// target's directory.
 fn resolve_path(profile: &Path, file: &Path) -> PathBuf {
     let file = expand_home(file);
     let direct = profile.parent().unwrap_or(Path::new("")).join(&file);

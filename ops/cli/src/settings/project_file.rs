@@ -17,14 +17,15 @@ use crate::{
 };
 
 pub(crate) const PROJECT_FILE: &str = ".holdfast.toml";
-/// How `init` begins a file. It means version 1, without a setting that earlier releases would refuse.
+/// The comment with which `init` starts a file. It implies version 1 without a `version` key, which earlier releases would
+/// reject.
 pub(crate) const PROJECT_HEADER: &str = "# Holdfast's settings for this repository";
 /// A change of meaning needs a new version, which a file must then state in `version`.
 const VERSION: u32 = 2;
 /// The first version with `folder`.
 const FOLDER_VERSION: u32 = 2;
 
-/// Read before the other settings, which a later version may change.
+/// Only the file's version, which is parsed first because later versions may change the other settings.
 #[derive(Deserialize)]
 struct Versioned {
     version: Option<u32>,
@@ -74,7 +75,8 @@ impl ProjectFile {
 
     pub(crate) fn read(root: &Path) -> Result<ProjectFile, Failure> {
         let path = root.join(PROJECT_FILE);
-        // Anyone can leave a file in /tmp. A checkout that is mounted into a container has another owner too, but only one.
+        // Reject a file planted by another user, for example in /tmp. The working directory's owner is accepted too, because a
+        // checkout that is mounted into a container has a foreign owner.
         let owner = |path: &Path| path.symlink_metadata().ok().map(|found| found.uid());
         if ![Some(0), Some(rustix::process::geteuid().as_raw()), owner(Path::new("."))].contains(&owner(&path)) {
             let hint = "run `holdfast init` in your own folder, or give -e and a full path, and --no-project for `run`";
@@ -102,7 +104,8 @@ impl ProjectFile {
         Ok(file)
     }
 
-    /// An invalid file is an error only if it may have a folder: with `-e`, commands do not depend on older files.
+    /// Reads the `folder` setting. A file that cannot have one is not validated, so that a broken older file does not fail
+    /// commands that use `-e`.
     pub(super) fn read_folder(root: &Path) -> Result<Option<String>, Failure> {
         let text = input::read_text_file(&root.join(PROJECT_FILE));
         if text.is_ok_and(|text| detect_version(&text) >= FOLDER_VERSION || has_line(&text, "folder")) {
@@ -125,7 +128,7 @@ impl ProjectFile {
         }
     }
 
-    /// Also true of a file that cannot be used, which 0.3.0 never opened outside a session.
+    /// Whether the file has no version. An invalid file can be unversioned too, because 0.3.0 never parsed it outside a session.
     pub(super) fn is_unversioned(root: &Path) -> bool {
         input::read_text_file(&root.join(PROJECT_FILE)).is_ok_and(|text| detect_version(&text) == 0)
     }

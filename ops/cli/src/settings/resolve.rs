@@ -10,11 +10,11 @@ use super::{
 };
 use crate::{exit::Failure, output::Output};
 
-/// How long one call may take where nothing else is said.
+/// The default timeout of one call.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Session {
-    /// Puts the settings together. Opens no connection.
+    /// Resolves the settings. Opens no connection.
     pub(crate) fn new(globals: Globals, variables: EnvLookup<'_>) -> Result<Session, Failure> {
         let flags = globals.clone();
         let out = Output::new(globals.output, globals.quiet);
@@ -23,7 +23,7 @@ impl Session {
         let chosen = [globals.addr, profile.addr.list()].into_iter().find(|addresses| !addresses.is_empty());
         let has_address = chosen.is_some();
         let mut addresses = chosen.unwrap_or_else(default);
-        // A comma behind the last address makes an empty one.
+        // A trailing comma produces an empty address.
         if addresses.iter().any(|address| !address.trim().is_empty()) {
             addresses.retain(|address| !address.trim().is_empty());
         }
@@ -42,7 +42,8 @@ impl Session {
             yes: globals.yes,
             addresses,
             has_address,
-            // No name has blanks at its ends. A variable from a file with line ends of Windows has a carriage return there.
+            // Names have no surrounding whitespace, but a variable from a file with Windows line endings ends with a carriage
+            // return.
             environment: globals.environment.map(|name| name.trim().to_owned()),
             project_root: std::env::current_dir().ok().and_then(|folder| ProjectFile::find_root(&folder)),
             project_environment: Arc::default(),
@@ -62,7 +63,7 @@ impl Session {
         })
     }
 
-    /// For commands that need no settings of a cluster: only how to print counts, and how long to wait.
+    /// Settings for commands that need no cluster configuration. Reads no profile, project file or token.
     pub(crate) fn offline(globals: &Globals) -> Session {
         Session {
             flags: globals.clone(),

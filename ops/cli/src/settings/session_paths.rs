@@ -1,4 +1,4 @@
-//! Where the development sessions of a repository leave traces in the user's state directory.
+//! The paths of a repository's development sessions in the user's state directory.
 
 use std::path::{Path, PathBuf};
 
@@ -17,14 +17,15 @@ pub(super) fn was_started_in(root: &Path) -> bool {
     has_ended_in(root) || session_dir(root).is_some_and(|folder| folder.exists())
 }
 
-/// One by path, which SDKs read too, and one that finds the repository after it has moved.
+/// Returns the markers of an ended session: one keyed by path, which SDKs read too, and one by file id, which survives a move.
 pub(crate) fn marker_paths(root: &Path, id: Option<FileId>) -> Vec<PathBuf> {
     let by_path = session_dir(root).and_then(|folder| Some(folder.file_name()?.to_str()?.to_owned()));
     let names = by_path.into_iter().chain(id.and_then(|id| id.unique_name()));
     names.filter_map(|name| Some(state_home()?.join("projects").join(name))).collect()
 }
 
-/// SHA-256, because every SDK's standard library has it.
+/// Returns the directory of a repository's session. Its name is a SHA-256 prefix, because every SDK's standard library has that
+/// hash.
 pub(crate) fn session_dir(root: &Path) -> Option<PathBuf> {
     let hash = Sha256::digest(root.as_os_str().as_encoded_bytes());
     Some(state_home()?.join("sessions").join(hex(&hash[..16])))

@@ -1,8 +1,9 @@
-//! Keeps the timelines that this user's commands have seen, so that a later command does not return to a replaced one.
+//! Remembers the timelines that this user's commands have seen, so that a later command does not use a replaced one. A timeline
+//! is a branch of a cluster's history; a restore or recovery starts a new one.
 //!
-//! Each is an empty file in `$XDG_STATE_HOME/holdfast/timelines/CA/`, so concurrent commands need no lock. CA is a hash of the trusted
-//! certificates: it stays the same with any `--addr`, and differs for a trial restore, even one without `--test-copy`. With the
-//! system's trust store, which all clusters share, it is a hash of the addresses.
+//! Each is an empty file in `$XDG_STATE_HOME/holdfast/timelines/CA/`, so concurrent commands need no lock. CA is a hash of the
+//! trusted certificates: it stays the same with any `--addr`, and differs for a trial restore, even one without `--test-copy`.
+//! With the system's trust store, which all clusters share, it is a hash of the addresses.
 
 use std::{
     cmp::Reverse,
@@ -17,7 +18,8 @@ use proto_client::{KnownTimelines, Timeline};
 
 const FILES_MAX: usize = 64;
 
-/// All clients of this process with the same `cluster`, its CA certificates or its addresses, share the result.
+/// Loads the known timelines of a cluster, which `cluster` identifies by its CA certificates or its addresses. All clients of
+/// that cluster in this process share the result.
 pub(super) fn load_known(state_home: Option<&Path>, cluster: &[u8]) -> KnownTimelines {
     static LOADED: Mutex<BTreeMap<String, KnownTimelines>> = Mutex::new(BTreeMap::new());
     let name = blake3::hash(cluster.trim_ascii()).to_hex()[..32].to_owned();

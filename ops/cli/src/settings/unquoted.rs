@@ -1,4 +1,4 @@
-//! Settings as they are meant, however their variables came to be.
+//! Strips quotes from the values of settings.
 
 use std::ffi::OsStr;
 
@@ -8,7 +8,7 @@ use clap::{
 };
 use storage_backup::trim_value;
 
-/// Reads a setting without the quotes around it: `docker run --env-file` hands them on.
+/// Wraps a value parser to strip surrounding quotes, which `docker run --env-file` passes on literally.
 #[derive(Clone)]
 pub(crate) struct Unquoted<P>(pub(crate) P);
 

@@ -1,6 +1,7 @@
-//! Which spelling stands for which.
+//! Tables that map standard spellings (shown in help) to declared ones (the released names under which commands and flags are
+//! defined).
 
-/// Standard commands, each with the declared command that it runs. That one is hidden.
+/// Pairs of a standard command and the declared command that it runs. The declared name is hidden from help.
 pub(super) const RENAMED: &[(&str, &str)] = &[
     ("alert get", "alert show"),
     ("alert sink list", "alert sinks"),
@@ -43,7 +44,7 @@ pub(super) const RENAMED: &[(&str, &str)] = &[
     ("user totp delete", "user totp remove"),
 ];
 
-/// Declared commands that are hidden because another one does their job, each after that other one.
+/// Pairs of a standard command and the hidden declared command that it supersedes.
 pub(super) const SUPERSEDED: &[(&str, &str)] = &[("remediation", "pdca")];
 
 /// Groups of commands that only the standard tree has.
@@ -57,7 +58,8 @@ pub(super) const GROUPS: &[(&str, &str)] = &[
     ("rotate schedule", "Manage rotation schedules"),
 ];
 
-/// First guesses that have one safe meaning, each with the declared command that it runs. Other guesses get a tip from `foreign`.
+/// Common guesses that have one safe meaning, each with the declared command that it runs. Other guesses get a tip from
+/// `suggestions`.
 pub(super) const SHORTCUTS: &[(&str, &str)] = &[
     ("status", "cluster status"),
     ("health", "cluster health"),
@@ -80,7 +82,7 @@ pub(super) const SHORTCUTS: &[(&str, &str)] = &[
     ("audit search", "audit query"),
     ("audit log", "audit query"),
     ("snapshot create", "snapshot save"),
-    // To create never replaces.
+    // `create` never overwrites.
     ("create", "put --if-absent"),
     ("policy create", "policy put --if-version=0"),
     ("role create", "role put --if-version=0"),

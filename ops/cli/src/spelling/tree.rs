@@ -1,4 +1,4 @@
-//! Derives the standard tree of commands from the declared one.
+//! Derives the standard command tree, which help and completion show, from the declared tree, which has the released names.
 
 use clap::{Arg, ArgAction, Command};
 

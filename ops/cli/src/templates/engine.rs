@@ -1,7 +1,7 @@
 //! Jinja templates whose functions read secrets.
 //!
-//! Rendering is synchronous and reading is not. So a function that lacks its answer ends the pass, the answer is fetched, and the template
-//! is rendered again. Only the secrets on the branches that a template takes are read.
+//! Rendering is synchronous and reading is not. So a lookup that is not yet resolved aborts the pass, its value is fetched, and
+//! the template is rendered again. Only the secrets on the branches that a template takes are read.
 
 use std::{
     collections::BTreeMap,
@@ -31,13 +31,13 @@ use crate::{
     value::Plain,
 };
 
-/// Different calls of `secret`, `secrets` and `credentials` in one template.
+/// The maximum number of distinct `secret`, `secrets` and `credentials` calls in one template.
 const LOOKUPS_MAX: usize = 1_000;
-/// Instructions of one pass, so that a runaway loop ends.
+/// The instruction limit of one pass, which stops runaway loops.
 pub(super) const FUEL: u64 = 5_000_000;
 /// All but the unreserved characters of RFC 3986. The built-in filter leaves `/`, which breaks a password in a URL.
 const URL_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
-/// Begins the details of our own errors, which never quote a value.
+/// The prefix of our own error details, which never quote a value.
 const SAFE_ERROR_PREFIX: &str = "cannot print ";
 
 /// A call of one of our functions.
@@ -89,7 +89,8 @@ pub(super) async fn load(reader: &mut Reader, texts: &[&str]) -> Result<(), Fail
     reader.load(&ids).await
 }
 
-/// Renders once more with a probe for each null field. A different result proves nothing: the template took another branch.
+/// Fails if the template prints a null field. Renders it again with each null replaced by a probe that records being printed. If
+/// the output differs, the probe changed the control flow, so the check is inconclusive and passes.
 fn check_nulls(lookups: &Mutex<Lookups>, renders_the_same: impl Fn() -> bool) -> Result<(), Error> {
     let is_printed = Arc::<AtomicBool>::default();
     let probe =
@@ -100,7 +101,7 @@ fn check_nulls(lookups: &Mutex<Lookups>, renders_the_same: impl Fn() -> bool) ->
     if renders_the_same() && is_printed.load(Ordering::Relaxed) { Err(unprintable("a field that is null")) } else { Ok(()) }
 }
 
-/// What `db/password`, `production:db/password` or a `holdfast://` reference means.
+/// Parses `db/password`, `production:db/password` or a `holdfast://` reference.
 pub(super) async fn parse_reference(reader: &Reader, text: &str) -> Result<Reference, Failure> {
     let invalid = |why| Failure::usage(format!("cannot use the reference {text:?}"), why, "correct it in the template");
     if let Some(reference) = Reference::parse(text).map_err(invalid)? {
@@ -177,7 +178,7 @@ fn environment<'a>(lookups: &Arc<Mutex<Lookups>>) -> Environment<'a> {
     environment
 }
 
-/// Ends the pass if the answer has not been fetched yet.
+/// Returns the value of a lookup, or aborts the pass if it has not been fetched yet.
 fn resolve(lookups: &Mutex<Lookups>, lookup: Lookup) -> Result<Value, Error> {
     let mut lookups = lookups.lock().unwrap_or_else(PoisonError::into_inner);
     lookups.resolved.get(&lookup).cloned().ok_or_else(|| {
@@ -186,7 +187,7 @@ fn resolve(lookups: &Mutex<Lookups>, lookup: Lookup) -> Result<Value, Error> {
     })
 }
 
-/// A value as it is printed. What has no obvious text is an error, not a guess that ends up in a configuration file.
+/// Converts a value to text. A value without an obvious text form is an error, so that no guess ends up in a configuration file.
 fn to_text(value: &Value) -> Result<String, Error> {
     match value.kind() {
         ValueKind::String | ValueKind::Number => Ok(value.to_string()),

@@ -27,7 +27,7 @@ static BUILT_IN: LazyLock<Environment<'static>> = LazyLock::new(|| {
     environment
 });
 
-/// Stands in for null fields, and notices when one becomes text. Operators such as `~` cannot be guarded in another way.
+/// Replaces null fields, and records when one is converted to text. Operators such as `~` cannot be guarded in another way.
 #[derive(Debug)]
 pub(super) struct NullProbe(pub(super) Arc<AtomicBool>);
 
@@ -50,7 +50,8 @@ fn is_null(value: &Value) -> bool {
     value.is_none() || value.downcast_object_ref::<NullProbe>().is_some()
 }
 
-/// A number that stays text, so that it keeps its digits. Nothing is escaped automatically, so the "safe" flag is free to mark it for `tojson`.
+/// Represents a number as a string, to preserve its digits. MiniJinja's "safe" flag, which is unused because auto-escaping is
+/// off, marks it as a number for `tojson`.
 pub(super) fn decimal(digits: &str) -> Value {
     Value::from_safe_string(digits.to_owned())
 }

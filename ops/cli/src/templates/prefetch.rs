@@ -8,7 +8,7 @@ const CONDITIONAL_BLOCKS: [&str; 5] = ["if", "for", "macro", "call", "block"];
 /// What follows these may not be evaluated. Comparisons can be chained, as in `a < b < c`.
 const SHORT_CIRCUITS: [&str; 7] = ["and", "or", "in", "<", ">", "==", "!"];
 
-/// The arguments of those calls.
+/// Returns the literal arguments of the `secret` calls that always run.
 pub(super) fn unconditional_lookups(mut source: &str) -> Vec<&str> {
     let (mut found, mut depth) = (Vec::new(), 0_usize);
     while let Some((_, rest)) = source.split_once('{') {

@@ -1,6 +1,7 @@
-//! Writes the files that share a command together, and remembers that command until it has succeeded.
+//! Writes rendered files. Files with the same hook command are written together, and the command stays pending until it succeeds.
 //!
-//! Records are stored in `$XDG_STATE_HOME/holdfast/files`. Where that is not writable, as in many containers, they last as long as the process.
+//! File records are stored in `$XDG_STATE_HOME/holdfast/files`. Where that is not writable, as in many containers, they are kept
+//! in memory.
 
 use std::{
     collections::BTreeMap,
@@ -90,7 +91,7 @@ impl Writer {
     }
 }
 
-/// If a rename fails, the files before it get their old contents back.
+/// Moves the changed files into place. If a rename fails, the files that were already replaced get their old contents back.
 fn commit_all(group: &[&Template], files: Vec<StagedFile>, out: &Output) -> Result<bool, Failure> {
     let mut replaced = Vec::new();
     for (template, file) in group.iter().zip(files).filter(|(_, file)| file.is_change()) {

@@ -1,28 +1,28 @@
-//! A table of secrets, as a spreadsheet or another manager saves it: a column of names and one of values, or one for each field.
+//! Parses CSV from a spreadsheet or another secrets manager: a name column, and either a value column or one column per field.
 
 use csv::ReaderBuilder;
 
 use crate::documents::{LineCursor, Names, ParseError, Warning, Warnings, dotenv::Entry, node::Node};
 
-/// What a column is called that holds names, and one that holds values where there are just these two.
+/// Recognized headers of the name column and, in a two-column table, of the value column.
 const NAME_HEADERS: [&str; 6] = ["name", "key", "variable", "secret", "path", "title"];
 const VALUE_HEADERS: [&str; 3] = ["value", "password", "token"];
 
-/// A row that holds something, and its line.
+/// A non-empty row with its line number.
 struct Row {
     line: usize,
     cells: Vec<String>,
-    /// Whether a cell was a formula that only keeps a number a text.
+    /// Whether a cell was unwrapped from a text formula, such as `="007"`.
     is_formula: bool,
 }
 
-/// What a spreadsheet makes of a password such as `=abc` or `-abc`.
+/// The errors with which a spreadsheet replaces a password such as `=abc` or `-abc`.
 const FORMULA_ERRORS: [&str; 7] = ["#NAME?", "#VALUE!", "#REF!", "#DIV/0!", "#NULL!", "#NUM!", "#N/A"];
 
-/// Reads a table. A secret with fields is the JSON of them, as in a dotenv file.
+/// Parses a table. A structured secret is returned as JSON, as in a dotenv file.
 ///
 /// # Errors
-/// When a row has no name or no value, a name stands twice, or nothing says what the columns are.
+/// If a row lacks a name or a value, a name appears twice, or the columns cannot be identified.
 pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Warnings), ParseError> {
     let rows = parse_rows(text)?;
     let Some((headers, body)) = rows.split_first() else { return Ok((Vec::new(), Warnings::new())) };
@@ -31,7 +31,7 @@ pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Warnings), ParseError> {
     let (names, values) = (column(&NAME_HEADERS), column(&VALUE_HEADERS));
     let (name_at, value_at, rows) = match (width, names, values) {
         (2, Some(name), Some(value)) => (name, Some(value), body),
-        // A secret may be called `key`, and a value be `password`: whether these are titles, nobody can tell.
+        // A secret may be named `key`, and a value may be `password`, so this row may or may not be a header.
         (2, Some(_), None) | (2, None, Some(1)) => {
             return Err(ParseError::new(headers.line, 0, "the header is ambiguous: name the two columns `name` and `value`"));
         }
@@ -85,7 +85,7 @@ fn is_header_pair(left: &str, right: &str) -> bool {
 }
 
 fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
-    // Excel says in such a line which sign stands between cells, and PowerShell of what type the rows are.
+    // Excel may declare the separator in the first line, and PowerShell the row type.
     let first_line = text.split_once('\n').map(|(line, rest)| (line.to_lowercase(), rest));
     let (separator, body, line_offset) = match first_line {
         Some((line, rest)) if line.starts_with("sep=") => (line.as_bytes().get(4).copied().unwrap_or(b','), rest, 1),
@@ -100,11 +100,11 @@ fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
     for record in reader.records() {
         let record = record.map_err(|_| ParseError::new(0, 0, "this is not a CSV table"))?;
         let start = record.position().map_or(0, |position| usize::try_from(position.byte()).unwrap_or_default());
-        // Empty lines before a row are none of it.
+        // Skip the empty lines before the row.
         let skipped = body[start..].bytes().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
         let line = positions.position(start + skipped).0 + line_offset;
         let mut cells: Vec<String> = record.iter().map(str::to_owned).collect();
-        // A spreadsheet gives every row as many cells as the longest has.
+        // Spreadsheets pad every row to the length of the longest.
         while cells.len() > 2 && cells.last().is_some_and(String::is_empty) {
             cells.pop();
         }
@@ -122,7 +122,7 @@ fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
             rows.push(Row { line, cells, is_formula });
         }
     }
-    // Who types `name, value` puts a blank behind each comma.
+    // A hand-written table that starts with `name, value` has a space after each comma.
     if rows
         .first()
         .is_some_and(|headers| headers.cells.len() > 1 && headers.cells.iter().skip(1).all(|header| header.starts_with(' ')))
@@ -136,15 +136,15 @@ fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
     Ok(rows)
 }
 
-/// The sign that stands most often in the first line; a comma where none does.
+/// Returns the most frequent separator in the first line, or a comma if there is none.
 fn detect_separator(text: &str) -> u8 {
     let first = text.trim_start().lines().next().unwrap_or_default();
     let count = |candidate: &u8| first.bytes().filter(|byte| byte == candidate).count();
     [b'\t', b';', b','].into_iter().max_by_key(count).unwrap_or(b',')
 }
 
-/// `1.23457E+11`, `3E+11` and `1234567890123450`: what a spreadsheet makes of a long number that is not formatted as text, because it
-/// keeps 15 digits.
+/// Whether the cell looks like a long number that a spreadsheet, which keeps 15 digits, has rounded: `1.23457E+11`, `3E+11` or
+/// `1234567890123450`.
 fn is_rounded(cell: &str) -> bool {
     const DIGITS: usize = 15;
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -157,7 +157,7 @@ fn is_rounded(cell: &str) -> bool {
     })
 }
 
-/// The JSON of a field for each cell that holds something, named by its column.
+/// Returns a JSON object of the non-empty cells other than the name, keyed by column header.
 fn fields_json(headers: &[String], cells: &[String], name_at: usize) -> Result<String, &'static str> {
     let mut members: Vec<(String, Node)> = Vec::new();
     for (at, cell) in cells.iter().enumerate().filter(|(at, cell)| *at != name_at && !cell.is_empty()) {
@@ -171,7 +171,7 @@ fn fields_json(headers: &[String], cells: &[String], name_at: usize) -> Result<S
     Ok(members.into_iter().collect::<Node>().json())
 }
 
-/// A table cannot be written: whoever opens it in a spreadsheet and saves it changes values.
+/// Why CSV export is not supported: opening and saving the file in a spreadsheet changes values.
 pub(super) const NO_EXPORT_REASON: &str = "a spreadsheet would change values such as 007 and 1.10";
 
 #[cfg(test)]

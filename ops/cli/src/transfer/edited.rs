@@ -1,4 +1,4 @@
-//! Reads the text of `holdfast edit` with the checks of an import. What is stored already always passes them.
+//! Parses the text from `holdfast edit` with the checks of an import. Values that are already stored always pass.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(crate) fn parse_members(text: &str) -> Result<Vec<Member>, ParseError> {
     }
     values::check_document(text)?;
     let (node, warnings) = yaml::read(text)?;
-    // An import only notes this, because its file still exists afterwards.
+    // For an import this is only a warning, because the source file remains. Here the comment's text would be lost.
     if let Some((_, line)) = warnings.iter().find(|(warning, _)| *warning == Warning::Comment) {
         return Err(ParseError::new(
             *line,
@@ -31,7 +31,8 @@ pub(crate) fn parse_members(text: &str) -> Result<Vec<Member>, ParseError> {
     Ok(members)
 }
 
-/// The secrets of a folder. Only added entries can be a pasted document of another program.
+/// Parses the edited secrets of a folder. Only new entries are checked for being another program's document, such as a pasted
+/// Kubernetes manifest.
 pub(crate) fn parse_folder(text: &str, stored: &BTreeMap<String, Plain>) -> Result<Contents, ParseError> {
     let (mut all, added): (Vec<Member>, Vec<Member>) =
         parse_members(text)?.into_iter().partition(|member| stored.contains_key(&member.name));

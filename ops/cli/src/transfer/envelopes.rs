@@ -1,4 +1,4 @@
-//! What other managers answer with, and files of other programs: the secrets are inside, and the rest is about them.
+//! Detects API responses of other secrets managers and files of other programs, in which the secrets are nested among metadata.
 
 use crate::documents::{
     ParseError,
@@ -6,11 +6,11 @@ use crate::documents::{
     node::{Kind, Member, Node},
 };
 
-/// What such a document is, and how its secrets are had.
+/// The source of such a document, and how to extract its secrets.
 enum Origin {
-    /// The answer of another manager, and what prints the secrets alone.
+    /// Another product's response: the product name, and a command that prints only the secrets.
     Response(&'static str, &'static str),
-    /// A file for another program, with what can be done.
+    /// Another program's file, with the error message to show.
     File(&'static str),
 }
 
@@ -19,7 +19,7 @@ use Origin::{File, Response};
 const AWS: &str = "AWS Secrets Manager";
 const PARAMETER_STORE: &str = "AWS Parameter Store";
 
-/// Members that only this document has.
+/// Sets of top-level keys that identify a document.
 const ENVELOPES: [(&[&str], Origin); 17] = [
     (&["request_id", "lease_id", "data"], Response("Vault", "`vault kv get -format=json PATH | jq '.data.data // .data'`")),
     (
@@ -65,14 +65,14 @@ const TERRAFORM_OUTPUT: Origin = Response("Terraform", "`terraform output -json 
 const PARAMETERS_OUTPUT: Origin =
     Response(PARAMETER_STORE, "`aws ssm get-parameters … | jq '.Parameters | map({(.Name): .Value}) | add'`");
 
-/// Members that each member of this document has.
+/// Sets of keys that identify a document if every top-level value has them.
 const ENTRY_KEYS: [(&[&str], Origin); 3] = [
     (&["raw", "computed"], Response("Doppler", "`doppler secrets download --no-file --format json`")),
     (&["sensitive", "type", "value"], TERRAFORM_OUTPUT),
     (&["Name", "Type", "Value"], Response(PARAMETER_STORE, "`aws ssm get-parameter … --query Parameter.Value --output text`")),
 ];
 
-/// Members that this one member of the document has, or one of its members.
+/// A top-level key, and the keys that identify a document if its value, or a child of that value, has them.
 const NESTED_KEYS: [(&str, &[&str], Origin); 3] = [
     (
         "payload",
@@ -86,7 +86,7 @@ const NESTED_KEYS: [(&str, &[&str], Origin); 3] = [
 const COMPOSE_FILE: Origin =
     File("this is a Compose file: import the file that `env_file` names, or only the entries below `environment`");
 
-/// What the items of a list call the name and the value of a secret.
+/// The keys under which list items store a secret's name and value.
 const LIST_ITEM_KEYS: [[&str; 2]; 4] = [["name", "value"], ["key", "value"], ["Name", "Value"], ["label", "value"]];
 
 impl Origin {
@@ -101,7 +101,7 @@ impl Origin {
 }
 
 /// # Errors
-/// When the document is another manager's answer, or a file for another program: its members would become secrets.
+/// If the document is another product's response or another program's file, so that its metadata would be imported as secrets.
 pub(super) fn check(members: &[Member], line: usize) -> Result<(), ParseError> {
     let top_level = || ENVELOPES.iter().find(|(names, _)| has_keys(members, names)).map(|(_, origin)| origin);
     let wrapped = || {
@@ -126,7 +126,7 @@ pub(super) fn check(members: &[Member], line: usize) -> Result<(), ParseError> {
 }
 
 /// # Errors
-/// When it is a list of names and values, as many programs have their settings.
+/// If the node is a list of name-value pairs, a common format for settings.
 pub(super) fn check_list(node: &Node) -> Result<(), ParseError> {
     let Kind::List(items) = &node.kind else { return Ok(()) };
     let listed = LIST_ITEM_KEYS.iter().find(|names| !items.is_empty() && items.iter().all(|item| node_has_keys(item, *names)));

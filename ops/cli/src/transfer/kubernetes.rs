@@ -1,4 +1,4 @@
-//! The data of a Kubernetes Secret, as `kubectl get secret -o yaml` prints it or people write it.
+//! Extracts the data of a Kubernetes Secret, hand-written or from `kubectl get secret -o yaml`.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 
@@ -14,7 +14,7 @@ pub(super) fn is_manifest(members: &[Member]) -> bool {
     ["apiVersion", "kind"].iter().all(|name| members.iter().any(|member| member.name == *name))
 }
 
-/// The names and values below `data` and `stringData`; the second count over the first, as they do in a cluster.
+/// Returns the entries of `data` and `stringData`. As in Kubernetes, `stringData` takes precedence.
 pub(super) fn extract_data(members: Vec<Member>) -> Result<Vec<Member>, ParseError> {
     let mut found: Vec<Member> = Vec::new();
     let kind = members.iter().find(|member| member.name == "kind");

@@ -1,4 +1,4 @@
-//! What is said of a value that is imported, and which values are refused because nobody could use them.
+//! Checks imported values: rejects unusable ones, and warns about suspicious ones.
 
 use proto_text::find_invisible;
 
@@ -7,14 +7,14 @@ use crate::{
     value::Plain,
 };
 
-/// How texts begin that somebody has encrypted, with what, and what gives the text itself.
+/// Prefixes of encrypted text, each with the tool that produces it and the command that decrypts it.
 const ENCRYPTED: [(&str, &str, &str); 3] = [
     ("ENC[AES256_GCM,", "SOPS", "`sops decrypt`"),
     ("ENC[PKCS7,", "hiera-eyaml", "`eyaml decrypt`"),
     ("$ANSIBLE_VAULT;", "Ansible", "`ansible-vault view`"),
 ];
 
-/// Why a text is no secret yet: a value, or a whole document.
+/// Returns an error message if a value or document is still encrypted.
 fn encrypted_reason(text: &str) -> Option<String> {
     let (_, tool, command) = ENCRYPTED.iter().find(|(start, ..)| text.starts_with(start))?;
     Some(format!("this is encrypted by {tool}: import the output of {command}"))
@@ -49,7 +49,7 @@ fn flattened_pem_reason(text: &str) -> Option<String> {
     is_on_one_line.then(|| reason.to_owned())
 }
 
-/// Notes what nobody sees in a value, and what a backslash made of a path.
+/// Adds a warning for each suspicious value or field, such as one with an invisible character or a lost backslash.
 pub(super) fn collect_warnings(plain: &Plain, line: usize, warnings: &mut Warnings) {
     let inspect = |text: &str, warnings: &mut Warnings| {
         let found = [
@@ -71,7 +71,7 @@ pub(super) fn collect_warnings(plain: &Plain, line: usize, warnings: &mut Warnin
     }
 }
 
-/// As [`remark`], for formats in which quotes do not mark a reference as literal.
+/// Like [`collect_warnings`], but also warns about references, for formats in which quotes do not mark them as literal.
 pub(super) fn all_warnings(plain: &Plain, line: usize) -> Warnings {
     let mut warnings = Warnings::new();
     collect_warnings(plain, line, &mut warnings);
@@ -81,17 +81,17 @@ pub(super) fn all_warnings(plain: &Plain, line: usize) -> Warnings {
     warnings
 }
 
-/// `"C:\temp\new"`, `"CORP\tom"` and `"\\server\new"` in double quotes: `\t` and `\n` are a tab and a line break.
+/// Detects a backslash that double quotes turned into a control character, as in `"C:\temp"`, `"CORP\tom"` or `"\\server\tmp"`.
 fn has_lost_backslash(text: &str) -> bool {
     let is_drive = matches!(text.as_bytes(), [drive, b':', ch, _, ..] if drive.is_ascii_alphabetic() && ch.is_ascii_control());
-    // YAML knows `\L` and `\P`, too.
+    // YAML also has the escapes `\L` and `\P`.
     let words: Vec<&str> = text.split(|ch: char| ch.is_control() || matches!(ch, '\u{2028}' | '\u{2029}')).collect();
     let is_word = |word: &&str| !word.is_empty() && word.chars().all(|ch| ch.is_alphanumeric() || "\\._-$".contains(ch));
     let is_name = words.len() == 2 || (words.len() > 2 && text.starts_with('\\'));
     is_drive || (is_name && words.iter().all(is_word))
 }
 
-/// `********`, `<sensitive>`, `[REDACTED]`: what Terraform, logs and our own tables show.
+/// Whether the text is a redaction placeholder from Terraform, a log or our own tables: `********`, `<sensitive>`, `[REDACTED]`.
 fn is_masked(text: &str) -> bool {
     const WORDS: [&str; 6] = ["sensitive", "sensitive value", "redacted", "masked", "hidden", "secret"];
     let is_run_of = |ch: char| text.chars().count() > 2 && text.chars().all(|other| other == ch);

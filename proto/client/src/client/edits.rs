@@ -24,8 +24,9 @@ pub trait EditObserver: Send + Sync {
 }
 
 impl Client {
-    /// The same client, whose writes and deletions of configuration objects go through `Edits.Apply`. Other calls, such as writes of
-    /// secrets, are not affected, also not by a dry run. A node of an older release applies an edit without a report, and refuses a dry run.
+    /// Returns a clone that sends writes and deletions of configuration objects through `Edits.Apply`. Other calls, such as
+    /// writes of secrets, are not affected, even by a dry run. A node of an older release applies an edit without a report, and
+    /// refuses a dry run.
     #[must_use]
     pub fn with_edit_observer(&self, observer: Arc<dyn EditObserver>) -> Client {
         Client { edit_observer: Some(observer), ..self.clone() }
@@ -34,7 +35,7 @@ impl Client {
     /// Changes some fields of an object, with the options of the observer if there is one.
     ///
     /// # Errors
-    /// When the cluster refuses, nobody answers in time, or the observer does not confirm.
+    /// If the cluster refuses, no node responds in time, or the observer does not confirm.
     pub async fn update_object(&self, mut request: v1::UpdateObjectRequest) -> Result<v1::EditReport, ClientError> {
         let Some(observer) = self.edit_observer.as_deref() else { return self.edits().update(request).await };
         let mut options = observer.options();
@@ -47,7 +48,7 @@ impl Client {
         }
     }
 
-    /// The contract's name of a generated client's method, if it is an edit and this client observes those.
+    /// The RPC name of a generated client's method, if it is an edit and this client has an observer.
     pub(crate) fn observed_edit(&self, client: &str, method: &str) -> Option<&'static str> {
         self.edit_observer.as_ref()?;
         let name = format!("{}.{}", client.strip_suffix("Client")?, method.replace('_', ""));
@@ -86,7 +87,7 @@ impl Client {
     }
 }
 
-/// Otherwise the observer has confirmed the edit, and it is sent again with the new `options`.
+/// Returns `false` if the observer has confirmed the edit, which must then be resent with the updated `options`.
 fn is_finished(observer: &dyn EditObserver, report: &v1::EditReport, options: &mut v1::EditOptions) -> Result<bool, ClientError> {
     if report.applied || options.dry_run {
         observer.report(report);

@@ -7,7 +7,7 @@ use crate::service::service;
 use proto::v1::{self, approvals_client::ApprovalsClient, break_glass_client::BreakGlassClient};
 
 service! {
-    /// Emergency access that other people approve, that ends by itself, and that is reviewed.
+    /// Emergency access that needs approval, expires automatically, and is reviewed.
     BreakGlass as BreakGlassClient, raw break_glass;
     calls {
         /// Creates or replaces a profile. Open requests and active grants of the old version end.

@@ -7,12 +7,12 @@ use crate::service::service;
 use proto::v1::{self, exposures_client::ExposuresClient};
 
 service! {
-    /// Values that someone knows who should not.
+    /// Values known to a person who should not have them.
     Exposures as ExposuresClient, raw exposures;
     calls {
-        /// Lists them.
+        /// Lists exposed values.
         list(ListExposuresRequest) -> ListExposuresResponse;
-        /// Accepts that one stays in use.
+        /// Accepts the risk that an exposed value stays in use.
         sign_off(SignOffExposureRequest) -> SignOffResponse;
         /// Confirms that a leaver cannot use an account.
         sign_off_account(SignOffAccountRequest) -> SignOffResponse;

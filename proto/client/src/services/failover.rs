@@ -12,7 +12,7 @@ service! {
     calls {
         /// Previews, starts or resumes a promotion.
         promote(PromoteStandbysRequest) -> PromoteStandbysResponse;
-        /// Shows how far it is.
+        /// Returns the progress of the promotion.
         progress(FailoverProgressRequest) -> FailoverProgressResponse;
     }
     streams {}

@@ -1,4 +1,4 @@
-//! Who is calling: logins, and the users, machines, certificates and issuers behind them.
+//! Authentication: logins, users, machines, certificate roles and issuers.
 
 use super::{DECODED_BYTES_MAX, ENCODED_BYTES_MAX};
 use crate::client::{Client, Service};
@@ -13,13 +13,13 @@ service! {
     /// Logging in.
     Login as LoginClient, raw login;
     calls {
-        /// A user's password, and a code of the second factor.
+        /// Logs in with a password and, if needed, a second-factor code.
         password(LoginPasswordRequest) -> LoginResponse;
-        /// A machine's role id and secret id.
+        /// Logs in with a machine's role id and secret id.
         machine(LoginMachineRequest) -> LoginResponse;
-        /// The client certificate of the connection.
+        /// Logs in with the connection's client certificate.
         certificate(LoginCertificateRequest) -> LoginResponse;
-        /// A signed token of an issuer.
+        /// Logs in with a JWT from an issuer.
         jwt(LoginJwtRequest) -> LoginResponse;
     }
     streams {}
@@ -29,71 +29,71 @@ service! {
     /// Users.
     Users as UsersClient, raw users;
     calls {
-        /// Makes a user.
+        /// Creates a user.
         create(CreateUserRequest) -> User;
         /// Lists users.
         list(ListUsersRequest) -> ListUsersResponse;
-        /// One user.
+        /// Reads a user.
         get(UserRequest) -> User;
-        /// Refuses every login of a user and ends its tokens.
+        /// Disables a user's logins and revokes their tokens.
         disable(UserRequest) -> UserResponse;
-        /// The opposite of `disable`.
+        /// Enables a disabled user.
         enable(UserRequest) -> UserResponse;
-        /// Deletes a user and ends its tokens.
+        /// Deletes a user and revokes their tokens.
         delete(UserRequest) -> UserResponse;
-        /// Takes a lock away.
+        /// Clears a lockout.
         unlock(UserRequest) -> UserResponse;
-        /// Sets a password and ends the user's tokens.
+        /// Sets a password and revokes the user's tokens.
         set_password(SetPasswordRequest) -> UserResponse;
-        /// Makes a second factor.
+        /// Starts TOTP enrollment.
         enrol_totp(UserRequest) -> EnrolTotpResponse;
-        /// Shows the first code of a second factor.
+        /// Confirms TOTP enrollment with a first code.
         confirm_totp(ConfirmTotpRequest) -> UserResponse;
-        /// Takes a second factor away.
+        /// Removes the second factor.
         remove_totp(UserRequest) -> UserResponse;
         /// Refuses the user's logins without a second factor.
         require_totp(UserRequest) -> User;
         /// The opposite of `require_totp`.
         lift_totp_requirement(UserRequest) -> User;
-        /// Sets what a login gives and ends the user's tokens.
+        /// Sets what the user's logins are granted, and revokes their tokens.
         set_grants(SetGrantsRequest) -> User;
     }
     streams {}
 }
 
 service! {
-    /// Machines.
+    /// Machines (service accounts, as in AppRole).
     Machines as MachinesClient, raw machines;
     calls {
-        /// Makes a machine.
+        /// Creates a machine.
         create(CreateMachineRequest) -> Machine;
         /// Lists machines.
         list(ListMachinesRequest) -> ListMachinesResponse;
-        /// Deletes a machine and ends its tokens.
+        /// Deletes a machine and revokes its tokens.
         delete(MachineRequest) -> MachineResponse;
-        /// Makes a secret id.
+        /// Issues a secret id.
         issue_secret_id(IssueSecretIdRequest) -> IssueSecretIdResponse;
         /// Lists the secret ids of a machine.
         list_secret_ids(MachineRequest) -> ListSecretIdsResponse;
-        /// Ends a secret id.
+        /// Revokes a secret id.
         revoke_secret_id(RevokeSecretIdRequest) -> MachineResponse;
-        /// Sets what a login gives and ends the machine's tokens.
+        /// Sets what the machine's logins are granted, and revokes its tokens.
         set_grants(SetGrantsRequest) -> Machine;
     }
     streams {}
 }
 
 service! {
-    /// Wrapping.
+    /// Response wrapping.
     Wrapping as WrappingClient, raw wrapping;
     calls {
-        /// Wraps what the caller brings.
+        /// Wraps a value supplied by the caller.
         wrap(WrapRequest) -> WrapToken;
         /// Reads a secret and wraps it.
         wrap_secret(WrapSecretRequest) -> WrapToken;
-        /// Opens a wrapping, once.
+        /// Unwraps a wrapping token. This works only once.
         unwrap(UnwrapRequest) -> UnwrapResponse;
-        /// What is in a wrapping.
+        /// Describes a wrapping token without using it up.
         lookup(UnwrapRequest) -> WrapToken;
     }
     streams {}
@@ -107,21 +107,21 @@ service! {
         put(CertRole) -> CertRole;
         /// Lists certificate roles.
         list(ListCertRolesRequest) -> ListCertRolesResponse;
-        /// Deletes a certificate role and ends the tokens of its logins.
+        /// Deletes a certificate role and revokes the tokens of its logins.
         delete(CertRoleRequest) -> CertRoleResponse;
     }
     streams {}
 }
 
 service! {
-    /// Issuers of signed tokens.
+    /// Issuers (identity providers).
     Issuers as IssuersClient, raw issuers;
     calls {
         /// Writes an issuer.
         put(Issuer) -> Issuer;
         /// Lists issuers.
         list(ListIssuersRequest) -> ListIssuersResponse;
-        /// Deletes an issuer and ends the tokens of its logins.
+        /// Deletes an issuer and revokes the tokens of its logins.
         delete(IssuerRequest) -> IssuerResponse;
     }
     streams {}

@@ -1,4 +1,4 @@
-//! Credentials for a while.
+//! Dynamic credentials and their leases.
 
 use super::{DECODED_BYTES_MAX, ENCODED_BYTES_MAX};
 use crate::client::{Client, Service};
@@ -7,30 +7,30 @@ use crate::service::service;
 use proto::v1::{self, credentials_client::CredentialsClient, leases_client::LeasesClient};
 
 service! {
-    /// Credentials for a while.
+    /// Dynamic database credentials.
     LeasedCredentials as CredentialsClient, raw credentials;
     calls {
-        /// Says which credentials can be asked for.
+        /// Creates or replaces a credential role.
         put_role(CredentialRole) -> CredentialRole;
-        /// Which can be asked for.
+        /// Lists credential roles.
         list_roles(ListCredentialRolesRequest) -> ListCredentialRolesResponse;
-        /// Gives no more of a role.
+        /// Deletes a credential role.
         delete_role(DeleteCredentialRoleRequest) -> DeleteCredentialRoleResponse;
-        /// Makes a user of a database. Its password is in the answer and nowhere else.
+        /// Creates a database user. Its password is returned only in this response.
         create(CreateCredentialsRequest) -> CreateCredentialsResponse;
     }
     streams {}
 }
 
 service! {
-    /// Leases of such credentials.
+    /// Leases of dynamic credentials.
     Leases as LeasesClient, raw leases;
     calls {
-        /// Leases, one page.
+        /// Lists leases, one page.
         list(ListLeasesRequest) -> ListLeasesResponse;
-        /// Moves the end of a lease.
+        /// Renews a lease.
         renew(RenewLeaseRequest) -> Lease;
-        /// Ends leases.
+        /// Revokes leases.
         revoke(RevokeLeasesRequest) -> RevokeLeasesResponse;
     }
     streams {}

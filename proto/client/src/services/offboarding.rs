@@ -12,7 +12,7 @@ service! {
     calls {
         /// Lists the items of a person.
         get(GetOffboardingRequest) -> OffboardingInventory;
-        /// Revokes, pauses or transfers one of them.
+        /// Revokes, pauses or transfers one of the person's items.
         apply(ApplyOffboardingRequest) -> ApplyOffboardingResponse;
     }
     streams {}

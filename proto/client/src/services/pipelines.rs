@@ -22,7 +22,7 @@ service! {
         end(EndPipelineRunRequest) -> PipelineRun;
         /// Ends the hold of a failed run.
         release(PipelineRunRequest) -> PipelineRun;
-        /// Records what became of a transaction of the run.
+        /// Records the outcome of one of the run's transactions.
         record_deployment(RecordPipelineDeploymentRequest) -> PipelineRun;
         /// Lists recent runs, the newest first.
         list_runs(ListPipelineRunsRequest) -> ListPipelineRunsResponse;

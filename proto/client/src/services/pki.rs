@@ -7,46 +7,46 @@ use crate::service::service;
 use proto::v1::{self, pki_client::PkiClient};
 
 service! {
-    /// Certificate authorities whose keys never leave the cluster.
+    /// Certificate authorities (CAs). Their keys never leave the cluster.
     Pki as PkiClient, raw pki;
     calls {
-        /// Lists authorities.
+        /// Lists CAs.
         list(ListPkiRequest) -> ListPkiResponse;
-        /// An authority: its settings, its keys and certificates of its own.
+        /// Reads a CA's settings, keys and issuer certificates.
         get(PkiRequest) -> PkiAuthority;
-        /// Makes a key with a root certificate, or with a request for one.
+        /// Generates a key with a root certificate or a CSR.
         create(CreatePkiRequest) -> CreatePkiResponse;
-        /// Takes in certificates that were signed elsewhere.
+        /// Imports externally signed certificates.
         import(ImportPkiRequest) -> ImportPkiResponse;
         /// Changes settings.
         configure(ConfigurePkiRequest) -> PkiAuthority;
-        /// Changes a certificate of the authority.
+        /// Updates one of the CA's issuers.
         change_issuer(ChangePkiIssuerRequest) -> PkiAuthority;
-        /// Deletes an authority, or something of it.
+        /// Deletes a CA, or a part of it.
         delete(DeletePkiRequest) -> DeletePkiResponse;
-        /// Lists which certificates can be asked for.
+        /// Lists roles.
         list_roles(PkiRequest) -> ListPkiRolesResponse;
-        /// A role for certificates.
+        /// Reads a role.
         get_role(PkiRoleRequest) -> PkiRole;
-        /// Says which certificates can be asked for.
+        /// Creates or replaces a role, which defines the certificates that may be requested.
         put_role(PkiRole) -> PkiRole;
-        /// Deletes such a role.
+        /// Deletes a role.
         delete_role(PkiRoleRequest) -> DeletePkiResponse;
-        /// Makes a key and its certificate.
+        /// Generates a key and issues its certificate.
         issue(IssueCertificateRequest) -> IssuedCertificate;
         /// Signs a certificate for a key that the caller has.
         sign(SignCertificateRequest) -> IssuedCertificate;
         /// Lists certificates, one page.
         list_certificates(ListCertificatesRequest) -> ListCertificatesResponse;
-        /// A certificate.
+        /// Reads a certificate.
         get_certificate(CertificateRequest) -> Certificate;
         /// Revokes a certificate.
         revoke(CertificateRequest) -> Certificate;
-        /// Forgets certificates that have ended.
+        /// Removes expired certificates.
         tidy(TidyCertificatesRequest) -> TidyCertificatesResponse;
-        /// Begins the next list of revoked certificates.
+        /// Rotates the certificate revocation list (CRL).
         next_crl(PkiRequest) -> PkiAuthority;
-        /// The certificate of an authority and its list of revoked ones; it needs no token.
+        /// Returns a CA's certificate and CRL. Needs no token.
         published(PublishedRequest) -> PublishedResponse;
     }
     streams {}

@@ -22,7 +22,7 @@ service! {
 }
 
 service! {
-    /// What happens before a secret's type makes it due.
+    /// Rotation and notification before secrets reach the maximum age of their type.
     Expiry as ExpiryClient, raw expiry;
     calls {
         /// Counts secrets and pending rotations, and shows the settings.
@@ -51,7 +51,7 @@ service! {
         list(ListPdcaCyclesRequest) -> ListPdcaCyclesResponse;
         /// Shows the schedule, the allowed actions and the standing rules.
         get_settings(GetPdcaSettingsRequest) -> PdcaSettings;
-        /// Changes them.
+        /// Changes the settings of the cycle.
         set_settings(SetPdcaSettingsRequest) -> PdcaSettings;
     }
     streams {}

@@ -1,4 +1,4 @@
-//! Secrets that change by themselves.
+//! Automatic rotation of secrets.
 
 use super::{DECODED_BYTES_MAX, ENCODED_BYTES_MAX};
 use crate::client::{Client, Service};
@@ -9,12 +9,12 @@ use proto::v1::{
 };
 
 service! {
-    /// Outside systems that hold credentials.
+    /// Connections to rotation targets, such as databases.
     Connections as ConnectionsClient, raw connections;
     calls {
-        /// Logs in as the administrator, and keeps the connection where all is well.
+        /// Verifies the administrator's login, and stores the connection if that succeeds.
         put(Connection) -> Connection;
-        /// Which rights are missing there.
+        /// Lists the permissions that are missing on the target.
         check(ConnectionRequest) -> CheckConnectionResponse;
         /// Lists the connections of an environment.
         list(ListConnectionsRequest) -> ListConnectionsResponse;
@@ -25,34 +25,34 @@ service! {
 }
 
 service! {
-    /// Which secrets change by themselves, when and how.
+    /// Rotation schedules: which secrets are rotated, when and how.
     Schedules as SchedulesClient, raw schedules;
     calls {
-        /// Writes the schedule about these secrets.
+        /// Creates or replaces the schedule for the given secrets.
         put(Schedule) -> Schedule;
         /// Lists the schedules of an environment.
         list(ListSchedulesRequest) -> ListSchedulesResponse;
-        /// Deletes the schedule about these secrets.
+        /// Deletes the schedule for the given secrets.
         delete(DeleteScheduleRequest) -> DeleteScheduleResponse;
     }
     streams {}
 }
 
 service! {
-    /// Secrets as they change by themselves.
+    /// Rotations of secrets.
     Rotations as RotationsClient, raw rotations;
     calls {
-        /// Has secrets changed as soon as possible.
+        /// Requests rotation as soon as possible.
         now(RotateNowRequest) -> RotateNowResponse;
-        /// What is due, under way and late, one page.
+        /// Lists due, running and overdue rotations, one page.
         status(RotationStatusRequest) -> RotationStatusResponse;
-        /// Tries a rotation again now.
+        /// Retries a rotation now.
         resume(RotationRequest) -> Rotation;
-        /// Gives a rotation up.
+        /// Cancels a rotation.
         cancel(RotationRequest) -> Rotation;
-        /// Approves an emergency that somebody else asked for.
+        /// Approves another person's emergency rotation.
         approve(EmergencyRequest) -> RotateNowResponse;
-        /// Rejects an emergency.
+        /// Rejects an emergency rotation.
         reject(EmergencyRequest) -> RejectEmergencyResponse;
         /// Records how a value was generated, so that it can be rotated without a schedule.
         set_generator(SetGeneratorRequest) -> SetGeneratorResponse;

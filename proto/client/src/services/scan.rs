@@ -12,7 +12,7 @@ service! {
     calls {
         /// Exports one page of the index.
         export_index(ExportScanIndexRequest) -> ScanIndex;
-        /// Has proofs verified. Each confirmed leak is recorded and raises an alert.
+        /// Submits proofs of matches for verification. Each confirmed leak is recorded and raises an alert.
         report_matches(ReportScanMatchesRequest) -> ReportScanMatchesResponse;
         /// Gives or withdraws consent to index values that may be guessable.
         set_consent(SetScanConsentRequest) -> SetScanConsentResponse;

@@ -1,4 +1,4 @@
-//! Signing keys for SSH.
+//! SSH certificates and one-time passwords.
 
 use super::{DECODED_BYTES_MAX, ENCODED_BYTES_MAX};
 use crate::client::{Client, Service};
@@ -7,18 +7,18 @@ use crate::service::service;
 use proto::v1::{self, ssh_client::SshClient};
 
 service! {
-    /// Authorities that sign keys for SSH, and passwords that log in once.
+    /// SSH certificate authorities (CAs) and one-time passwords.
     Ssh as SshClient, raw ssh;
     calls {
-        /// Makes the key of an authority, or takes one that exists.
+        /// Generates or imports a CA's key.
         put_authority(PutSshAuthorityRequest) -> SshAuthority;
-        /// An authority: its public key.
+        /// Reads a CA's public key.
         get_authority(SshAuthorityRequest) -> SshAuthority;
-        /// Deletes an authority. What it has signed counts on.
+        /// Deletes a CA. Certificates that it has signed remain valid.
         delete_authority(SshAuthorityRequest) -> DeleteSshAuthorityResponse;
-        /// Says whose keys are signed, or where passwords log in.
+        /// Creates or replaces a role for key signing or one-time passwords.
         put_role(SshRole) -> SshRole;
-        /// A role.
+        /// Reads a role.
         get_role(SshRoleRequest) -> SshRole;
         /// Lists roles.
         list_roles(ListSshRolesRequest) -> ListSshRolesResponse;
@@ -26,13 +26,13 @@ service! {
         delete_role(SshRoleRequest) -> DeleteSshRoleResponse;
         /// Signs a key.
         sign(SignSshKeyRequest) -> SshCertificate;
-        /// Makes a password that logs in once. It is in the answer and nowhere else.
+        /// Generates a one-time password. It is returned only in this response.
         create_password(CreateSshPasswordRequest) -> CreateSshPasswordResponse;
-        /// For whom a password counts that somebody has typed at a host. It is used up by that.
+        /// Consumes a one-time password entered on a host, and returns what it was issued for.
         use_password(UseSshPasswordRequest) -> SshPassword;
-        /// Lists passwords that still count, without their texts.
+        /// Lists valid one-time passwords, without their values.
         list_passwords(ListSshPasswordsRequest) -> ListSshPasswordsResponse;
-        /// Takes passwords back.
+        /// Revokes one-time passwords.
         revoke_passwords(RevokeSshPasswordsRequest) -> RevokeSshPasswordsResponse;
     }
     streams {}

@@ -28,7 +28,7 @@ service! {
     calls {
         /// Creates or replaces a route.
         put(PutRouteRequest) -> Route;
-        /// Shows what `put` would lead to.
+        /// Previews the effect of `put`.
         plan(PutRouteRequest) -> RoutePlan;
         /// Lists the routes of an environment.
         list(ListRoutesRequest) -> ListRoutesResponse;

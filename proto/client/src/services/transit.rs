@@ -10,39 +10,39 @@ service! {
     /// Keys that encrypt and sign for callers who never see them.
     Transit as TransitClient, raw transit;
     calls {
-        /// Makes a key.
+        /// Creates a key.
         create(CreateTransitKeyRequest) -> TransitKey;
-        /// A key: its terms, and its public halves.
+        /// Reads a key's settings and public keys.
         get(TransitKeyRequest) -> TransitKey;
         /// Lists keys.
         list(ListTransitKeysRequest) -> ListTransitKeysResponse;
-        /// Changes the terms of a key.
+        /// Changes a key's settings.
         configure(ConfigureTransitKeyRequest) -> TransitKey;
         /// Adds a version.
         rotate(TransitKeyRequest) -> TransitKey;
-        /// Removes old versions for good.
+        /// Permanently removes old versions.
         trim(TrimTransitKeyRequest) -> TransitKey;
-        /// Deletes a key, where its terms allow that.
+        /// Deletes a key, if its settings allow it.
         delete(DeleteTransitKeyRequest) -> DeleteTransitKeyResponse;
-        /// Encrypts texts; each is answered, or refused, by itself.
+        /// Encrypts a batch of plaintexts, each with its own result.
         encrypt(EncryptRequest) -> EncryptResponse;
-        /// Decrypts texts.
+        /// Decrypts a batch of ciphertexts.
         decrypt(DecryptRequest) -> DecryptResponse;
-        /// Brings ciphertexts under the newest version.
+        /// Re-encrypts ciphertexts with the newest key version.
         rewrap(DecryptRequest) -> EncryptResponse;
-        /// Draws a key for use elsewhere.
+        /// Generates a data key for envelope encryption.
         data_key(DataKeyRequest) -> DataKeyResponse;
-        /// Signs texts.
+        /// Signs a batch of inputs.
         sign(SignRequest) -> SignResponse;
-        /// Makes HMACs of texts.
+        /// Computes HMACs for a batch of inputs.
         hmac(SignRequest) -> SignResponse;
         /// Verifies signatures or HMACs.
         verify(SignRequest) -> VerifyResponse;
-        /// Takes a key out, where its terms allow that.
+        /// Exports key material, if the key's settings allow it.
         export(ExportTransitKeyRequest) -> ExportTransitKeyResponse;
-        /// Takes a key out whole, where its terms allow that.
+        /// Backs up a whole key, if its settings allow it.
         backup(TransitKeyRequest) -> BackupTransitKeyResponse;
-        /// Brings a key back.
+        /// Restores a key from a backup.
         restore(RestoreTransitKeyRequest) -> TransitKey;
     }
     streams {}

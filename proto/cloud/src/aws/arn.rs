@@ -34,7 +34,7 @@ impl IamPrincipal {
         }
     }
 
-    /// From the ARN that STS reports, with the session name if it is an assumed role.
+    /// Parses the caller ARN that STS reports. Also returns the session name if it is an assumed role.
     pub fn of_caller(arn: &str) -> Result<(IamPrincipal, Option<&str>), ArnError> {
         let parts: Vec<&str> = arn.splitn(6, ':').collect();
         let ["arn", partition, service, "", account, resource] = parts[..] else { return Err(ArnError::Malformed) };

@@ -20,7 +20,8 @@ const DUAL_STACK: [(&str, &str); 7] = [
     ("csp.hci.ic.gov", "api.aws.hci.ic.gov"),
 ];
 
-/// Who reads the settings. The two were released with different rules, and an upgrade must not change the identity of either.
+/// The feature that reads the settings. The two were released with different rules, and an upgrade must not change the identity
+/// of either.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     /// Has its own region, endpoint and role, so it ignores `~/.aws/config` and `AWS_ENDPOINT_URL`.
@@ -41,7 +42,7 @@ impl Config {
         Config { node, purpose, values: Values::new() }
     }
 
-    /// The same with what the shared files contain now.
+    /// Returns a copy that also includes the current contents of the shared AWS files.
     pub async fn with_files(&self) -> Result<Config, StoreError> {
         let mut config = Config::new(self.node.clone(), self.purpose);
         if self.purpose == Purpose::Seal {
@@ -70,7 +71,7 @@ impl Config {
         self.node.variable("AWS_REGION").or(self.node.variable("AWS_DEFAULT_REGION")).or(inherited)
     }
 
-    /// Where a service is, in the region of `settings`.
+    /// The endpoint of a service in the region of `settings`.
     pub fn address(&self, service: &str, settings: &Options) -> String {
         let is_seal = self.purpose == Purpose::Seal;
         if let Some(url) = self.endpoint_url(service).filter(|_| is_seal && !self.is_on("ignore_configured_endpoint_urls")) {
@@ -85,7 +86,7 @@ impl Config {
         dual_stack.filter(|_| is_dual_stack).unwrap_or(address)
     }
 
-    /// Where the instance metadata service is, unless it is disabled.
+    /// The endpoint of the instance metadata service, unless it is disabled.
     pub fn metadata_address(&self) -> Option<String> {
         let is_ipv6 = self.setting("ec2_metadata_service_endpoint_mode").is_some_and(|mode| mode.eq_ignore_ascii_case("ipv6"));
         let default = if is_ipv6 { "http://[fd00:ec2::254]" } else { "http://169.254.169.254" };

@@ -20,7 +20,7 @@ const CONTAINER_ADDRESS: &str = "http://169.254.170.2";
 const CONTAINER_HOSTS: [&str; 3] = ["169.254.170.2", "169.254.170.23", "[fd00:ec2::23]"];
 const ROLES_PATH: &str = "iam/security-credentials/";
 const UNSUPPORTED: [&str; 4] = ["sso_session", "sso_start_url", "login_session", "credential_process"];
-/// Keys in files may be replaced by another program.
+/// How long keys from a file are cached, since another program may replace them.
 const FILE_LIFETIME_S: u64 = 600;
 
 pub struct Provider {
@@ -70,7 +70,8 @@ impl Provider {
         self.assume_role(http, &base, role, None, self.settings.option("external-id")).await
     }
 
-    /// The first source that is configured decides.
+    /// Gets credentials from the first configured source: environment, profile or web identity, container, then instance
+    /// metadata.
     async fn node_chain(&self, http: &Http) -> Result<Token, StoreError> {
         if let Some(keys) = self.environment() {
             return Ok(keys);

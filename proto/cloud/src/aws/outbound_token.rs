@@ -10,12 +10,12 @@ use crate::http::{self, Effect, Http, Response};
 use crate::options::is_identifier;
 use crate::{ErrorKind, Options, StoreError};
 
-/// The token is used at once. STS refuses one that would outlive the caller's session, so this is its minimum.
+/// The shortest lifetime that STS allows. The token is used at once, and STS refuses one that would outlive the caller's session.
 const LIFETIME_S: &str = "60";
 
 pub(crate) async fn fetch(http: &Http, node: Node, audience: &str) -> Result<Zeroizing<String>, StoreError> {
     let config = Config::new(node, Purpose::Seal).with_files().await?;
-    // The chain would go on to another identity than the one that was named.
+    // Fail early, because the credential chain would otherwise fall back to a different identity.
     if let Some(name) = config.node.variable("AWS_PROFILE").filter(|name| !config.has_profile(name)) {
         return Err(StoreError::misconfigured(format!("AWS_PROFILE names the profile {name}, which does not exist")));
     }

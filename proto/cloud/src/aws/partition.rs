@@ -1,6 +1,6 @@
 //! The partitions of AWS, as in botocore's `partitions.json`.
 
-/// The start of its regions' names, its name in ARNs, and its DNS suffix.
+/// For each partition: its region prefix, its name in ARNs, and its DNS suffix.
 const PARTITIONS: [(&str, &str, &str); 7] = [
     ("cn-", "aws-cn", "amazonaws.com.cn"),
     ("eusc-", "aws-eusc", "amazonaws.eu"),
@@ -17,7 +17,7 @@ pub struct Partition {
 }
 
 impl Partition {
-    /// Like the SDKs, takes an unknown region for a commercial one.
+    /// Returns the partition of a region. As in the AWS SDKs, an unknown region is assumed to be in the commercial partition.
     pub fn of(region: &str) -> Partition {
         let found = PARTITIONS.into_iter().find(|(start, ..)| region.starts_with(start));
         let (_, name, dns_suffix) = found.unwrap_or(("", "aws", "amazonaws.com"));

@@ -26,7 +26,7 @@ impl Signer {
         Signer { service, region: region.to_owned(), node }
     }
 
-    /// Adds `headers`, whose names are in lower case, the body and the signature to a request for `url`.
+    /// Adds `headers` (with lowercase names), the body and the signature to a request for `url`.
     pub fn sign(
         &self,
         request: RequestBuilder,

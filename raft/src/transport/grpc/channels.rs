@@ -13,33 +13,32 @@ use tonic::{
 use super::{Dial, PeerTrust, peer_name, proof::NotAccepted, trust::PeerConnection};
 use crate::config::{BULK_PING_TIMEOUT, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES};
 
-/// Makes connections to other nodes, and keeps some to each: [`urgent`](PeerChannels::urgent), [`shared`](PeerChannels::shared) and
-/// [`shared_bulk`](PeerChannels::shared_bulk).
+/// Opens connections to other nodes, and pools three per node: [`urgent`](PeerChannels::urgent), [`shared`](PeerChannels::shared)
+/// and [`shared_bulk`](PeerChannels::shared_bulk).
 #[derive(Clone)]
 pub struct PeerChannels {
     trust: PeerTrust,
     dial: Arc<dyn Dial>,
     pool: Arc<Mutex<Pool>>,
-    /// Where nodes are that have moved.
+    /// The new addresses of nodes that have moved.
     redirects: Arc<Mutex<HashMap<u64, String>>>,
 }
 
-/// By node, and by what they are for: where the connections lead.
+/// The address and channel for each node and purpose.
 type Pool = HashMap<(u64, Purpose), (String, Channel)>;
 
-/// What a kept connection is for.
+/// The purpose of a pooled connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Purpose {
-    /// Calls that may not wait behind others.
+    /// Calls that must not queue behind others.
     Urgent,
     /// Other short calls.
     Short,
-    /// Much at a time.
+    /// Large transfers.
     Bulk,
 }
 
 impl Purpose {
-    /// How long the other node may take to say that the connection lives.
     fn ping_timeout(self) -> Duration {
         match self {
             Purpose::Urgent | Purpose::Short => KEEP_ALIVE,
@@ -49,54 +48,54 @@ impl Purpose {
 }
 
 impl PeerChannels {
-    /// Connections of the node that `trust` speaks for, to nodes that it makes sure of.
+    /// Creates an empty pool. `trust` authenticates both ends of each connection.
     #[must_use]
     pub fn new(trust: PeerTrust, dial: Arc<dyn Dial>) -> PeerChannels {
         PeerChannels { trust, dial, pool: Arc::default(), redirects: Arc::default() }
     }
 
-    /// The node that connects.
+    /// This node's id.
     #[must_use]
     pub fn id(&self) -> u64 {
         self.trust.id()
     }
 
-    /// Makes sure that node `target` is at `address`, by its certificate and its proof.
+    /// Verifies by its certificate and proof that node `target` is at `address`.
     ///
     /// # Errors
-    /// When nobody is there, or somebody else.
+    /// If the address is unreachable, or authentication fails.
     pub async fn probe(&self, target: u64, address: &str) -> io::Result<()> {
         connect_with_timeout(&self.trust, &*self.dial, target, address).await.map(drop)
     }
 
-    /// From now on every new connection to `target` goes to `address`, whatever callers say: replication keeps the address that it began
-    /// with.
+    /// Sends all new connections to `target` to `address`, overriding the caller's. Needed because replication keeps using its
+    /// initial address.
     pub fn redirect(&self, target: u64, address: &str) {
         self.redirects.lock().insert(target, address.to_owned());
     }
 
-    /// Drops what is kept for read nodes that are not members any more.
+    /// Drops the connections and redirects of read nodes that are no longer members.
     pub fn forget_read_nodes(&self, is_member: impl Fn(u64) -> bool) {
         let stays = |id: u64| !crate::is_read_node(id) || is_member(id);
         self.pool.lock().retain(|(id, _), _| stays(*id));
         self.redirects.lock().retain(|id, _| stays(*id));
     }
 
-    /// Where connections to `target` go instead of where callers say.
+    /// The address set by [`redirect`](PeerChannels::redirect), if any.
     #[must_use]
     pub fn redirected(&self, target: u64) -> Option<String> {
         self.redirects.lock().get(&target).cloned()
     }
 
-    /// The connection to `target` for votes, heartbeats and greetings, which may not wait behind anything else. It connects when it is first
-    /// used and again whenever it broke; a new address replaces it. Greetings go to every member every few seconds, so it is open when an
-    /// election needs it.
+    /// The connection to `target` for votes, heartbeats and peer greetings, which must not queue behind other calls. It connects
+    /// lazily and reconnects after a failure; a new address replaces it. Every member is greeted every few seconds, so it is open
+    /// when an election needs it.
     #[must_use]
     pub fn urgent(&self, target: u64, address: &str) -> Channel {
         self.pooled(Purpose::Urgent, target, address)
     }
 
-    /// From now on [`urgent`](PeerChannels::urgent) gives `channel`.
+    /// Replaces the pooled [`urgent`](PeerChannels::urgent) connection.
     pub(super) fn set_urgent(&self, target: u64, address: &str, channel: Channel) {
         self.pool.lock().insert((target, Purpose::Urgent), (address.to_owned(), channel));
     }
@@ -107,7 +106,7 @@ impl PeerChannels {
         self.pooled(Purpose::Short, target, address)
     }
 
-    /// As [`shared`](PeerChannels::shared), for much at a time: it is not taken for dead while it is busy.
+    /// Like [`shared`](PeerChannels::shared), for large transfers: the ping timeout is longer.
     #[must_use]
     pub fn shared_bulk(&self, target: u64, address: &str) -> Channel {
         self.pooled(Purpose::Bulk, target, address)
@@ -125,28 +124,28 @@ impl PeerChannels {
         channel
     }
 
-    /// A connection of its own to `target`.
+    /// Returns a new, unpooled connection to `target`.
     #[must_use]
     pub fn connect(&self, target: u64, address: &str) -> Channel {
         self.connect_lazy(KEEP_ALIVE, target, address)
     }
 
-    /// As [`connect`](PeerChannels::connect), for much at a time: it is not taken for dead while it is busy.
+    /// Like [`connect`](PeerChannels::connect), for large transfers: the ping timeout is longer.
     #[must_use]
     pub fn connect_bulk(&self, target: u64, address: &str) -> Channel {
         self.connect_lazy(BULK_PING_TIMEOUT, target, address)
     }
 
     fn connect_lazy(&self, ping_timeout: Duration, target: u64, address: &str) -> Channel {
-        // Not all of `self`: its `kept` holds this connection, and neither would ever be freed.
+        // Capturing `self` would create a reference cycle through `pool`.
         let (trust, dial, redirects) = (self.trust.clone(), Arc::clone(&self.dial), Arc::clone(&self.redirects));
         let address = address.to_owned();
         let connector = tower::service_fn(move |_: Uri| {
             let (trust, dial) = (trust.clone(), Arc::clone(&dial));
             let address = redirects.lock().get(&target).unwrap_or(&address).clone();
             let remote = address.clone();
-            // On a task of its own, which goes on when the call that began it is given up: the next call finds the connection made, and the
-            // other node sees no handshake that breaks off.
+            // Spawned so that it survives cancellation of the call: the next call finds the connection ready, and the peer sees
+            // no aborted handshake.
             let connecting = tokio::spawn(async move { connect_with_timeout(&trust, &*dial, target, &remote).await });
             async move {
                 let stream = connecting.await.unwrap_or_else(|error| Err(io::Error::other(error)));
@@ -176,13 +175,13 @@ async fn connect(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str)
     let peer_addr = stream.peer_addr();
     let connection = trust.connect(stream, target).await?;
     if let Some(address) = peer_addr {
-        // That node will connect to this one, too, and should not be taken for a stranger.
+        // That node will connect back, and should not be limited as an unknown caller.
         trust.limiter().record_node(address.ip());
     }
     Ok(connection)
 }
 
-/// Why there is no connection.
+/// A failure to connect to a node.
 #[derive(Debug, thiserror::Error)]
 #[error("connect to node {target} at {address}: {cause}")]
 struct ConnectError {
@@ -191,16 +190,16 @@ struct ConnectError {
     cause: io::Error,
 }
 
-/// Whether a call failed because its node, which was there, and this one do not accept each other.
+/// Whether a call reached its node, but one side rejected the other's proof of membership.
 #[must_use]
 pub fn is_not_accepted(status: &Status) -> bool {
     connect_error(status).and_then(|failed| failed.cause.get_ref()).is_some_and(|cause| cause.is::<NotAccepted>())
 }
 
-/// Whether a call has failed that may succeed over a new connection: its own has broken, or was tried for so long that the network may have
+/// Whether a failed call may succeed on a new connection: its connection broke, or connecting timed out and the network may have
 /// healed since.
 pub(super) fn is_connection_lost(status: &Status) -> bool {
-    // What the other node itself says has no source.
+    // A status returned by the peer has no source.
     std::error::Error::source(status).is_some()
         && connect_error(status).is_none_or(|failed| failed.cause.kind() == io::ErrorKind::TimedOut)
 }

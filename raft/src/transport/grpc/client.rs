@@ -1,4 +1,4 @@
-//! The sending half.
+//! The client side of the Raft gRPC transport.
 
 use std::{future::Future, io, time::Duration};
 
@@ -38,7 +38,7 @@ use crate::{
     types::{Member, Snapshot, SnapshotMeta, TypeConfig, Vote},
 };
 
-/// A member in another region needs longer than the heartbeat interval to answer.
+/// The minimum heartbeat timeout. A member in another region needs longer than the heartbeat interval to respond.
 const HEARTBEAT_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// Makes links to other nodes. Appends and snapshots have a connection each, so that neither delays the other, or a heartbeat.
@@ -51,7 +51,7 @@ pub struct GrpcTransport {
 }
 
 impl GrpcTransport {
-    /// Links over `channels`, for data of `epoch`.
+    /// Creates a transport that connects through `channels` and sends `epoch` with every request.
     #[must_use]
     pub fn new(channels: PeerChannels, epoch: Epoch) -> GrpcTransport {
         GrpcTransport { channels, epoch, acks: AckTracker::default(), awaited: AwaitedCommits::default() }
@@ -63,7 +63,7 @@ impl GrpcTransport {
         &self.acks
     }
 
-    /// Which commits the other nodes are to hear of at once.
+    /// Tracks which commits other nodes must learn of without delay.
     #[must_use]
     pub fn awaited_commits(&self) -> &AwaitedCommits {
         &self.awaited
@@ -90,7 +90,7 @@ impl RaftNetworkFactory<TypeConfig> for GrpcTransport {
     }
 }
 
-/// Which epoch the sender's data is of.
+/// The header with the epoch of the sender's data.
 pub(super) const EPOCH_HEADER: &str = "x-holdfast-epoch";
 
 impl Interceptor for Epoch {
@@ -103,11 +103,11 @@ impl Interceptor for Epoch {
 /// A link to one node.
 pub struct Link {
     target: u64,
-    /// For appends and snapshots, over a connection of its own.
+    /// A dedicated connection for appends and snapshots.
     client: Client,
     /// For everything else.
     urgent: UrgentClient,
-    /// One short message at a time: a call each costs less than a stream each.
+    /// Whether this link is for heartbeats. They are sent one at a time, so unary calls are cheaper than streams.
     heartbeats: bool,
     session: AckSession,
     awaited: AwaitedCommits,
@@ -160,7 +160,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let session = self.session.renew();
         let append = encode_append(&request, session.record_request(&request));
-        // Only heartbeats come here, one at a time. openraft counts a late answer from the moment when the heartbeat was sent.
+        // Only heartbeats use this call, one at a time. A long timeout is safe, because openraft dates an acknowledgement from
+        // when the heartbeat was sent.
         let reply = with_timeout(option.hard_ttl().max(HEARTBEAT_TIMEOUT_MIN), self.urgent.client().append(append)).await;
         let reply = reply.map_err(|error| session.record_error(error))?;
         let response: WireAppendResponse = decode(reply.get_ref()).map_err(network_error)?;
@@ -183,7 +184,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
             return stream_append_sequential(self, requests, option);
         }
         Box::pin(async move {
-            // A stream belongs to one lead, and the link may outlive it.
+            // A stream belongs to a single leader vote, and the link may outlive it.
             let session = self.session.renew();
             let outbound = session.clone();
             let requests = Coalescer::new(requests, self.target, self.awaited.clone());
@@ -244,8 +245,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
         let position = (vote, snapshot.meta);
         self.upload.take_if(|upload| upload.position != position);
         if self.upload.is_some() {
-            // openraft takes the response as proof that the node still followed when this call began, and reads rely on that. The
-            // response to the upload may be older.
+            // openraft treats the response as proof that the peer still accepted this leader when this call began, and
+            // linearizable reads rely on that. The response to an earlier upload may predate this call, so confirm with a
+            // heartbeat.
             let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
             self.append_entries(heartbeat, RPCOption::new(STREAM_SETUP_TIMEOUT)).await?.map_err(unreachable)?;
         }
@@ -265,7 +267,7 @@ fn header(position: &impl Serialize, file: &SnapshotFile) -> RaftSnapshotPart {
     RaftSnapshotPart { part: Some(Part::Header(RaftSnapshotHeader { body, length: file.length() })) }
 }
 
-/// The file piece by piece. A piece that cannot be read ends the stream early, and the receiver drops what it has.
+/// Streams the file in chunks. A read error ends the stream early, and the receiver discards the partial file.
 fn chunks(file: SnapshotFile) -> impl Stream<Item = RaftSnapshotPart> + Send + 'static {
     stream::unfold((file, 0), |(file, offset)| async move {
         let source = file.clone();
@@ -294,7 +296,6 @@ async fn await_response<T: DeserializeOwned>(
     decode(with_timeout(timeout, call).await?.get_ref()).map_err(network_error)
 }
 
-/// Why there is no answer.
 enum CallError {
     Status(Status),
     TimedOut(Duration),
@@ -317,7 +318,7 @@ impl From<CallError> for RPCError<TypeConfig> {
 }
 
 impl AckSession {
-    /// A receiver that has lost what it acknowledged says so instead of answering.
+    /// Converts the error, and records the loss if the peer reports that it has lost acknowledged entries.
     fn record_error(&self, error: CallError) -> RPCError<TypeConfig> {
         if let CallError::Status(status) = &error
             && status.code() == Code::DataLoss
@@ -333,13 +334,12 @@ fn to_rpc_error(status: Status) -> RPCError<TypeConfig> {
     unreachable(describe_error(status.message(), std::error::Error::source(&status)))
 }
 
-/// What a status says with what lies beneath it: tonic says "transport error" and keeps the reason as its source, and many causes repeat
-/// theirs.
+/// Joins a status message with its causes, omitting tonic's generic "transport error" and repeated text.
 fn describe_error(message: &str, mut source: Option<&(dyn std::error::Error + 'static)>) -> String {
     let mut reason = if message == "transport error" { String::new() } else { message.to_owned() };
     while let Some(error) = source {
         let text = error.to_string();
-        // Where programmers read on is nothing for a log.
+        // Strip documentation links.
         let text = text.split(": https://docs.rs/").next().unwrap_or_default();
         if text != "transport error" && !reason.contains(text) {
             reason = if reason.is_empty() { text.to_owned() } else { format!("{reason}: {text}") };

@@ -1,4 +1,4 @@
-//! The wire format of the Raft messages whose openraft types have another layout, or none.
+//! The wire format of Raft messages for which openraft has no type, or one with another layout.
 //!
 //! Nodes of different releases run together during an upgrade, and bincode has no optional fields. So no message may change its bytes. The tests
 //! pin them, also for the messages that are sent as openraft defines them.
@@ -27,7 +27,7 @@ impl From<VoteRequest<TypeConfig>> for WireVoteRequest {
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WireAppendResponse {
     Success,
-    /// No release sends it. It keeps the numbers of the later variants.
+    /// Never sent by any release. It preserves the discriminants of the later variants.
     PartialSuccess(Option<LogId>),
     Conflict,
     HigherVote(Vote),

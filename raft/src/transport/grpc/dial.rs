@@ -1,4 +1,4 @@
-//! How a node reaches an address.
+//! Opens connections to peers: DNS resolution with a fallback cache, and TCP.
 
 use std::{collections::HashMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -14,23 +14,23 @@ use tokio::{
 
 use super::PeerStream;
 
-/// How long an address of a name has to itself before the next one is tried as well.
+/// How long to try one resolved address before also trying the next.
 const HEAD_START: Duration = Duration::from_millis(250);
-/// How long DNS is waited for where it is known what a name has led to.
+/// How long to wait for DNS when a cached result exists.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
-/// Names that are remembered. Invariant: a cluster has fewer.
+/// Maximum cached host names. Invariant: a cluster has fewer.
 const NAMES_MAX: usize = 256;
-/// Names that are looked up at a time. Each lookup keeps a thread until DNS answers, also when nobody waits for it any more.
+/// Maximum concurrent lookups. Each occupies a thread until DNS answers, even after its caller has given up.
 const LOOKUPS_MAX: usize = 64;
 
-/// How a node reaches an address. The real network, or a test's.
+/// Opens connections over the real network or a test's.
 pub trait Dial: Send + Sync + 'static {
-    /// Opens a connection to node `target`, which is said to be at `address` (`host:port`).
+    /// Opens an unauthenticated connection to node `target` at `address` (`host:port`).
     fn dial(&self, target: u64, address: &str) -> BoxFuture<'static, io::Result<PeerStream>>;
 }
 
-/// The real network. It remembers where names have led, so that nodes find each other while DNS is away. Whoever is there now has to prove who
-/// it is.
+/// Dials over TCP. Caches DNS results, so that nodes can connect during a DNS outage. A stale address is safe, because peers must
+/// authenticate.
 #[derive(Clone, Debug)]
 pub struct TcpDial {
     cache: Arc<Mutex<HashMap<String, Vec<SocketAddr>>>>,
@@ -60,7 +60,7 @@ impl TcpDial {
     async fn look_up(&self, name: String) -> io::Result<Vec<SocketAddr>> {
         let permit = Arc::clone(&self.lookups).acquire_owned().await.map_err(io::Error::other)?;
         let cache = Arc::clone(&self.cache);
-        // An answer that comes after the connection was given up serves the next one.
+        // Spawned, so that a late result is still cached for the next connection.
         let task = tokio::spawn(async move {
             let found: Vec<SocketAddr> = lookup_host(&name).await?.collect();
             drop(permit);
@@ -82,11 +82,11 @@ impl Dial for TcpDial {
     }
 }
 
-/// Connects to `address` (`host:port`), by whichever address of that name answers first. Some may be silent, such as those of IPv6 on a
-/// network that has only IPv4.
+/// Connects to `address` (`host:port`) through the first resolved address that accepts. Some may never respond, such as IPv6
+/// addresses on an IPv4-only network.
 ///
 /// # Errors
-/// When the name is not known, or none of its addresses takes the connection.
+/// If the name does not resolve, or no address accepts the connection.
 pub async fn connect_tcp(address: &str) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
     connect_first(addresses).await

@@ -1,7 +1,7 @@
-//! Connections to the peer port whose caller has not proved yet which node it is.
+//! Limits unauthenticated connections to the peer port.
 //!
-//! Each network has few of them at a time, and few that are refused a second. Strangers cannot take the places of callers from a network where a
-//! node was met.
+//! Each network gets a few concurrent handshakes, and a few failed ones per second. Unknown networks cannot use up the slots of
+//! networks in which a node has authenticated.
 
 use std::{
     collections::HashMap,
@@ -13,52 +13,52 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time};
 
-/// Connections on their way in at a time, from all networks together where no node was met.
+/// Maximum concurrent handshakes from all unknown networks together.
 const UNKNOWN_PENDING_MAX: usize = 256;
-/// Those of one network: an address of IPv4, or the /64 that one host of IPv6 may have. A node keeps up to five to each other node.
+/// Maximum concurrent handshakes per network (an IPv4 address or an IPv6 /64). A node opens up to five connections to each peer.
 const NETWORK_PENDING_MAX: usize = 32;
-/// How long a stranger who was refused keeps his place: so one network has 16 handshakes a second, and all together have 128.
+/// How long a failed handshake from an unknown network keeps its slot. This allows 16 per second per network, and 128 in total.
 const FAILURE_PENALTY: Duration = Duration::from_secs(2);
-/// Networks of nodes that are remembered.
+/// The number of tracked networks at which idle ones are forgotten.
 const NETWORKS_MAX: usize = 1024;
 
-/// The networks that connections come from.
+/// Tracks handshakes by source network.
 #[derive(Default)]
 pub(super) struct HandshakeLimiter {
     networks: Mutex<HashMap<IpAddr, Network>>,
-    /// Says that a node was met where none was before.
+    /// Notified when a node authenticates from a previously unknown network.
     node_seen: Notify,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Network {
-    /// Connections on their way in.
+    /// Handshakes in progress.
     pending: usize,
     reputation: Reputation,
 }
 
-/// Who was met in a network.
+/// The authentication history of a network.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Reputation {
-    /// No node yet.
+    /// No node has authenticated from it.
     #[default]
     Unknown,
-    /// A node, and no stranger since.
+    /// A node has authenticated, and no handshake has failed since.
     Trusted,
-    /// A node, and a stranger since: they share an address, or a node's handshake has failed.
+    /// A node has authenticated, but a later handshake failed: its own, or that of another client at its address.
     Mixed,
 }
 
-/// One connection on its way in, until it is dropped.
+/// A slot for one handshake, released on drop.
 pub(super) struct HandshakePermit {
     limiter: Arc<HandshakeLimiter>,
-    /// None in a simulation, where there are no strangers.
+    /// `None` in a simulation, where no limits apply.
     network: Option<IpAddr>,
     is_expected: bool,
 }
 
 impl HandshakeLimiter {
-    /// Takes a connection in, unless its network has too many, or all strangers together have.
+    /// Reserves a slot, unless the network's limit or the limit for unknown networks is reached.
     pub(super) fn try_acquire(self: &Arc<Self>, address: Option<IpAddr>) -> Option<HandshakePermit> {
         let limiter = Arc::clone(self);
         let Some(address) = address else { return Some(HandshakePermit { limiter, network: None, is_expected: true }) };
@@ -74,11 +74,11 @@ impl HandshakeLimiter {
         Some(HandshakePermit { limiter, network: Some(address), is_expected: state.reputation == Reputation::Trusted })
     }
 
-    /// A node was made sure of at this address.
+    /// Records that a node has authenticated at this address.
     pub(super) fn record_node(&self, address: IpAddr) {
         let mut networks = self.networks.lock();
         if networks.len() >= NETWORKS_MAX {
-            // Nodes whose addresses change leave many behind. Those that are forgotten with them are met again.
+            // Changing node addresses leave stale entries. Current ones that are dropped too are learned again.
             networks.retain(|_, net| net.pending > 0);
         }
         let before = std::mem::replace(&mut networks.entry(network(address)).or_default().reputation, Reputation::Trusted);
@@ -88,7 +88,7 @@ impl HandshakeLimiter {
         }
     }
 
-    /// A stranger was met in this network; whether no node ever was.
+    /// Records a failed handshake. Returns whether the network is unknown.
     fn record_failure(&self, network: IpAddr) -> bool {
         let mut networks = self.networks.lock();
         let state = networks.entry(network).or_default();
@@ -99,8 +99,7 @@ impl HandshakeLimiter {
     }
 }
 
-/// The network of an address. A machine with one address of IPv6 often has all of its /64, so that is one network. Of IPv4 each address is
-/// one.
+/// Maps an address to its network: an IPv4 address itself, or the /64 of an IPv6 address, since one host often has all of it.
 #[must_use]
 pub fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
@@ -110,19 +109,20 @@ pub fn network(address: IpAddr) -> IpAddr {
 }
 
 impl HandshakePermit {
-    /// Whether it is probably of a node: one was met in its network, and no stranger since.
+    /// Whether the caller is probably a node, because its network was trusted when it connected.
     pub(super) fn is_expected(&self) -> bool {
         self.is_expected
     }
 
-    /// It is of a node.
+    /// Records a successful handshake and releases the slot.
     pub(super) fn accept(self) {
         if let Some(network) = self.network {
             self.limiter.record_node(network);
         }
     }
 
-    /// It is of a stranger, who keeps his place for a while. Where a node was met it is free at once: the next one may be a node.
+    /// Records a failed handshake. In an unknown network, holds the slot for up to `FAILURE_PENALTY`. Otherwise releases it at
+    /// once, since the next caller may be a node.
     pub(super) async fn refuse(self) {
         let node_seen = self.limiter.node_seen.notified();
         if self.network.is_some_and(|network| self.limiter.record_failure(network)) {

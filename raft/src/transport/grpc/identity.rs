@@ -1,4 +1,4 @@
-//! Which node a certificate speaks for.
+//! Maps certificates to node ids.
 
 use rustls::pki_types::CertificateDer;
 use x509_parser::{extensions::GeneralName, prelude::FromDer};
@@ -13,7 +13,7 @@ const READ_NODE_NAME: &str = "read-node";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeerIdentity(pub u64);
 
-/// Whom a certificate was issued to.
+/// The subject of a node certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Subject {
     Node(u64),
@@ -27,7 +27,7 @@ pub fn peer_name(id: u64) -> String {
     if is_read_node(id) { READ_NODE_NAME.to_owned() } else { format!("node-{id}") }
 }
 
-/// The node that `certificate` names. A certificate that names several nodes names none.
+/// Returns the node that `certificate` names. Fails if it names none or several.
 pub(super) fn parse_subject(certificate: &CertificateDer<'_>) -> Result<Subject, PeerTlsError> {
     let (_, certificate) = x509_parser::certificate::X509Certificate::from_der(certificate)
         .map_err(|error| PeerTlsError::Certificate(error.to_string()))?;
@@ -46,7 +46,7 @@ pub(super) fn parse_subject(certificate: &CertificateDer<'_>) -> Result<Subject,
     }
 }
 
-/// `node-7` is 7; `node-07` is nobody.
+/// Parses `node-7` as 7. Rejects non-canonical names such as `node-07`.
 fn parse_node_id(name: &str) -> Option<u64> {
     let id = name.strip_prefix("node-")?.parse().ok()?;
     (peer_name(id) == name).then_some(id)

@@ -1,4 +1,4 @@
-//! Raft's messages as protobuf, and back.
+//! Converts Raft messages to and from protobuf.
 
 use std::io;
 
@@ -13,7 +13,7 @@ use crate::{
     types::{LogId, TypeConfig, Vote},
 };
 
-/// All of an append but its entries.
+/// An append without its entries: the vote, the previous log id and the leader's commit.
 type AppendHead = (Vote, Option<LogId>, Option<LogId>);
 
 pub(super) fn encode<T: Serialize>(value: &T) -> RaftMessage {
@@ -24,7 +24,7 @@ pub(crate) fn decode<T: DeserializeOwned>(message: &RaftMessage) -> Result<T, Co
     codec::decode(Kind::RaftMessage, &message.body)
 }
 
-/// The metadata of a receiver that has lost what it acknowledged: the index that its next entry would have.
+/// The metadata key in which a receiver that has lost acknowledged entries reports its next log index.
 pub(super) const NEXT_INDEX: &str = "holdfast-next-index";
 
 /// `acknowledged_to` is the index after the last one that the receiver has acknowledged.
@@ -43,7 +43,7 @@ pub(crate) fn decode_append(append: RaftAppend) -> io::Result<AppendEntriesReque
     Ok(AppendEntriesRequest { vote, prev_log_id, leader_commit, entries: entries.collect::<io::Result<_>>()? })
 }
 
-/// A message that does not read.
+/// The status for a message that cannot be decoded.
 pub(super) fn malformed(error: impl ToString) -> Status {
     Status::invalid_argument(error.to_string())
 }

@@ -1,9 +1,9 @@
-//! Replicas joined by gRPC over mutual TLS.
+//! The Raft transport over gRPC with mutual TLS.
 //!
-//! Every node has a certificate of the cluster's own authority whose only DNS name is `node-<id>`. A client makes sure that it
-//! speaks to the node it means; a server takes the caller's id from its certificate ([`PeerIdentity`]), never from a message,
-//! and refuses a message whose leader or candidate is another node. A certificate is a file that can be stolen: both show a [`Proof`]
-//! besides, before anything else is said.
+//! Every node has a certificate from the cluster's CA with the DNS name `node-<id>`. A client verifies that it has reached the
+//! intended node. A server takes the caller's id from its certificate ([`PeerIdentity`]), never from a Raft message, and refuses
+//! messages that name another node as leader or candidate. Since a certificate file can be stolen, both sides also exchange a
+//! [`Proof`] of membership first.
 
 mod channels;
 mod client;

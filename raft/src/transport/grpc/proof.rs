@@ -1,12 +1,11 @@
-//! What two nodes show each other beyond their certificates, between the TLS handshake and HTTP/2.
+//! The exchange of membership proofs, between the TLS handshake and HTTP/2.
 //!
 //! ```text
-//! who called → who was called: length u16 | proof
-//! who was called → who called: length u16 | proof        length 0: it does not accept what it was shown
+//! client → server: length u16 | proof
+//! server → client: length u16 | proof        length 0: the client's proof was rejected
 //! ```
-//! Each proof answers a challenge that TLS's exporter gives for this connection, this direction and both nodes: it is worth nothing anywhere
-//! else, and nothing has to be remembered. Whether there are proofs at all is agreed by ALPN: [`PROVEN`], or `h2` alone with releases that
-//! know none.
+//! Each proof answers a challenge from the TLS exporter, bound to the connection, the direction and both node ids. So it cannot
+//! be replayed, and no state is needed. ALPN negotiates the exchange: [`ALPN_PROOF`], or plain `h2` with older releases.
 
 use std::{io, sync::Arc};
 
@@ -18,32 +17,32 @@ pub const CHALLENGE_BYTES: usize = 32;
 /// The longest proof that is read.
 pub const PROOF_BYTES_MAX: usize = 4096;
 
-/// The protocol of a connection that begins with proofs.
+/// The ALPN protocol of a connection that begins with proofs.
 pub(super) const ALPN_PROOF: &[u8] = b"holdfast-ring/1";
-/// The protocol of one that does not.
+/// The ALPN protocol of a connection without proofs.
 pub(super) const ALPN_H2: &[u8] = b"h2";
 
 const LABEL: &[u8] = b"EXPORTER-holdfast-ring-1";
 
-/// What a proof answers to.
+/// The challenge that a proof must answer.
 pub type Challenge = [u8; CHALLENGE_BYTES];
 
-/// How nodes show each other that they belong together, whatever that takes.
+/// Creates and verifies proofs of cluster membership.
 pub trait Proof: Send + Sync + 'static {
-    /// What this node answers to `challenge`: [`PROOF_BYTES_MAX`] at most, and never nothing.
+    /// Returns this node's response to `challenge`: 1 to [`PROOF_BYTES_MAX`] bytes.
     fn prove(&self, challenge: &Challenge) -> Vec<u8>;
 
-    /// Makes sure that `shown` answers `challenge`.
+    /// Verifies a peer's `response` to `challenge`.
     ///
     /// # Errors
-    /// Why it does not, in words that go on from "node 2 is not accepted: ".
+    /// The reason, phrased to follow "node 2 is not accepted: ".
     fn verify(&self, challenge: &Challenge, response: &[u8]) -> Result<(), String>;
 
-    /// Why a node that proves nothing is not accepted now, in words that go on from the same; none where it is.
+    /// The reason why proofs are now mandatory, for the error message. `None` if peers without one are accepted.
     fn why_required(&self) -> Option<&'static str>;
 }
 
-/// The node at the other end has its certificate, and one of both does not accept the other all the same.
+/// The peer has a valid certificate, but one side's membership proof was missing or rejected.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NotAccepted {
     #[error("node {0} is not accepted: {1}")]
@@ -61,28 +60,26 @@ impl NotAccepted {
         io::Error::new(io::ErrorKind::PermissionDenied, NotAccepted::ByPeer(peer))
     }
 
-    /// A node that proves nothing, where that is required.
+    /// The error for a peer that sends no proof although one is required.
     pub(super) fn unproven(peer: u64, why: &str) -> io::Error {
         let older = "it runs an older release, which does not prove that it belongs to the cluster";
         NotAccepted::by_this_node(peer, format!("{older}, and {why}"))
     }
 }
 
-/// What both ends of one connection answer to.
+/// The challenges for both ends of one connection.
 pub(super) struct Challenges {
-    /// Who called.
     client: Challenge,
-    /// Who was called.
     server: Challenge,
 }
 
 impl Challenges {
-    /// On the side that called node `to`.
+    /// Derives the challenges on the client, node `from`.
     pub(super) fn on_client(connection: &ClientConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
         Challenges::derive((from, to), |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
     }
 
-    /// On the side that node `from` called.
+    /// Derives the challenges on the server, node `to`.
     pub(super) fn on_server(connection: &ServerConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
         Challenges::derive((from, to), |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
     }
@@ -96,7 +93,7 @@ impl Challenges {
     }
 }
 
-/// Shows node `peer` a proof first, because this node called, and makes sure of what comes back.
+/// Sends this node's proof, then verifies the server's.
 pub(super) async fn exchange_as_client(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     proof: &Arc<dyn Proof>,
@@ -111,7 +108,7 @@ pub(super) async fn exchange_as_client(
     proof.verify(&challenges.server, &response).map_err(|why| NotAccepted::by_this_node(peer, why))
 }
 
-/// Makes sure of node `peer`, which called, before it is shown anything.
+/// Verifies the client's proof, and only then sends this node's.
 pub(super) async fn exchange_as_server(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     proof: &Arc<dyn Proof>,
@@ -120,7 +117,7 @@ pub(super) async fn exchange_as_server(
 ) -> io::Result<()> {
     let response = read(stream, peer).await?;
     if let Err(why) = proof.verify(&challenges.client, &response) {
-        // So that its log says why; whether it hears that is no concern of this node.
+        // Best effort: lets the peer log the rejection.
         let _ = write(stream, &[]).await;
         let _ = stream.shutdown().await;
         return Err(NotAccepted::by_this_node(peer, why));

@@ -1,4 +1,4 @@
-//! The peer port: accepts connections of other nodes, makes sure who they are, and serves them.
+//! The peer port: accepts, authenticates and serves connections from other nodes.
 
 use std::{collections::HashMap, future::Future, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -24,18 +24,18 @@ use crate::config::{
     STREAM_WINDOW_BYTES,
 };
 
-/// When the system has no more files to give, accepting again at once would only spin.
+/// The pause after a failed accept, which avoids spinning when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// A node that is refused asks again many times a second: for so long the same reason is not said again …
+/// A refused node retries many times a second, so each reason gets at most one warning per interval.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
-/// … and no more than so many different ones are.
+/// Maximum distinct reasons warned about per interval.
 const REASONS_MAX: usize = 16;
 
 /// Serves `routes` to nodes that `trust` accepts, until `shutdown` completes; then every connection is closed. Each request carries the
 /// caller's [`PeerIdentity`] as an extension.
 ///
-/// Handshakes with callers that may be strangers run on `strangers`, a runtime whose threads give way to others. Without one they run where
-/// nodes are served.
+/// Handshakes with callers that may not be nodes run on `low_priority`, a runtime with low-priority threads. Without it they run
+/// on the current runtime.
 ///
 /// # Errors
 /// When the listener has no address any more, and so cannot accept.
@@ -79,13 +79,13 @@ pub async fn serve_peer(
     Ok(())
 }
 
-/// What every connection is served with.
+/// State shared by all connections.
 struct Port {
     trust: PeerTrust,
     routes: Routes,
-    /// Runs handshakes with callers that may be strangers.
+    /// Runs handshakes with callers that may not be nodes.
     low_priority: Option<Handle>,
-    /// For connections of nodes that have shown who they are.
+    /// Limits authenticated connections.
     slots: Semaphore,
     refusals: RefusalLog,
 }
@@ -123,7 +123,7 @@ impl Port {
         }
     }
 
-    /// Does the handshake, and says which node has called. A caller that is probably a node does not wait behind strangers.
+    /// Authenticates the caller. One that is probably a node bypasses the low-priority runtime.
     async fn handshake(&self, stream: PeerStream, is_expected: bool) -> io::Result<(PeerConnection, PeerIdentity)> {
         let Some(low_priority) = self.low_priority.as_ref().filter(|_| !is_expected) else {
             return self.trust.accept(stream).await;
@@ -136,7 +136,7 @@ impl Port {
     }
 }
 
-/// Why connections were refused lately, each with when that was said.
+/// Deduplicates warnings: maps each recent refusal reason to the time it was logged.
 #[derive(Default)]
 struct RefusalLog(Mutex<HashMap<String, Instant>>);
 

@@ -1,4 +1,4 @@
-//! The receiving half: decodes what arrives, makes sure that the sender is who it says, and hands it to the inbox.
+//! The server side of the Raft gRPC transport: decodes messages, verifies their sender, and passes them to the inbox.
 
 use std::{io, pin::Pin, sync::Arc};
 
@@ -105,12 +105,13 @@ impl RaftService {
         let peer = self.check_request(request)?;
         let WireVoteRequest { vote, last_log_id, is_transfer } = decode(request.get_ref()).map_err(malformed)?;
         verify_sender(peer, &vote)?;
-        // The message does not say which leader transfers, so it ends the lease of the current one. That is safe: no read relies on a lease.
+        // The message does not name the transferring leader, so the current leader's lease is overridden. That is safe, because
+        // no read relies on a lease.
         let leadership_transfer_from = if is_transfer { Some(self.inbox.current_vote().await.map_err(to_status)?) } else { None };
         Ok(VoteRequest { vote, last_log_id, leadership_transfer_from })
     }
 
-    /// Who sent it, where its data is of the same timeline.
+    /// Returns the sender's identity, provided that the epochs are compatible and this node's log is intact.
     fn check_request<T>(&self, request: &Request<T>) -> Result<PeerIdentity, Status> {
         let PeerIdentity(peer) = peer(request)?;
         let theirs = request.metadata().get(EPOCH_HEADER).and_then(|epoch| epoch.to_str().ok()?.parse().ok()).unwrap_or(0);
@@ -123,13 +124,13 @@ impl RaftService {
     }
 }
 
-/// Who sent it. Only [`serve_peer`](super::serve_peer) puts this in, from the certificate.
+/// The sender's identity. Only [`serve_peer`](super::serve_peer) sets it, from the certificate.
 fn peer<T>(request: &Request<T>) -> Result<PeerIdentity, Status> {
     let identity = request.extensions().get().copied();
     identity.ok_or_else(|| Status::unauthenticated("Raft requests require a node certificate"))
 }
 
-/// Every message of raft comes from the leader or candidate that its vote names.
+/// Verifies that the sender is the leader or candidate named in `vote`, as it must be for every Raft message.
 fn verify_sender(PeerIdentity(peer): PeerIdentity, vote: &Vote) -> Result<(), Status> {
     let claimed = vote.leader_id.node_id;
     if claimed == peer {
@@ -166,7 +167,7 @@ async fn read_header(parts: &mut Streaming<RaftSnapshotPart>) -> Result<RaftSnap
     }
 }
 
-/// Writes what arrives to disk and returns when it is all there.
+/// Writes the snapshot's chunks to disk, checks the total length, and syncs.
 async fn receive(incoming: &mut IncomingSnapshot, length: u64, mut parts: Streaming<RaftSnapshotPart>) -> Result<(), Status> {
     while let Some(part) = parts.message().await? {
         let Some(Part::Chunk(chunk)) = part.part else { return Err(malformed("a snapshot must have only one header")) };

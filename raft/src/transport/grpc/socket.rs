@@ -1,4 +1,4 @@
-//! What carries bytes between nodes: TCP, or a simulation's network.
+//! Streams and listeners for peer connections, over TCP or a simulated network.
 
 use std::{
     io,
@@ -13,7 +13,7 @@ use tokio::{
     sync::mpsc,
 };
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
@@ -26,7 +26,7 @@ pub enum PeerStream {
     Simulated(Box<dyn ByteStream>),
 }
 
-/// Where other nodes connect to.
+/// Accepts connections from other nodes.
 pub enum PeerListener {
     /// On the real network.
     Tcp(TcpListener),
@@ -35,7 +35,7 @@ pub enum PeerListener {
 }
 
 impl PeerStream {
-    /// Small messages do not wait for each other.
+    /// Disables Nagle's algorithm.
     pub(crate) fn set_nodelay(&self) -> io::Result<()> {
         match self {
             PeerStream::Tcp(stream) => stream.set_nodelay(true),
@@ -43,7 +43,7 @@ impl PeerStream {
         }
     }
 
-    /// Where it leads; none in a simulation, or when it has ended already.
+    /// The remote address. `None` in a simulation, or if the connection is closed.
     pub(crate) fn peer_addr(&self) -> Option<SocketAddr> {
         match self {
             PeerStream::Tcp(stream) => stream.peer_addr().ok(),
@@ -53,7 +53,7 @@ impl PeerStream {
 }
 
 impl PeerListener {
-    /// Where it listens; none in a simulation.
+    /// The local address, or `None` in a simulation.
     pub(crate) fn address(&self) -> io::Result<Option<SocketAddr>> {
         match self {
             PeerListener::Tcp(listener) => listener.local_addr().map(Some),
@@ -61,7 +61,7 @@ impl PeerListener {
         }
     }
 
-    /// The next connection, and where it comes from; from nowhere in a simulation.
+    /// Accepts a connection. The remote address is `None` in a simulation.
     pub(crate) async fn accept(&mut self) -> io::Result<(PeerStream, Option<SocketAddr>)> {
         match self {
             PeerListener::Tcp(listener) => listener.accept().await.map(|(stream, from)| (PeerStream::Tcp(stream), Some(from))),

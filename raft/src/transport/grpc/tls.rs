@@ -1,4 +1,4 @@
-//! Mutual TLS between nodes: what a node shows, what it accepts, and how both are replaced while it runs.
+//! Mutual TLS between nodes, with credentials that can be replaced at runtime.
 
 use std::{fmt, sync::Arc};
 
@@ -15,15 +15,15 @@ use rustls::{
 use super::identity::{self, Subject};
 use crate::read_node::is_read_node;
 
-/// What the library says quotes the text, and that may be a key.
+/// Replaces the PEM library's error, which quotes its input and could leak a key.
 const INVALID_PEM: &str = "it is not valid PEM";
 
-/// A node's certificate, its key, and the authority that it trusts, as PEM.
+/// A node's certificate, private key and trusted CA, as PEM.
 #[derive(Clone)]
 pub struct PeerCredentials {
     /// The cluster's certificate authority; several during its rotation.
     pub ca_pem: Vec<u8>,
-    /// This node's certificate, with its DNS name `node-<id>`, and what leads up to the authority.
+    /// This node's certificate, with the DNS name `node-<id>`, and any intermediates.
     pub cert_pem: Vec<u8>,
     /// The private key of the certificate.
     pub key_pem: Vec<u8>,
@@ -38,7 +38,7 @@ impl fmt::Debug for PeerCredentials {
 /// Why credentials or a peer were not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum PeerTlsError {
-    /// PEM that does not read.
+    /// Invalid PEM.
     #[error("cannot read the {what}: {reason}")]
     Pem {
         /// Which part.
@@ -52,7 +52,7 @@ pub enum PeerTlsError {
     /// A certificate without a node's name.
     #[error("certificate names no node: it needs the dns name node-<id>")]
     Anonymous,
-    /// A certificate with more than one.
+    /// A certificate that names several nodes.
     #[error("certificate names node {0} and node {1}: it must name one")]
     Ambiguous(u64, u64),
     /// The certificate is another node's.
@@ -60,18 +60,18 @@ pub enum PeerTlsError {
     OtherNode {
         /// This node.
         expected: u64,
-        /// Whom the certificate names.
+        /// The node in the certificate.
         found: u64,
     },
     /// An ordinary node has the certificate of read nodes.
     #[error("certificate is for read nodes, this is node {0}")]
     ForReadNodes(u64),
-    /// What rustls makes of the parts together.
+    /// rustls rejected the configuration.
     #[error("cannot set up TLS between nodes: {0}")]
     Setup(String),
 }
 
-/// TLS of one node towards the others. Replacing the credentials reaches every connection made from then on.
+/// One node's TLS configuration for peers. Replaced credentials apply to new connections.
 pub struct PeerTls {
     id: u64,
     current: ArcSwap<Configs>,
@@ -83,15 +83,15 @@ struct Configs {
 }
 
 impl PeerTls {
-    /// TLS of node `id`.
+    /// Builds the configuration for node `id`.
     ///
     /// # Errors
-    /// When a part does not read, the parts do not belong together, or the certificate is another node's.
+    /// If the credentials are malformed or do not match each other, or the certificate is another node's.
     pub fn new(id: u64, credentials: &PeerCredentials) -> Result<PeerTls, PeerTlsError> {
         Ok(PeerTls { id, current: ArcSwap::from_pointee(build_configs(id, credentials)?) })
     }
 
-    /// Takes new credentials; open connections keep the old ones until they close.
+    /// Replaces the credentials. Open connections keep the old ones until they close.
     ///
     /// # Errors
     /// As [`new`](PeerTls::new); the old ones stay in use then.
@@ -100,19 +100,19 @@ impl PeerTls {
         Ok(())
     }
 
-    /// This node.
+    /// This node's id.
     #[must_use]
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// What an accepted connection is answered with.
+    /// The configuration for incoming connections.
     #[must_use]
     pub fn server_config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.current.load().server)
     }
 
-    /// What a connection to another node is made with.
+    /// The configuration for outgoing connections.
     #[must_use]
     pub fn client_config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.current.load().client)
@@ -145,7 +145,7 @@ fn build_configs(id: u64, credentials: &PeerCredentials) -> Result<Configs, Peer
     })
 }
 
-/// At least one certificate.
+/// Parses one or more certificates.
 fn parse_certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, PeerTlsError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match read {
@@ -171,7 +171,7 @@ fn build_server_config(
         .with_single_cert(chain, key)
         .map_err(setup_error)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
-    // A session that resumes shows no certificate: one that has been replaced would live on.
+    // A resumed session presents no certificate, so a replaced one would remain usable.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Ok(config)

@@ -1,4 +1,4 @@
-//! Making sure of the node at the other end of a connection: its certificate, then its proof.
+//! Authenticates peer connections: first the certificate, then the membership proof.
 
 use std::{
     io,
@@ -25,10 +25,10 @@ use super::{
 };
 use crate::read_node::is_read_node;
 
-/// How often it is looked whether a node that proved nothing is accepted no longer.
+/// How often a connection without proofs checks whether they have become mandatory.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What this node asks of others, and shows them, before anything else is said on a connection.
+/// Performs mutual authentication at the start of each peer connection.
 #[derive(Clone)]
 pub struct PeerTrust {
     tls: Arc<PeerTls>,
@@ -37,35 +37,35 @@ pub struct PeerTrust {
 }
 
 impl PeerTrust {
-    /// A certificate of the cluster's authority is enough.
+    /// Requires only a certificate from the cluster's CA.
     #[must_use]
     pub fn certificates_only(tls: Arc<PeerTls>) -> PeerTrust {
         PeerTrust { tls, proof: None, limiter: Arc::default() }
     }
 
-    /// A proof besides, at least of every node that knows of it.
+    /// Also requires a membership proof, at least from every peer that supports one.
     #[must_use]
     pub fn with_proof(tls: Arc<PeerTls>, proof: Arc<dyn Proof>) -> PeerTrust {
         PeerTrust { tls, proof: Some(proof), limiter: Arc::default() }
     }
 
-    /// This node.
+    /// This node's id.
     pub(super) fn id(&self) -> u64 {
         self.tls.id()
     }
 
-    /// Connections on their way in, and the networks where nodes were met.
+    /// The limiter for incoming handshakes.
     pub(super) fn limiter(&self) -> &Arc<HandshakeLimiter> {
         &self.limiter
     }
 
-    /// What is offered, the best first.
+    /// The ALPN protocols to offer, in order of preference.
     fn protocols(&self) -> Vec<Vec<u8>> {
         let proven = self.proof.as_ref().map(|_| ALPN_PROOF.to_vec());
         proven.into_iter().chain([ALPN_H2.to_vec()]).collect()
     }
 
-    /// Makes sure that `stream` leads to node `target`, and that it is accepted there.
+    /// Runs the client handshake: verifies that the peer is node `target`, and authenticates to it.
     pub(super) async fn connect(&self, stream: PeerStream, target: u64) -> io::Result<PeerConnection> {
         stream.set_nodelay()?;
         let name = ServerName::try_from(peer_name(target)).map_err(io::Error::other)?;
@@ -83,7 +83,7 @@ impl PeerTrust {
         Ok(PeerConnection { stream: TlsStream::Client(stream), expiry: Expiry::Never })
     }
 
-    /// Learns who called, and makes sure of it.
+    /// Runs the server handshake, and returns the caller's verified identity.
     pub(super) async fn accept(&self, stream: PeerStream) -> io::Result<(PeerConnection, PeerIdentity)> {
         stream.set_nodelay()?;
         let mut config = ServerConfig::clone(&self.tls.server_config());
@@ -91,7 +91,7 @@ impl PeerTrust {
         let mut stream = TlsAcceptor::from(Arc::new(config)).accept(stream).await?;
         let connection = stream.get_ref().1;
         let certificate = connection.peer_certificates().and_then(|chain| chain.first());
-        // The verifier asks for one; without it there is no identity.
+        // The TLS verifier requires a client certificate, which is the only source of the peer's identity.
         let certificate = certificate.ok_or_else(|| io::Error::other("peer showed no certificate"))?;
         let proof = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(ALPN_PROOF));
         let peer = PeerIdentity(match identity::parse_subject(certificate).map_err(io::Error::other)? {
@@ -107,7 +107,7 @@ impl PeerTrust {
         Ok((PeerConnection { stream: TlsStream::Server(stream), expiry: Expiry::Never }, peer))
     }
 
-    /// A connection to a node that has proven nothing, where and as long as that is enough.
+    /// Allows a connection without proofs for as long as they are not mandatory.
     fn allow_unproven(&self, stream: TlsStream<PeerStream>, peer: u64) -> io::Result<PeerConnection> {
         let Some(proof) = self.proof.clone() else { return Ok(PeerConnection { stream, expiry: Expiry::Never }) };
         match proof.why_required() {
@@ -128,7 +128,7 @@ async fn read_node_id(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<u64> 
     }
 }
 
-/// Returns when a node that proved nothing is accepted no longer, and why not.
+/// Waits until proofs become mandatory, and returns the error that closes the connection.
 async fn wait_until_required(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
     loop {
         time::sleep(RECHECK_INTERVAL).await;
@@ -140,13 +140,13 @@ async fn wait_until_required(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
     }
 }
 
-/// A connection to a node that was made sure of.
+/// An authenticated connection to a node.
 pub(super) struct PeerConnection {
     stream: TlsStream<PeerStream>,
     expiry: Expiry,
 }
 
-/// When a connection ends though both ends are well.
+/// Closes a connection without proofs once they become mandatory.
 enum Expiry {
     Never,
     Pending(BoxFuture<'static, io::Error>),
@@ -155,7 +155,7 @@ enum Expiry {
 
 impl AsyncRead for PeerConnection {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        // HTTP/2 always waits for the next frame: an error here ends the connection, whatever is under way.
+        // HTTP/2 is always reading, so an error here closes the connection and any calls on it.
         match &mut self.expiry {
             Expiry::Never => {}
             Expiry::Pending(expiry) => {

@@ -1,7 +1,7 @@
-//! Calls that a cluster waits for: votes, hand-overs and heartbeats.
+//! Latency-critical calls: votes, leadership transfers and heartbeats.
 //!
-//! They go over a connection that is kept, where an answer takes one round trip. A new one takes four, for TCP, TLS, the proofs and the call:
-//! between nodes that are far apart, an election has no time for that.
+//! They use a pooled connection, where a call takes one round trip. A new connection takes four (TCP, TLS, proofs, call), which
+//! is too slow for an election between distant nodes.
 
 use std::{future::Future, pin::pin, time::Duration};
 
@@ -16,7 +16,7 @@ use crate::{config::MESSAGE_BYTES_MAX, epoch::Epoch};
 /// A client of another node's replica.
 pub(super) type Client = RaftClient<InterceptedService<Channel, Epoch>>;
 
-/// A client over `channel`, for data of `epoch`.
+/// Creates a client over `channel` that sends `epoch` with every request.
 pub(super) fn client(channel: Channel, epoch: &Epoch) -> Client {
     RaftClient::with_interceptor(channel, epoch.clone())
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -36,16 +36,16 @@ impl UrgentClient {
         UrgentClient { channels: channels.clone(), epoch: epoch.clone(), target, address: address.to_owned() }
     }
 
-    /// A client over the kept connection.
+    /// A client over the pooled connection.
     pub(super) fn client(&self) -> Client {
         client(self.pooled(), &self.epoch)
     }
 
-    /// Makes a call that may arrive twice. It goes over the kept connection. Once that has broken, or has been silent for a quarter of `time`,
-    /// the call goes over a new one as well: when a network has healed, or a node was restarted, a dead connection is kept for another second.
+    /// Makes a hedged call, which may be delivered twice. If the pooled connection is broken, or silent for a quarter of
+    /// `timeout`, a new one is tried too: after a partition or restart, a dead connection stays pooled for another second.
     ///
     /// # Errors
-    /// When the node refuses, or is not reached. The caller gives up when `time` has passed.
+    /// If the node refuses or is unreachable. The caller must enforce `timeout`.
     pub(super) async fn call_hedged<A>(
         &self,
         timeout: Duration,
@@ -67,7 +67,7 @@ impl UrgentClient {
         select_ok([pooled, new]).await.map(|(response, _)| response)
     }
 
-    /// Calls over `channel`. If it brings an answer, it is the kept connection from then on.
+    /// Makes the call on `channel`, which becomes the pooled connection on success.
     async fn call_on<A>(
         &self,
         channel: Channel,

@@ -1,4 +1,5 @@
-//! Follows the hash chain of the audit backup backwards, one file at a time. Health, `snapshot verify` and drills all judge by it.
+//! Follows the hash chain of the audit backup backwards, one file at a time. Health checks, `snapshot verify` and drills all use
+//! it.
 
 use super::file::{AuditFile, BYTES_MAX, BYTES_MIN, RECORDS_MAX, backup_key};
 use crate::store::{Store, StoreError};
@@ -29,7 +30,7 @@ pub enum AuditError {
         /// The listed files that are missing, unreadable or damaged. Those of another history are not among them.
         lost: Vec<AuditFile>,
     },
-    /// The store refused.
+    /// The store request failed.
     #[error("the audit backup cannot be read: {0}")]
     Store(#[from] StoreError),
 }
@@ -55,23 +56,23 @@ enum Outcome {
 }
 
 impl ChainVerifier {
-    /// Without the cluster's identity key, it judges by names and sizes.
+    /// Without the cluster's identity key, only names and sizes are checked.
     #[must_use]
     pub fn new(cluster: [u8; 16], identity_key: Option<&Key>) -> ChainVerifier {
         ChainVerifier { cluster, key: identity_key.map(|key| backup_key(key, &cluster)), verified: BTreeMap::new() }
     }
 
-    /// Those of the sorted `files` that should have a record. The one that reaches back furthest comes first.
+    /// Returns those of the sorted `files` that should contain `record`, earliest first.
     #[must_use]
     pub fn candidates(files: &[AuditFile], record: u64) -> Vec<AuditFile> {
         let start = files.partition_point(|file| file.first.saturating_add(RECORDS_MAX) <= record);
         files[start..].iter().take_while(|file| file.first <= record).filter(|file| file.last >= record).copied().collect()
     }
 
-    /// Finds a file among the `candidates` whose records lead to `to`, and returns the position before it.
+    /// Finds a candidate with a hash chain that leads to `to`, and returns the position before that file.
     ///
     /// # Errors
-    /// When there is none, or the store refuses.
+    /// If there is none, or a store request fails.
     pub async fn step_back(&mut self, store: &Store, candidates: &[AuditFile], to: Position) -> Result<Position, AuditError> {
         let (mut why, mut lost) = (None, Vec::new());
         for &file in candidates {

@@ -12,7 +12,7 @@ use storage_crypto::{Entropy, Key, hex};
 
 const MAGIC: &[u8; 4] = b"HFJC";
 const EXTENSION: &str = ".records";
-/// No file that a node writes comes near these. They bound the memory that a foreign file can ask for.
+/// Limits far above any file that a node writes. They bound the memory needed to read a corrupt or forged file.
 pub const BYTES_MAX: u64 = 128 << 20;
 pub(super) const RECORDS_MAX: u64 = 1 << 20;
 /// Every file has two chain hashes, which do not compress.
@@ -27,7 +27,7 @@ pub struct AuditFile {
     pub last: u64,
     /// The epoch that wrote it.
     pub epoch: u32,
-    /// The old node whose branch it belongs to.
+    /// The old node, if the file belongs to that node's branch of the history.
     pub node: Option<u64>,
     /// Its size.
     pub bytes: u64,
@@ -49,12 +49,12 @@ impl AuditFile {
         format!("{:020}-{:020}-{}{EXTENSION}", self.first, self.last, self.epoch)
     }
 
-    /// The contents of the file for a block.
+    /// Encrypts a block, and returns the contents of the file.
     pub fn encrypt(&self, key: &Key, block: &Block, entropy: &dyn Entropy) -> Vec<u8> {
         [&MAGIC[..], &sealed::seal(key, 0, &self.binding(), &block.encode(), entropy)].concat()
     }
 
-    /// The block in the file, or why it cannot be read.
+    /// Decrypts the block in the file.
     pub fn decrypt(&self, key: &Key, contents: &[u8]) -> Result<Block, String> {
         let blob = contents.strip_prefix(MAGIC).ok_or("it is not a copy of audit records")?;
         let plain = sealed::open_bulk(key, &self.binding(), blob).map_err(|error| error.to_string())?;
@@ -86,7 +86,7 @@ pub fn folder(cluster: &[u8; 16], node: Option<u64>) -> String {
     node.map_or_else(|| format!("audit/{cluster}"), |node| format!("branches/{cluster}/{node}"))
 }
 
-/// The identity key never rotates, so every later seal of the cluster opens every copy.
+/// Derives the key of the audit backup. The identity key never rotates, so every later seal of the cluster opens every file.
 pub fn backup_key(identity_key: &Key, cluster: &[u8; 16]) -> Key {
     identity_key.derive("holdfast/v1/audit-backup", cluster)
 }

@@ -1,4 +1,4 @@
-//! Whether a location has the audit log that leads to a record, for callers without a cluster to ask.
+//! Verifies, without a running cluster, that a backup location has the audit log up to a given record.
 
 use super::chain::{AuditError, ChainVerifier, Position};
 use super::file::{AuditFile, folder};
@@ -30,7 +30,7 @@ pub struct AuditScope<'a> {
 }
 
 impl<'a> AuditScope<'a> {
-    /// All records up to one. `None` if the cluster or the chain hash is not hexadecimal of the right length.
+    /// All records up to `record`. `None` if the cluster or the chain hash is not hexadecimal of the right length.
     #[must_use]
     pub fn up_to(cluster: &str, record: u64, chain: &str, identity_key: Option<&'a Key>) -> Option<AuditScope<'a>> {
         let last = Position { record, chain: hex::decode(chain).ok()?.try_into().ok()? };
@@ -38,7 +38,7 @@ impl<'a> AuditScope<'a> {
     }
 }
 
-/// What was found of an audit log.
+/// The result of verifying an audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AuditVerdict {
     /// The oldest record from which the files lead to `last` without a gap.
@@ -69,7 +69,7 @@ impl Store {
     /// has no audit backup of the cluster.
     ///
     /// # Errors
-    /// When the store or the disk refuses.
+    /// If a store request or disk I/O fails.
     pub async fn verify_audit(&self, scope: AuditScope<'_>) -> Result<Option<AuditVerdict>, StoreError> {
         let mut files = self.files_in_scope(scope).await?;
         if files.is_empty() {
@@ -119,7 +119,8 @@ impl Store {
         Ok(files)
     }
 
-    /// An abandoned history may have been restored since. With the key, the chain hash decides, as it does on a restored node.
+    /// Lists the files to verify. With the key, that includes those of abandoned histories, which may have been restored since:
+    /// the chain hash then selects the right files, as it does on a restored node.
     async fn files_in_scope(&self, scope: AuditScope<'_>) -> Result<Vec<AuditFile>, StoreError> {
         if scope.identity_key.is_some() {
             self.all_audit_files(&scope.cluster).await
@@ -135,7 +136,7 @@ impl Store {
         Ok(files)
     }
 
-    /// Their first records and paths, sorted.
+    /// Returns the first record and the path of each archived segment, sorted.
     async fn archived_segments(&self) -> Result<Vec<(u64, String)>, StoreError> {
         let mut segments = Vec::new();
         for (name, _) in self.list_folder(Some(ARCHIVE_FOLDER)).await? {

@@ -121,7 +121,7 @@ impl Store {
     /// Marks files as abandoned. `name` must be new.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If a store request fails.
     pub async fn abandon(&self, name: &str, cluster: &str, paths: &[String], signer: &Signer) -> Result<(), StoreError> {
         for (part, paths) in paths.chunks(PATHS_PER_LIST).enumerate() {
             let (cluster, paths) = (cluster.to_owned(), paths.iter().cloned().collect());
@@ -135,7 +135,7 @@ impl Store {
     /// Copies the files of a plan into a set of their own, and returns its location.
     ///
     /// # Errors
-    /// When the store or the disk refuses.
+    /// If a store request or disk I/O fails.
     pub async fn copy_abandoned(&self, name: &str, plan: &RestorePlan) -> Result<String, StoreError> {
         let entries: Vec<&Entry> = plan.files().collect();
         for entry in entries {

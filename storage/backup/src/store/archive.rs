@@ -31,7 +31,7 @@ impl Store {
             let store = Store::directory(directory.path())?;
             return Ok(Store { location: location.to_owned(), unpacked: Some(Arc::new(directory)), ..store });
         }
-        // What has a colon may be more than a path.
+        // A location with a colon may be a URL or a remote export.
         if !path.is_dir() && !path.to_string_lossy().contains(':') {
             return Err(StoreError::Missing(location.to_owned()));
         }

@@ -18,7 +18,8 @@ fn key(name: &str) -> Option<Key> {
     }
 }
 
-/// A client id is not in the group: a second identity can use the pod's token file.
+/// Groups the credentials, so that one set in Holdfast's variables disables all those in Azure's. The client id is excluded,
+/// because a second identity can use the pod's token file.
 fn group(key: Key) -> Option<u8> {
     matches!(key, Key::AccessKey | Key::SasKey | Key::Token | Key::ClientSecret | Key::FederatedTokenFile).then_some(0)
 }

@@ -43,7 +43,8 @@ pub(super) struct Variables<K> {
     pub standard: &'static str,
     /// The setting for a name without its prefix, in lower case.
     pub key: fn(&str) -> Option<K>,
-    /// Settings that belong together. One own variable of a group disables all standard ones of it.
+    /// Assigns related settings to a group. Setting any of them with a Holdfast variable disables the provider's variables for
+    /// the whole group.
     pub group: fn(K) -> Option<u8>,
 }
 

@@ -185,7 +185,7 @@ impl Store {
             Ok(bytes) => bytes,
             // The set has just been pruned.
             Err(object_store::Error::NotFound { .. }) => return Ok(Manifest::Gone),
-            // One that was archived does not keep the others from being read.
+            // A manifest in an archive tier must not prevent reading the others.
             Err(error) if is_unreadable(&error) => {
                 return Ok(Manifest::Bad(format!("it cannot be read: {}", error_message(&error))));
             }

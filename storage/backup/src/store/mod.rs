@@ -1,4 +1,5 @@
-//! Where a set lies: a directory, or a prefix of an object store. Files go up and down in parts; memory does not grow with them.
+//! A backup location: a directory, or a prefix in an object store. Files are transferred in parts, and are not held in memory
+//! whole.
 
 mod abandoned;
 mod archive;
@@ -39,47 +40,47 @@ use std::{
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use url::Url;
 
-/// Bytes of one part on its way up or down. Each is a request that can be made again by itself.
+/// The size of one upload or download part. Each is a separate request that can be retried.
 const PART_BYTES: u64 = 8 << 20;
-/// Parts under way at once.
+/// Maximum parts in flight.
 const PARTS_MAX: usize = 4;
-/// Parts that an upload may have; the parts of a larger file are larger.
+/// Maximum parts in one upload. A larger file gets larger parts.
 const UPLOAD_PARTS_MAX: u64 = 9_000;
 
-/// Why a store did not do what it should.
+/// Why a store operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// It is not named in a way that can be used.
+    /// The location is invalid.
     #[error(
         "invalid snapshot location {location:?}: {why}; use a directory, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix"
     )]
     InvalidLocation {
-        /// What was named.
+        /// The location, without credentials.
         location: String,
         /// What is wrong with it.
         why: String,
     },
-    /// It is written as `mount` takes the directory of another machine.
+    /// The location has the form `server:/export`, which must be mounted first.
     #[error("{0} is not a local directory: mount the remote directory, and give its mount point")]
     Unmounted(String),
     /// There is nothing at this path.
     #[error("there is no directory {0}: is its volume mounted?")]
     Missing(String),
-    /// The place is in an object store, and the feature `s3` is off.
+    /// The location is in an object store, and the feature `s3` is off.
     #[error(
         "this program was built without S3 and other object stores, as ops/demo.sh does it: build it with `cargo build --release`"
     )]
     BuiltWithoutS3,
-    /// The store refused.
+    /// A request to the store failed.
     #[error("{action} {what} in {location}: {cause}")]
     Store {
-        /// What was being tried.
+        /// The operation that failed.
         action: &'static str,
-        /// With what.
+        /// The object or folder.
         what: String,
-        /// Where.
+        /// The store's location.
         location: String,
-        /// What it said.
+        /// The store's error message.
         cause: String,
     },
     /// The store works, but will not return this object: it is in an archive tier, or permission is denied.
@@ -89,31 +90,31 @@ pub enum StoreError {
         what: String,
         /// The location.
         location: String,
-        /// The store's answer.
+        /// The store's error message.
         cause: String,
     },
-    /// The disk of this machine refused.
+    /// Local disk I/O failed.
     #[error("{action} {path}: {cause}", path = path.display())]
     Disk {
-        /// What was being tried.
+        /// The operation that failed.
         action: &'static str,
-        /// With what.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         cause: std::io::Error,
     },
 }
 
-/// The place of one backup set.
+/// The storage of one backup set.
 #[derive(Clone, Debug)]
 pub struct Store {
     objects: Arc<dyn ObjectStore>,
     prefix: Location,
-    /// Without credentials.
+    /// The URL or path, without credentials.
     location: String,
-    /// Where it is a directory of this machine.
+    /// Set if the store is a local directory.
     directory: Option<PathBuf>,
-    /// Keeps `directory` while it holds the contents of an archive.
+    /// Keeps `directory` alive if it is an unpacked archive.
     unpacked: Option<Arc<tempfile::TempDir>>,
     cache: Arc<parking_lot::Mutex<listing::Cache>>,
     lists: Arc<parking_lot::Mutex<abandoned::ListCache>>,
@@ -121,11 +122,12 @@ pub struct Store {
 }
 
 impl Store {
-    /// The store at a directory, `file:///path` or the URL of an object store. A directory is made where there is none. Credentials and the
-    /// endpoint of an object store come from the environment (`HOLDFAST_S3_ACCESS_KEY_ID` or `AWS_ACCESS_KEY_ID` …), never from the name.
+    /// Opens a directory, a `file:///path` URL or an object store URL. A missing directory is created. An object store's
+    /// credentials and endpoint come from the environment (`HOLDFAST_S3_ACCESS_KEY_ID` or `AWS_ACCESS_KEY_ID` …), never from the
+    /// URL.
     ///
     /// # Errors
-    /// When the name cannot be used.
+    /// If the location is invalid or cannot be opened.
     pub fn open(location: &str) -> Result<Store, StoreError> {
         match Url::parse(location) {
             Ok(url) if is_in_object_store(&url) => Store::cloud(location, &url),
@@ -141,10 +143,10 @@ impl Store {
         }
     }
 
-    /// The store at a directory of this machine.
+    /// Opens a store in a local directory, which is created if necessary.
     ///
     /// # Errors
-    /// When it cannot be made or used.
+    /// If the directory cannot be created or opened.
     pub fn directory(path: &Path) -> Result<Store, StoreError> {
         let disk_error = |action| move |cause| StoreError::Disk { action, path: path.to_owned(), cause };
         std::fs::create_dir_all(path).map_err(disk_error("make"))?;
@@ -173,19 +175,19 @@ impl Store {
         Err(StoreError::BuiltWithoutS3)
     }
 
-    /// Where it is, without credentials.
+    /// The URL or path, without credentials.
     #[must_use]
     pub fn location(&self) -> &str {
         &self.location
     }
 
-    /// Where a file of the set lies on this machine, where it does.
+    /// The local path of a file, if the store is a directory.
     #[must_use]
     pub fn local_path(&self, file: &str) -> Option<PathBuf> {
         self.directory.as_ref().map(|directory| directory.join(file))
     }
 
-    /// Where a file lies; a name with a slash is that of a file in a folder.
+    /// The object key of a file. Slashes in `name` separate folders.
     fn key(&self, name: &str) -> Location {
         name.split('/').fold(self.prefix.clone(), |folder, part| folder.join(part))
     }
@@ -204,10 +206,10 @@ impl Store {
         self.objects.get(&self.key(name)).await?.bytes().await
     }
 
-    /// Puts a file of this machine into the store, and its entry once it is there whole. `progress` is told how many bytes went up.
+    /// Uploads a local file, and then its manifest. `progress` receives the number of bytes sent.
     ///
     /// # Errors
-    /// When the file cannot be read or the store refuses; nothing is in the set then.
+    /// If the file cannot be read or a store request fails. The file is then not in the set.
     pub async fn put(
         &self,
         from: &Path,
@@ -225,10 +227,10 @@ impl Store {
         self.put_entry(entry, signed).await
     }
 
-    /// As [`put`](Store::put), where the file may be moved away: into a directory it goes at no cost when it lies there already.
+    /// Like [`put`](Store::put), but a file that is already in the store's directory is renamed instead of copied.
     ///
     /// # Errors
-    /// When the file cannot be moved or the store refuses; nothing is in the set then.
+    /// If the file cannot be moved or a store request fails. The file is then not in the set.
     pub async fn move_in(
         &self,
         from: &Path,
@@ -246,28 +248,28 @@ impl Store {
         self.put_entry(entry, signed).await
     }
 
-    /// Puts the entry of a file that is there whole.
+    /// Stores the manifest of a completely uploaded file.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn put_entry(&self, entry: &Entry, signed: Vec<u8>) -> Result<(), StoreError> {
         let name = entry.name();
         // Each continuous upload is encrypted anew, and so has a new name.
         if entry.is_continuous { self.write_object(&name, signed).await } else { self.write_unless_stored(&name, signed).await }
     }
 
-    /// Puts a file of this machine beside the set. It is there whole or not at all.
+    /// Atomically uploads a local file without a manifest.
     ///
     /// # Errors
-    /// When the file cannot be read or the store refuses.
+    /// If the file cannot be read or a store request fails.
     pub async fn put_file(&self, from: &Path, name: &str) -> Result<(), StoreError> {
         self.upload(from, name, |_| ()).await
     }
 
-    /// Brings a file from beside the set to this machine, into a new file; whether there was one.
+    /// Downloads the object `name` into a new file. Returns false if there is no such object.
     ///
     /// # Errors
-    /// When the store or the disk refuses.
+    /// If a store request or disk I/O fails.
     pub async fn fetch_file(&self, name: &str, to: &Path) -> Result<bool, StoreError> {
         match self.objects.head(&self.key(name)).await {
             Ok(found) => self.download(name, found.size, to, |_| ()).await.map(|()| true),
@@ -294,7 +296,7 @@ impl Store {
             let read = match read {
                 Ok(read) => read,
                 Err(cause) => {
-                    // Best effort: what was sent is in nobody's way.
+                    // Best effort: leftover parts are harmless.
                     let _ = upload.abort().await;
                     return Err(disk_error(cause));
                 }
@@ -315,10 +317,10 @@ impl Store {
         Ok(())
     }
 
-    /// Brings a file of the set to this machine, into a new file. `progress` is told how many bytes came down.
+    /// Downloads an entry's file into a new file. `progress` receives the number of bytes received.
     ///
     /// # Errors
-    /// When the store or the disk refuses.
+    /// If a store request or disk I/O fails.
     pub async fn fetch(&self, entry: &Entry, to: &Path, progress: impl FnMut(u64) + Send) -> Result<(), StoreError> {
         let found = self.objects.head(&self.key(&entry.path())).await.map_err(self.error_for("read", &entry.file))?;
         self.download(&entry.path(), found.size, to, progress).await
@@ -341,10 +343,10 @@ impl Store {
         file.flush().await.map_err(disk_error("write"))
     }
 
-    /// Takes a file out of the set: its entry first, so that it is never in the set and not there.
+    /// Deletes a file from the set. The manifest goes first, so that it never refers to a missing file.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If a store request fails.
     pub async fn remove(&self, entry: &Entry) -> Result<(), StoreError> {
         for name in [entry.name(), entry.path()] {
             match self.objects.delete(&self.key(&name)).await {
@@ -364,13 +366,13 @@ fn is_in_object_store(url: &Url) -> bool {
     }
 }
 
-/// Whether a place is written as `server:/export`. Where there is a directory of that name, it is meant.
+/// Whether a location has the form `server:/export`. An existing local path of that name takes precedence.
 fn is_remote_export(location: &str) -> bool {
     let has_server = location.split_once(":/").is_some_and(|(server, rest)| server.len() > 1 && !rest.starts_with('/'));
     has_server && !Path::new(location).exists()
 }
 
-/// What a store says, without the page around it.
+/// Extracts the code and message from an XML error response, or else returns the whole error text.
 fn error_message(error: &object_store::Error) -> String {
     let text = error.to_string();
     let element = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0);

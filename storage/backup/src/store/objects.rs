@@ -7,7 +7,7 @@ use object_store::{ObjectMeta, ObjectStoreExt};
 use std::path::Path;
 use tokio::io::AsyncReadExt;
 
-/// What changes when an object is written again.
+/// Metadata that changes when an object is overwritten.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectVersion {
     /// Its size.
@@ -40,7 +40,7 @@ impl Store {
         Ok(objects.iter().filter_map(|object| Some((object.location.filename()?.to_owned(), object.size))).collect())
     }
 
-    /// Names and sizes of at most `count_max` objects of a folder whose names sort after `start`, in any order.
+    /// Names and sizes of at most `count_max` objects in a folder, with names that sort after `start`, in any order.
     ///
     /// # Errors
     /// When the store cannot be read.
@@ -68,20 +68,21 @@ impl Store {
         }
     }
 
-    /// Writes an object. It is there whole or not at all.
+    /// Writes an object atomically.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn write_object(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
         self.objects.put(&self.key(name), bytes.into()).await.map_err(self.error_for("write", name))?;
         self.chown_to_service(name).await;
         Ok(())
     }
 
-    /// As [`write_object`](Store::write_object), where an earlier attempt or another node may have stored the same contents.
+    /// Like [`write_object`](Store::write_object), but skips the write if an earlier attempt or another node has stored the same
+    /// contents.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn write_unless_stored(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
         // Credentials may allow only writing.
         let stored = self.read_if_present(name, bytes.len() as u64).await.ok().flatten();
@@ -107,7 +108,7 @@ impl Store {
     /// Reads an object into memory. The caller has checked its size in a listing.
     ///
     /// # Errors
-    /// When it is missing, or the store refuses.
+    /// If it is missing, or the store request fails.
     pub async fn read_object(&self, name: &str) -> Result<Bytes, StoreError> {
         self.get(name).await.map_err(self.error_for("read", name))
     }
@@ -115,7 +116,7 @@ impl Store {
     /// Deletes an object, if it exists.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If the store request fails.
     pub async fn delete_object(&self, name: &str) -> Result<(), StoreError> {
         match self.objects.delete(&self.key(name)).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),

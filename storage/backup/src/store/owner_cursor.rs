@@ -1,4 +1,5 @@
-//! Follows a cluster's owner records. A listing costs as much as a write, so a reader lists once and then asks for the next number.
+//! Follows a cluster's owner records, the numbered heartbeats of the leader that writes the backup. A listing costs as much as a
+//! write, so a reader lists once and then requests the next number.
 
 use super::owner_log::owner_record_path;
 use super::{Store, StoreError};
@@ -34,7 +35,7 @@ pub(crate) struct OwnerCursor {
 /// Unverified contents.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct OwnerObjects {
-    /// Of the newest record, or 0.
+    /// The number of the newest record, or 0.
     pub(crate) number: u64,
     pub(crate) record: Option<Bytes>,
     /// The object of release 0.4.0.
@@ -127,7 +128,8 @@ impl Store {
         self.write_object(&legacy_path(cluster), bytes).await
     }
 
-    /// An immutable container refuses for good to replace what 0.4.0 wrote, so a failure is not an error, and is rarely retried.
+    /// Writes the marker that replaces the legacy owner object. An immutable container never allows overwriting what release
+    /// 0.4.0 wrote, so a failure is not an error, and is retried only rarely.
     pub(crate) async fn write_owner_marker(&self, cluster: &str, bytes: Vec<u8>) {
         let before = self.owner_cursor(cluster);
         let is_due = before.seen.legacy.is_none() || before.seen.number >= before.marker_retry_number;
@@ -139,7 +141,7 @@ impl Store {
     /// Deletes old owner records. It makes no request until enough new ones were written.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// If a store request fails.
     pub async fn prune_owner_records(&self, cluster: &str) -> Result<(), StoreError> {
         let before = self.owner_cursor(cluster);
         if before.seen.number.abs_diff(before.pruned_number) < MAINTAIN_EVERY {
@@ -151,7 +153,8 @@ impl Store {
         self.delete_old_owner_records(cluster, before.is_versioned).await
     }
 
-    /// Listing a directory is free, and a network file system may cache that a name is missing.
+    /// Whether the next record may be requested by name instead of listing. Never in a directory: listing it is free, and a
+    /// network file system may cache that a name is missing.
     fn can_probe(&self, cursor: &OwnerCursor) -> bool {
         self.directory.is_none() && cursor.is_fresh()
     }

@@ -12,9 +12,10 @@ use std::path::Path;
 const FOLDER: &str = "continuous/owners";
 /// Records that pruning keeps, for readers that are behind.
 const RECORDS_KEPT: usize = 32;
-/// In a versioned bucket they fill a page of 1,000 names, so that a listing never has to scan the delete markers behind them.
+/// In a versioned bucket, the kept records fill a listing page of 1,000 names, so that a listing never has to scan the delete
+/// markers after them.
 const VERSIONED_RECORDS_KEPT: usize = 1100;
-/// One batch request of Azure.
+/// Maximum deletions per pruning: the size of one Azure batch request.
 const DELETED_MAX: usize = 256;
 
 pub(crate) fn owner_record_path(cluster: &str, number: u64) -> String {
@@ -50,7 +51,7 @@ impl Store {
         Ok(written.version.is_some())
     }
 
-    /// Stops at the first refusal.
+    /// Stops at the first error.
     pub(crate) async fn delete_old_owner_records(&self, cluster: &str, is_versioned: bool) -> Result<(), StoreError> {
         let kept = if is_versioned { VERSIONED_RECORDS_KEPT } else { RECORDS_KEPT };
         let numbers = self.owner_record_numbers(cluster, kept + DELETED_MAX).await?;
@@ -81,7 +82,8 @@ async fn numbers_in(directory: &Path) -> io::Result<Vec<u64>> {
     Ok(numbers)
 }
 
-/// No writer gets as far as a name with a leading zero, so a stray file cannot use up the numbers.
+/// Parses a record's number from its name. Names count down from `u64::MAX` and never reach a leading zero, so such names are
+/// ignored: a stray file must not exhaust the numbers.
 fn parse_number(name: &str) -> Option<u64> {
     name.parse::<u64>().ok().filter(|_| name.len() == 20 && name.starts_with('1')).map(|rest| u64::MAX - rest)
 }

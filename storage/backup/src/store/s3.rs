@@ -26,7 +26,7 @@ pub(super) fn builder(bucket: &str, variables: impl Iterator<Item = (String, Str
     let is_on =
         |wanted: &str| variables.iter().any(|(name, value)| name == wanted && trim_value(value).eq_ignore_ascii_case("true"));
     let mut settings = VARIABLES.read(variables.iter().cloned())?;
-    // Buckets with Object Lock take nothing without a checksum, and some other stores nothing with one.
+    // Buckets with Object Lock require a checksum, while some other stores reject one.
     if !settings.iter().any(|(key, _)| *key == Key::Checksum) {
         settings.push((Key::Checksum, "sha256".to_owned()));
     }

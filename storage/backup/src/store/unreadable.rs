@@ -1,10 +1,10 @@
-//! Tells an object that cannot be read from a store that fails. Only the first may be bypassed.
+//! Distinguishes an unreadable object from a failing store. Only the first may be bypassed.
 
 use super::{Store, StoreError};
 use object_store::{Error, GetOptions, GetRange, ObjectMeta};
 use std::io;
 
-/// Error codes for an archived object, or one whose server-side key is unavailable. Their HTTP status differs between providers.
+/// Error codes for an archived object, or one with an unavailable server-side key. Their HTTP status differs between providers.
 const OBJECT_CODES: [&str; 8] = [
     "InvalidObjectState",
     "KMS.DisabledException",

@@ -15,8 +15,10 @@ pub(super) struct UnreadableList {
 }
 
 impl UnreadableList {
-    /// Omits the older files that the live history does not use, and marks undecidable ones as faulty. `stored_ms` is the store's time of a
-    /// manifest. The signed time must agree with it, because copying a location changes the one, and a wrong clock the other.
+    /// Omits the older files that the live history does not use, and marks undecidable ones as faulty.
+    ///
+    /// `stored_ms` returns a manifest's modification time in the store. A file's age is trusted only if that time and its signed
+    /// creation time agree: copying a location changes the former, and a wrong clock the latter.
     pub(super) fn apply(&self, set: &mut BackupSet, stored_ms: impl Fn(&Entry) -> Option<i64>) {
         let UnreadableList { path, cause, written_ms } = self;
         let are_newer = |entry: &Entry| {

@@ -19,17 +19,18 @@ const UNREADABLE_RETRY: Duration = Duration::from_secs(20);
 /// An intact file on this machine.
 #[derive(Clone, Debug)]
 pub struct LocalCopy {
-    /// Where it is.
+    /// The local path.
     pub path: PathBuf,
     /// The position in the Raft log that its header names.
     pub position: Vec<u8>,
 }
 
 impl Store {
-    /// Checks every byte of a file against its signature, after a download to `scratch` if necessary. The inner error is the file's fault.
+    /// Verifies a whole file against its signature, after a download to `scratch` if necessary. The inner error says why the file
+    /// is unusable.
     ///
     /// # Errors
-    /// When the store or the disk refuses.
+    /// If a store request or disk I/O fails.
     pub async fn checked_copy(&self, entry: &Entry, scratch: &Path) -> Result<Result<LocalCopy, String>, StoreError> {
         // A running cluster deletes the files of its continuous backup soon, so those are always copied.
         let in_place = self.local_path(&entry.file).filter(|_| !entry.is_continuous);
@@ -66,7 +67,7 @@ impl Store {
     /// checked before is read again only if its size, time or ETag has changed. Otherwise it is probed, in turn with the others.
     ///
     /// # Errors
-    /// When the store or the disk refuses.
+    /// If a store request or disk I/O fails.
     pub async fn verify_newest(&self, set: &mut BackupSet) -> Result<(), StoreError> {
         let probed_max = if self.directory.is_some() { usize::MAX } else { PROBED_INCREMENTS_MAX };
         self.verify_plan(set, probed_max).await
@@ -85,10 +86,10 @@ impl Store {
         Ok(())
     }
 
-    /// The files of one cluster's set that can be deleted, once those that stay in their place have proven intact.
+    /// Verifies the files to be retained in one cluster's set, and returns those that can then be deleted.
     ///
     /// # Errors
-    /// When the store or the disk refuses.
+    /// If a store request or disk I/O fails.
     pub async fn prunable(&self, set: &mut BackupSet, policy: RetentionPolicy) -> Result<Vec<Entry>, StoreError> {
         let (fulls, mut intact) = (set.usable().fulls().rev().cloned().collect::<Vec<_>>(), 0);
         for full in &fulls {

@@ -1,58 +1,58 @@
-//! The set that shares belong to, and why a share or a set is refused.
+//! The parameters of a set of shares, and the errors of splitting and combining.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{hex, hex_field, sealed::Binding};
 
-/// Most shares of one key.
+/// Maximum number of shares of one key.
 pub const SHARES_MAX: u8 = 32;
 
-/// Why a key was not split, or a share not taken. Nothing of a share stands in it but its number and its set.
+/// Why a key could not be split, or a share was rejected. It never contains secret parts of a share.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShareError {
     /// The text does not look like a share at all.
     #[error("this is not a share: a share starts with hfs1-, followed by {} letters and digits", super::SHARE_CHARACTERS)]
     NotAShare,
-    /// A form that does not exist yet for this release.
+    /// The share has the format of a newer release.
     #[error("this share was written by a newer holdfast (form {0}, this one reads form 1)")]
     Newer(u32),
-    /// Some characters are not those that were written down.
+    /// The share has an invalid character, length, checksum or header.
     #[error("the share was mistyped: {what}")]
     Mistyped {
-        /// How it shows.
+        /// What is invalid.
         what: String,
     },
-    /// The share is another key's.
+    /// The share belongs to another set.
     #[error(
         "share {index} is of set {}, this seal needs set {}: it belongs to another cluster, or to the time before the shares were renewed",
         hex::encode(found),
         hex::encode(needed)
     )]
     OtherSet {
-        /// Which share it is.
+        /// The share's number.
         index: u8,
         /// The set that it names.
         found: [u8; 8],
         /// The set of the seal.
         needed: [u8; 8],
     },
-    /// The share names its set and disagrees with it.
+    /// The share has the right set id, but a different threshold or number of shares.
     #[error(
         "share {index} claims a threshold of {} of {}, but its set has {} of {}: it was not made by holdfast",
         found.0, found.1, needed.0, needed.1
     )]
     ParamsMismatch {
-        /// Which share it is.
+        /// The share's number.
         index: u8,
         /// Threshold and number of shares that it names.
         found: (u8, u8),
-        /// Those of the set.
+        /// The set's threshold and number of shares.
         needed: (u8, u8),
     },
-    /// The same share again.
+    /// The share was already submitted.
     #[error("share {index} was given already: {} more of the other shares needed", need.saturating_sub(*have))]
     Duplicate {
-        /// Which share it is.
+        /// The share's number.
         index: u8,
         /// How many shares there are now.
         have: u8,
@@ -67,17 +67,17 @@ pub enum ShareError {
         /// How many are needed.
         need: u8,
     },
-    /// Enough shares, and their key is not the one.
+    /// There are enough shares, but they do not combine to the set's key.
     #[error("the shares do not combine to the key of their set: at least one of them was changed; give them again")]
     WrongKey,
-    /// No key can be split like this.
+    /// The threshold or the number of shares is invalid.
     #[error("a key cannot be split into {shares} shares of which {threshold} are needed: {why}")]
     InvalidParams {
-        /// How many should be needed.
+        /// The requested threshold.
         threshold: u8,
-        /// How many there should be.
+        /// The requested number of shares.
         shares: u8,
-        /// What is allowed.
+        /// The rule that they violate.
         why: &'static str,
     },
 }
@@ -86,12 +86,12 @@ pub enum ShareError {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ShareSet {
-    /// Random; tells the shares of one split from those of another.
+    /// A random id that distinguishes the shares of different splits.
     #[serde(with = "hex_field")]
     pub set_id: [u8; 8],
-    /// How many shares give the key.
+    /// The number of shares needed to reconstruct the key.
     pub threshold: u8,
-    /// How many there are.
+    /// The total number of shares.
     pub shares: u8,
     /// Check value of the key.
     #[serde(with = "hex_field")]
@@ -99,10 +99,10 @@ pub struct ShareSet {
 }
 
 impl ShareSet {
-    /// Whether such a set can be.
+    /// Validates the threshold and the number of shares.
     ///
     /// # Errors
-    /// Says what is allowed.
+    /// If either is out of range.
     pub fn check(&self) -> Result<(), ShareError> {
         check_params(self.threshold, self.shares)
     }

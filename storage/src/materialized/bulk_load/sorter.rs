@@ -1,4 +1,4 @@
-//! Seals rows as they come, sorts them, and writes them in the order in which they lie.
+//! Encrypts incoming rows, sorts them, and writes them in sled key order.
 
 use super::Row;
 use crate::keyspace::SledKey;
@@ -11,31 +11,31 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Bytes of a piece of memory for rows: one that had to grow would be copied, and memory that is new is slow.
+/// Size of one reusable row buffer. A single growing buffer would be copied, and freshly allocated memory is slow.
 const CHUNK_BYTES: usize = 1 << 20;
 const READ_BYTES: usize = 64 << 10;
-/// Bytes that are written before they are made durable: one sync of gigabytes would stall the log beside it.
+/// Bytes written between syncs. One sync of gigabytes would stall the log on the same disk.
 const SYNC_BYTES: usize = 128 << 20;
 const WRITE_BYTES: usize = 1 << 20;
 
-/// In which of the databases, and where in it.
+/// A database's index, and a key in that database.
 type SortKey = (u32, SledKey);
 
-/// Some of the rows.
+/// Sorts one partition of the rows.
 pub(super) struct Sorter {
     directory: PathBuf,
     buffer_bytes: usize,
     databases: Vec<Arc<Database>>,
     rows: Vec<BufferedRow>,
-    /// Sealed bytes in the order in which they came: full pieces, the one that is being filled, and those that wait to be filled again.
+    /// Encrypted rows in arrival order: full chunks, then the one at index `chunk`, then empty ones for reuse.
     chunks: Vec<Vec<u8>>,
     chunk: usize,
-    /// Sorted rows on the disk: a file, and where in it each run ends.
+    /// The spill file, and the end offset of each sorted run in it.
     spilled: Option<File>,
     runs: Vec<u64>,
 }
 
-/// Where a row lies, which of two in one place came first, and where its sealed bytes are meanwhile.
+/// A row's sort key and its location in `chunks`, which orders duplicate keys by arrival.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct BufferedRow {
     sort_key: SortKey,
@@ -45,13 +45,12 @@ struct BufferedRow {
 }
 
 impl Sorter {
-    /// With room in memory for so many bytes; what does not fit lies in `directory`.
+    /// Creates a sorter that buffers up to `buffer_bytes` and spills the rest to `directory`.
     pub(super) fn new(directory: &Path, buffer_bytes: usize) -> Sorter {
         let (databases, rows, chunk, spilled, runs) = Default::default();
         Sorter { directory: directory.to_owned(), buffer_bytes, databases, rows, chunks: vec![Vec::new()], chunk, spilled, runs }
     }
 
-    /// Takes rows.
     pub(super) fn push_all(&mut self, rows: Vec<Row>) -> Result<(), MaterializedError> {
         rows.iter().try_for_each(|row| self.push(row))
     }
@@ -72,7 +71,7 @@ impl Sorter {
         let blobs = &mut self.chunks[self.chunk];
         let start = blobs.len();
         database.keyspace.seal_row_into(sled_key, key, value, &*database.entropy, blobs);
-        // Nobody has four thousand million environments.
+        // There are never four billion environments.
         let sort_key = (u32::try_from(number).unwrap_or(u32::MAX), *sled_key);
         self.rows.push(BufferedRow { sort_key, chunk: self.chunk, start, end: blobs.len() });
         if self.chunk * CHUNK_BYTES + blobs.len() + self.rows.len() * size_of::<BufferedRow>() >= self.buffer_bytes {
@@ -81,11 +80,11 @@ impl Sorter {
         Ok(())
     }
 
-    /// Writes everything.
+    /// Writes all rows to their databases.
     pub(super) fn finish(mut self) -> Result<(), MaterializedError> {
         if self.spilled.is_some() {
             self.spill().map_err(|source| self.io_error(source))?;
-            // What is read back takes its place.
+            // Free the buffers before the merge allocates its own.
             self.chunks = Vec::new();
             return self.merge();
         }
@@ -96,7 +95,7 @@ impl Sorter {
         Ok(())
     }
 
-    /// Holds one row at a time, and of each run no more than its reader does.
+    /// Merges the sorted runs, holding only one row and one read buffer per run.
     fn merge(mut self) -> Result<(), MaterializedError> {
         let Some(file) = self.spilled.take() else { return Ok(()) };
         let starts = std::iter::once(0).chain(self.runs.iter().copied());
@@ -126,7 +125,7 @@ impl Sorter {
         Ok(())
     }
 
-    /// Lays what is gathered on the disk, sorted.
+    /// Writes the buffered rows to disk as one sorted run.
     fn spill(&mut self) -> io::Result<()> {
         self.rows.sort_unstable();
         let file = match self.spilled.take() {
@@ -159,7 +158,7 @@ impl Sorter {
     }
 }
 
-/// A part of a file.
+/// A reader for one sorted run in the spill file.
 struct Run<'a> {
     file: &'a File,
     offset: u64,
@@ -175,9 +174,9 @@ impl Read for Run<'_> {
     }
 }
 
-/// Where the next row of a run lies, and how long it is; its bytes follow.
+/// Reads the sort key and length of a run's next row. The row's bytes follow.
 fn read_row_header(run: &mut impl BufRead) -> io::Result<Option<(SortKey, usize)>> {
-    // A run ends between two rows.
+    // A run can only end at a row boundary.
     if run.fill_buf()?.is_empty() {
         return Ok(None);
     }

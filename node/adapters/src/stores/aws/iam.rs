@@ -1,4 +1,5 @@
-//! The access keys of IAM users. They carry no label, so a key whose reply was lost cannot be told from one that a person created.
+//! Issues access keys of IAM users. They have no label, so a key whose reply was lost is indistinguishable from one that a person
+//! created.
 
 use reqwest::{Method, Url};
 
@@ -22,10 +23,10 @@ const ENDPOINTS: [(&str, &str, &str); 3] = [
 ];
 /// Deleting this key tests the permission and changes nothing. Real ids are in base 32, which has no zero.
 const NONEXISTENT_KEY: &str = "HOLDFASTCHECK0000000";
-/// What STS says of a key that is unknown, inactive or wrong.
+/// STS error codes for a key that is unknown, inactive or wrong.
 const UNKNOWN_KEY: [&str; 2] = ["InvalidClientTokenId", "SignatureDoesNotMatch"];
 
-/// IAM, asked with an administrator's access key. The node's own identity is never used.
+/// An IAM client that uses an administrator's access key, never the node's own identity.
 pub(crate) struct Iam {
     http: Http,
     iam: Service,
@@ -115,7 +116,7 @@ impl KeyIssuer for Iam {
 
     fn test<'a>(&'a self, _user: &'a str, key: &'a Key) -> TargetFuture<'a, Option<String>> {
         Box::pin(async move {
-            // A placeholder is no key, and could not be signed with.
+            // A placeholder is not a real key, and cannot sign a request.
             if key.check_name(&key.id).is_err() || !key.id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
                 return Ok(None);
             }

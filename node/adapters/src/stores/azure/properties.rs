@@ -8,7 +8,8 @@ use super::{BINARY, KeyVault};
 use crate::stores::store::OWNER_TAG;
 use crate::stores::{StoreError, Write};
 
-/// An expiry date that Holdfast has chosen, a colon, and the later date of someone else that it has replaced, if any.
+/// The tag that marks an expiry date as set by Holdfast: `OURS:REPLACED`, in Unix seconds. `REPLACED` is the later, externally
+/// set date that it overrode, or empty.
 const EXPIRY_TAG: &str = "holdfast-expiry";
 const TAGS_MAX: usize = 15;
 const DAY_S: u64 = 24 * 60 * 60;
@@ -50,7 +51,8 @@ pub(super) fn encode(value: &[u8]) -> String {
     std::str::from_utf8(value).map_or_else(|_| BASE64.encode(value), str::to_owned)
 }
 
-/// The date that someone else has set. If it has passed, the new value gets the lifetime that the old one had, and at least a day.
+/// The expiry date that was set outside Holdfast, if any. If it has passed, the new value gets the lifetime that the old one had,
+/// and at least a day.
 fn foreign_expiry_s(previous: &VersionItem, now_s: u64) -> Option<u64> {
     let expires_s: u64 = match previous.tags.get(EXPIRY_TAG).and_then(|tag| tag.as_str()?.split_once(':')) {
         Some((own, replaced)) if own.parse::<u64>().ok() == previous.expires_s => replaced.parse().ok()?,

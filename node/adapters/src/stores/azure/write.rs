@@ -67,7 +67,8 @@ impl KeyVault {
                 }
             }
             let earlier = item.write_tag().map_or(0, |(_, earlier)| earlier);
-            // The versions from before the write are known only by their count. Those from the same second may be either.
+            // Only the number of versions before the write is known. A version from the same second may be older or newer than
+            // ours.
             let since_ms = all.get(earlier).map_or(Some(u64::MAX), |first| first.version.created_ms);
             let is_new = |other: &VersionItem| {
                 let is_known_before = other.write_tag().is_some_and(|(_, position)| position < earlier)

@@ -17,7 +17,7 @@ pub(super) struct VersionItem {
     pub(super) number: u64,
     pub(super) version: Version,
     pub(super) is_enabled: bool,
-    /// Also while its destruction is delayed, during which Google calls it disabled.
+    /// Also true while destruction is scheduled, when Google reports the version as disabled.
     pub(super) is_destroyed: bool,
     etag: Value,
 }

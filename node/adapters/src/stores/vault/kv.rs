@@ -19,7 +19,8 @@ use crate::stores::{
 /// Vault lists one folder per request. A page takes as many as it can in this time.
 const PAGE_TIME: Duration = Duration::from_secs(2);
 const PAGE_ENTRIES: usize = 10_000;
-/// A deletion time that is further ahead was scheduled by `delete_version_after`. A nearer one may be due to clock skew.
+/// The allowed clock skew. A deletion time further in the future was scheduled by `delete_version_after`, so the version is still
+/// readable. A nearer one is treated as already passed.
 const CLOCK_SKEW_S: i64 = 60;
 
 pub(super) struct Kv(pub(super) Session);
@@ -97,7 +98,7 @@ impl Kv {
         })
     }
 
-    /// Adds a version if the highest version number is `cas`. `None`: it is not.
+    /// Adds a version if the highest version number is `cas`. Returns `None` on a check-and-set mismatch.
     async fn put(&self, write: &Write<'_>, cas: u64) -> Result<Option<WriteResult>, StoreError> {
         let mut body = json!({ "options": { "cas": cas } });
         body["data"] = vault_fields::encode(write.value.expose());

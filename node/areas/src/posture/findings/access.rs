@@ -1,4 +1,4 @@
-//! Findings about the identities of the access inventory.
+//! Findings about tokens and logins. A holder is anything that has policies, such as a token, user, machine or issuer.
 
 use super::finding::{Finding, Kind, time_between};
 use super::{Inputs, Survey};
@@ -39,7 +39,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let wants_logins =
         begin_section(inputs, &[Kind::RootLogin, Kind::LongLivedSecretId], ("logins", Capability::Identities), survey);
     if wants_users || wants_logins {
-        // A suspension ends by itself.
+        // Skip only disabled logins. Suspended ones are still checked, because a suspension is temporary.
         let logins: Vec<_> = holders::logins(state).filter(|holder| holder.blocked_reason() != Some("disabled")).collect();
         let users = || logins.iter().filter_map(|holder| if let Source::User(user) = holder.source { Some(user) } else { None });
         let findings = (shared_approvers(state, users()).into_iter())
@@ -60,7 +60,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     }
 }
 
-/// Whether any of these kinds is wanted. If so, notes whether the viewer may see all of the section.
+/// Returns whether the scope includes any of `kinds`. If so, lists the section as checked, or as skipped if the viewer may not
+/// see all of it.
 pub(super) fn begin_section(
     inputs: &Inputs<'_>,
     kinds: &[Kind],
@@ -122,7 +123,8 @@ fn is_long_lived(expires: Option<Stamp>, now: Stamp) -> bool {
     expires.is_none_or(|end| end > now.plus_ms(LONG_LIVED_MS))
 }
 
-/// A user who must have a second factor cannot log in without one.
+/// Reports a user who logs in with a password alone. Users with `requires_totp` are exempt, because they cannot log in without a
+/// second factor.
 fn no_second_factor(user: &User) -> Option<Finding> {
     (user.totp.is_none() && !user.requires_totp).then(|| {
         let detail = "the user logs in with a password alone; activate the second factor with `user totp confirm`".to_owned();
@@ -132,7 +134,8 @@ fn no_second_factor(user: &User) -> Option<Finding> {
     })
 }
 
-/// A cluster needs an administrator, so a user with a second factor is no finding. Nor is break-glass, which needs approvals.
+/// Reports a login that has the root policy. Exempts users with a second factor, because a cluster needs an administrator, and
+/// break-glass, because it needs approvals.
 fn root_login(holder: &Holder<'_>) -> Option<Finding> {
     let (name, severity, verb, remedy) = match holder.source {
         _ if !holder.is_root() => return None,
@@ -165,7 +168,7 @@ fn long_lived_secret_ids(state: &State, holder: &Holder<'_>, now: Stamp) -> Vec<
     findings.collect()
 }
 
-/// Approvers as whom another person may be able to log in.
+/// Finds approvers that another person may be able to impersonate.
 fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>) -> Vec<Finding> {
     let (mut findings, mut by_chooser) = (Vec::new(), BTreeMap::<_, Vec<&User>>::new());
     for user in users.filter(|user| state.is_approver(user)) {
@@ -198,7 +201,8 @@ fn likely_duplicate(state: &State, Duplicate { logins: [first, second], reason }
         .needs("a choice between the two commands that it prints")
 }
 
-/// If an administrator set the password again, that would be a reset.
+/// Reports an approver with a password that another person chose. The user must change it, because a change by an administrator
+/// would be a reset.
 fn chosen_password(user: &User, detail: String) -> Finding {
     let fix = format!("holdfast user password {} --current", user.name);
     Finding::new(Kind::SharedApprover, Severity::Note, user.name.as_str(), detail, fix).needs("that user to run it")

@@ -1,4 +1,4 @@
-//! Findings about protected folders whose changes too few people can approve.
+//! Findings about protected folders that have too few approvers.
 
 use super::access::begin_section;
 use super::finding::{Finding, Kind};
@@ -10,7 +10,7 @@ use node_domain::guard::Severity;
 use node_domain::policy::Capability;
 use proto_text::shell_word;
 
-/// Leaves room for a prefix and a number in the name of a policy.
+/// Leaves space for a prefix and a number in a policy name.
 const FOLDER_CHARS_MAX: usize = 45;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
@@ -42,7 +42,8 @@ fn too_few(state: &State, rule: &ChangeRule, count: Headcount) -> Option<Finding
     )
 }
 
-/// Grants a policy that only allows approving in the folder. No existing policy is replaced.
+/// Returns the shell command that grants an approve-only policy for the folder. It reuses a matching policy or creates one under
+/// an unused name.
 fn add_approver_command(state: &State, rule: &ChangeRule) -> String {
     let folder = rule.location();
     let allow = format!("{folder}*:approve");

@@ -1,4 +1,6 @@
-//! Caps that are nearly full, and the gauges of all caps.
+//! Findings about capacity limits (caps) that are nearly reached, and the gauges of all caps.
+//!
+//! A holder is the object that a cap applies to, such as one machine, group or key.
 
 use super::access::begin_section;
 use super::{Finding, Inputs, Kind, Survey};
@@ -24,7 +26,7 @@ pub(super) fn check(inputs: &Inputs<'_>, root_versions: usize, survey: &mut Surv
             ::metrics::gauge!("holdfast_capacity_limit", "cap" => name).set(max as f64);
         }
     };
-    // The alerts have the same names of machines, groups and keys.
+    // Capacity alerts already name these machines, groups and keys, so a viewer who may read alerts may see the names here too.
     let sees_names = viewer.may_see(Capability::Alerts, "");
     for cap in capacity::caps() {
         let holders = capacity::usage(cap, viewer.state(), viewer.now);

@@ -25,7 +25,7 @@ pub(super) fn check(Inputs { viewer, scope, .. }: &Inputs<'_>, survey: &mut Surv
     open.retain(|exposed| {
         exposed.is_open() && scope.owner.as_ref().is_none_or(|owner| *owner == exposed.location.secret.about.owner)
     });
-    // The most severe one of each secret.
+    // Keep only the most severe exposure of each secret.
     open.sort_by_key(|item| {
         (item.location.secret.id, matches!(item.cause, ExposureCause::Leaver(_)), item.status != CredentialStatus::Current)
     });
@@ -46,7 +46,9 @@ pub(super) fn check(Inputs { viewer, scope, .. }: &Inputs<'_>, survey: &mut Surv
     }
 }
 
-/// Only an auditor learns who has read it. A cycle does not rotate what a principal knows: they might get the new value too.
+/// Builds the finding for an exposure. Only auditors see who read the value.
+///
+/// A PDCA cycle gets no rotation task for a value that is exposed to a principal, who might be able to read the new value too.
 fn finding(subject: &Subject<'_>, open: &ExposedCredential<'_>, may_audit: bool, now: Stamp) -> Finding {
     let Subject { state, environment, secret, .. } = *subject;
     let how = open.cause.describe(open.exposure.access, |name| if may_audit { state.label(name) } else { "someone".to_owned() });
@@ -74,7 +76,7 @@ fn finding(subject: &Subject<'_>, open: &ExposedCredential<'_>, may_audit: bool,
     }
     let found = with_fix(subject.replace_command(flags));
     match open.cause {
-        // A value that is kept on purpose may encrypt data, so the usual end is a sign-off.
+        // A pinned value may be an encryption key that must not change, so the usual resolution is a sign-off.
         ExposureCause::Leaver(_) if found.needs.is_empty() && !subject.may_replace(Trigger::Schedule) => {
             found.needs("a decision, because it is pinned: `holdfast exposure sign-off` keeps it")
         }

@@ -5,7 +5,7 @@ use node_domain::areas::posture::{Action, Target};
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{EnvironmentName, Stamp};
 
-/// The fields are those of `PostureFinding` in the contract.
+/// The fields are those of `PostureFinding` in the API.
 pub(in crate::posture) struct Finding {
     pub(in crate::posture) kind: Kind,
     pub(in crate::posture) severity: Severity,
@@ -16,9 +16,9 @@ pub(in crate::posture) struct Finding {
     pub(in crate::posture) fix: String,
     pub(in crate::posture) needs: &'static str,
     pub(in crate::posture) due: Option<Stamp>,
-    /// The health indicator that warns of it, unless it is a note.
+    /// The health indicator that this finding turns into a warning. Ignored for severity `Note`.
     pub(in crate::posture) indicator: Option<&'static str>,
-    /// The alert that the leader raises for it, unless it is a note.
+    /// The alert that the leader raises for this finding. Ignored for severity `Note`.
     pub(in crate::posture) alert: Option<AlertKind>,
     /// What a PDCA cycle can do about it.
     pub(in crate::posture) task: Option<(Action, Target)>,
@@ -44,7 +44,7 @@ impl Finding {
         }
     }
 
-    /// For text that is shown with the fix. Some fixes cause an outage without their preparation.
+    /// Appends the fix's prerequisites to `text`. Some fixes cause an outage without them.
     pub(in crate::posture) fn with_needs(&self, text: String) -> String {
         if self.needs.is_empty() { text } else { format!("{text}; the fix needs {}", self.needs) }
     }

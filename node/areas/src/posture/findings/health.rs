@@ -1,4 +1,4 @@
-//! Puts the problems in this node's health on the list, unless they came from it.
+//! Turns this node's health problems into findings, except those that are derived from findings.
 
 use super::access::begin_section;
 use super::finding::{Finding, Kind};

@@ -1,4 +1,6 @@
 //! Computes the findings of a posture report from the state and from this node's audit log.
+//!
+//! A survey is one run of the checks: it collects the findings, and lists what was checked or skipped.
 
 mod access;
 mod approvers;
@@ -41,19 +43,20 @@ pub(super) struct Scope {
     pub(super) unused_after_ms: Option<u64>,
 }
 
-/// What was found, and what was looked at.
+/// The findings of a scan, and what it checked.
 #[derive(Default)]
 pub(super) struct Survey {
     pub(super) findings: Vec<Finding>,
     pub(super) checked: Vec<String>,
     pub(super) secrets_checked: u64,
-    /// Secrets that the viewer may read, and that were written before a rule about their contents.
+    /// Secrets that must be decrypted to be checked, because they predate a rule about their contents. Has only those that the
+    /// viewer may read.
     pub(super) uninspected: BTreeMap<EnvironmentName, Vec<Arc<Secret>>>,
-    /// What was left out and why, each with the environments in which it was.
+    /// Maps the description of each skipped check, with its reason, to the environments in which it was skipped.
     skipped: BTreeMap<String, BTreeSet<EnvironmentName>>,
 }
 
-/// What every check works with.
+/// The inputs shared by all checks.
 struct Inputs<'a> {
     viewer: &'a Viewer,
     scope: &'a Scope,
@@ -63,7 +66,7 @@ struct Inputs<'a> {
 /// Runs all checks except those that decrypt values.
 pub(super) async fn survey(shared: &PostureContext, viewer: Viewer, scope: Scope) -> Reply<Survey> {
     let (engine, parts) = (shared.services().engine.clone(), shared.parts.get().cloned());
-    // The cluster's own surveys feed health, so they do not read it.
+    // Background surveys produce health indicators, so reading the health report in them would be circular.
     let node_health = parts.as_ref().filter(|_| !viewer.is_cluster()).and_then(|parts| parts.health.upgrade());
     let report = match node_health {
         Some(node_health) => Some(node_health.current_report().await),

@@ -1,4 +1,5 @@
-//! Leavers who have left something active. The values that they know are findings of those secrets.
+//! Findings about leavers (offboarded people) who still have active items. Values that they know are reported under those
+//! secrets.
 
 use super::access::begin_section;
 use super::finding::{Finding, Kind};

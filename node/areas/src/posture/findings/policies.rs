@@ -12,9 +12,11 @@ use node_domain::token::Login;
 use proto_text::starters::{self, APPLICATION, DEVELOPER, POLICIES, SESSIONS};
 use std::collections::BTreeSet;
 
-/// In a newer policy, an unused permission may just not have been needed yet.
+/// Minimum age of a policy before the fix suggests removing unused permissions. In a newer policy, they may just not have been
+/// needed yet.
 const REVIEW_AFTER_MS: u64 = 30 * DAY_MS;
-/// Only a person knows where an application runs, and a guess could cut it off. Without the variable, a shell runs nothing.
+/// A shell placeholder for the environment in a fix, because a wrong guess could lock the application out. The shell aborts the
+/// command if the variable is unset.
 const ENVIRONMENT: &str = "${ENVIRONMENT:?}";
 const VALUE_CAPABILITIES: [Capability; 5] =
     [Capability::Read, Capability::Create, Capability::Update, Capability::Delete, Capability::Destroy];
@@ -33,7 +35,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     }
 }
 
-/// A stored policy never changes by itself, and one that was edited is its owner's choice.
+/// Reports starter policies that still have their original rules, because upgrades never rewrite stored policies. Edited ones are
+/// not reported.
 fn check_starters(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
     let stored = |name: &str| state.policies().map(|policy| &**policy.for_display()).find(|policy| policy.name.as_str() == name);
@@ -81,7 +84,7 @@ fn is_first_edition(policy: &Policy) -> bool {
     policy.rules.len() == first().count() && first().all(|starter| policy.rules.iter().any(|rule| is_same(rule, starter)))
 }
 
-/// A program that has `application`, and is not bound to any environment.
+/// Reports a login or token that has the `application` policy and is not bound to any environment.
 fn unbound_finding(holder: &Holder<'_>) -> Option<Finding> {
     let (name, environments) = match holder.source {
         Source::Machine(machine) => (machine.name.as_str(), &machine.grants.environments),
@@ -106,7 +109,8 @@ fn unbound_finding(holder: &Holder<'_>) -> Option<Finding> {
     Some(found.needs("its environment in that variable, and a new login afterwards"))
 }
 
-/// A warning would change the exit code of `posture --fail-on warning` by an upgrade alone.
+/// Builds a finding of severity `Note`. With a warning, an upgrade alone would change the exit code of `posture --fail-on
+/// warning`.
 fn note(subject: &str, detail: &str, fix: String) -> Finding {
     Finding::new(Kind::OutdatedPolicy, Severity::Note, subject, detail.to_owned(), fix)
 }
@@ -156,7 +160,7 @@ fn limit_to_folder(rule: &Rule) -> String {
     format!("--remove-allow '{}' --add-allow \"{environment}:${{FOLDER:?}}/*:{}\"{kept}", rule.as_argument(), limited.join(","))
 }
 
-/// Editing a policy that one holds needs an approval.
+/// Whether the viewer has this policy and is not root. Editing one's own policy needs an approval.
 fn is_held(inputs: &Inputs<'_>, policy: &str) -> bool {
     let own = inputs.viewer.access_context().map(|access| Holder::from_token(inputs.viewer.state(), access.token));
     own.is_some_and(|own| !own.is_root() && !own.policy_sources(policy).is_empty())

@@ -30,7 +30,8 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, progress: &BackupPro
     }
 }
 
-/// A snapshot is missing after twice its interval, as in the health indicator `backup`.
+/// Reports if there is no snapshot, or if the newest is older than twice the backup interval, as the health indicator `backup`
+/// does.
 fn backup(recovery: &RecoveryState, config: &BackupConfig, now: Stamp) -> Option<Finding> {
     let every_ms = if config.to.is_some() { config.due_every_ms() } else { config.full_every_ms };
     let detail = match recovery.last_snapshot() {
@@ -51,7 +52,7 @@ fn backup(recovery: &RecoveryState, config: &BackupConfig, now: Stamp) -> Option
     })
 }
 
-/// The journal has a recent snapshot, but the leader cannot restore it or add to it.
+/// Reports a backup location that the leader cannot write to or restore from, although the journal records a recent snapshot.
 fn unusable_location(progress: &BackupProgress) -> Option<Finding> {
     let why = progress.failure().or_else(|| progress.restorable.as_ref()?.problem.clone())?;
     let detail = format!("repair the backup location first: {why}");

@@ -40,7 +40,7 @@ impl Subject<'_> {
     /// `holdfast VERB PATH -e ENVIRONMENT` and `flags`, which begin with a space. Paths contain nothing that a shell would expand.
     pub(super) fn command(&self, verb: &str, flags: &str) -> String {
         let (path, environment) = (self.secret.path.as_str(), self.environment);
-        // Alone, such a path would be taken for a flag or for `environment:path`.
+        // Without the environment prefix, the CLI would parse such a path as a flag or as `environment:path`.
         let prefix = if path.starts_with(['-', '=']) || path.contains(':') { format!("{environment}:") } else { String::new() };
         format!("holdfast {verb} {prefix}{path} -e {environment}{flags}")
     }
@@ -64,7 +64,8 @@ impl Subject<'_> {
         }
     }
 
-    /// The flag by which `put` generates a value like the current one. A pinned value is left to a person.
+    /// Returns the `put` flag that generates a value like the current one. Returns `None` for a pinned value, which a person must
+    /// decide about.
     fn generate_flag(&self) -> Option<String> {
         let generator = &self.rotation().generator_of(self.secret)?.generator;
         let alphabet = match generator.kind? {
@@ -126,7 +127,9 @@ impl Subject<'_> {
         Finding { alert: (deadline.has_passed() || !deadline.is_temporary()).then_some(AlertKind::Expiry), ..found }
     }
 
-    /// No rotation starts while the previous value is in its grace period, and one forgotten reader extends that to its maximum.
+    /// Reports a rotation that is blocked because the previous value is still in its grace period.
+    ///
+    /// A single client that still uses the previous value can extend that period to its maximum.
     fn blocked_by_grace(&self, severity: Severity, date: Stamp, now: Stamp) -> Option<Finding> {
         self.rotation().runs.get(&self.secret.id).filter(|run| run.phase == Phase::Grace && now < run.grace_ends())?;
         let schedule = self.rotation().schedule(self.secret)?;
@@ -161,7 +164,8 @@ impl Subject<'_> {
         }
     }
 
-    /// A schedule or a TTL, even `--never` or `0s`, is a decision about its lifetime. A schedule that skips the secret is none.
+    /// Reports a secret without a due date. Any TTL or schedule, even `0s` or `--never`, is a deliberate choice and suppresses
+    /// the finding, unless the schedule skips this secret.
     fn undated_finding(&self) -> Option<Finding> {
         let metadata = &self.secret.about;
         let schedule = self.rotation().schedule(self.secret);

@@ -16,11 +16,11 @@ const PROMOTED: &str = "the old primary may have served requests in that time: f
 const TEST_COPY: &str = "a test copy does not have the requests of the live cluster";
 const UNREADABLE: &str = "this node's audit log cannot be read";
 
-/// An error is the reason why nothing can be said, which never means that nothing was used.
+/// Which secrets and tokens are in use. An error says why that is unknown, and never means that nothing was used.
 pub(in crate::posture) struct Usage<'a> {
     engine: &'a Engine,
     viewer: &'a Viewer,
-    /// What was not used since then is unused.
+    /// Anything not used since this time is reported as unused.
     pub(super) since: Stamp,
     used: OnceCell<Result<UsedIds, &'static str>>,
 }
@@ -40,7 +40,7 @@ impl<'a> Usage<'a> {
         Ok(self.used()?.secrets.contains(&secret))
     }
 
-    /// A token is also in use while it has a lease, or a descendant that is new or in use: those would end with it.
+    /// A token is also in use while it has a lease, or a descendant that is new or in use: those would be revoked with it.
     pub(in crate::posture) fn is_in_use(&self, token: &Accessor) -> Result<bool, &'static str> {
         Ok(self.used()?.tokens.contains(token))
     }

@@ -54,7 +54,9 @@ impl<'a> Reuses<'a> {
     }
 }
 
-/// Otherwise a writer could store a guess and learn that it is right. `rule check` shows reuse to the same callers.
+/// Whether the viewer may see value reuse among secrets that they cannot read. Like `rule check`, this needs `governance`.
+///
+/// Otherwise, any writer could store a guess and learn from the finding that it is correct.
 pub(super) fn may_compare_all(viewer: &Viewer) -> bool {
     viewer.may(Capability::Governance, None, "")
 }
@@ -67,7 +69,7 @@ pub(super) fn too_long(subject: &Subject<'_>) -> Option<Finding> {
     let (rule, max_ms) = broken.filter_map(|rule| Some((rule, rule.ttl_ms_max?))).min_by_key(|(_, max_ms)| *max_ms)?;
     let detail =
         format!("rule {}: a version may be valid for at most {}", rule.name, time_between(Stamp(0), Stamp(0).plus_ms(max_ms)));
-    // A TTL that equals a type's period ends a moment later, which the rule would refuse.
+    // Subtract a second: a TTL of exactly the maximum would expire a moment too late, and the rule would reject it.
     let ttl = format!(" --ttl {}s", (max_ms / 1000).saturating_sub(1).max(1));
     Some(subject.finding(Kind::RuleViolation, Severity::Warning, detail, subject.put_command(&ttl)))
 }
@@ -95,7 +97,8 @@ pub(in crate::posture) fn inspect(
             .check(&state.guard().rules, &Candidate { environment, path, kind, plaintext: opened.expose(), structured });
         Some(checked.and_then(|checked| checked.broken).map(|(rule, why)| {
             let subject = Subject { state, environment, secret, version };
-            // Its generator produced what the rule refuses. But a rotation target learns of a new value only through a rotation.
+            // Prefer `put`, because a rotation would use the generator that produced the invalid value. A secret with a rotation
+            // target must still be rotated, because `put` does not update the target.
             let has_target = subject.rotation().schedule(secret).is_some_and(|schedule| schedule.outside.is_some());
             let fix = if has_target { subject.replace_command("") } else { subject.put_command("") };
             subject.finding(Kind::RuleViolation, Severity::Warning, format!("rule {rule}: {why}"), fix)

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the check phase waits for pending tasks. With the measurement, it has to fit into a call's default deadline.
+/// How long the check phase waits for pending tasks. This wait plus the posture scan must stay within a call's default deadline.
 const CHECK_WAIT: Duration = Duration::from_secs(3);
 const CHECK_POLL: Duration = Duration::from_millis(100);
 
@@ -93,7 +93,8 @@ impl PdcaService {
         Ok(views::settings(&self.0.services().submit(&caller, &message, command).await?.view.state))
     }
 
-    /// A view that has the cycle's earlier phases, which another node may have recorded. Nothing is measured for a caller without permission.
+    /// Authorizes the caller before any expensive scan, and returns a view that has the cycle's earlier phases, which another
+    /// node may have recorded.
     async fn current_view(&self, caller: &Caller, id: u64) -> Result<Arc<View>, Rejection> {
         let services = self.0.services();
         services.authorize(caller, Capability::Governance, (None, &cycle_path(id))).await?;

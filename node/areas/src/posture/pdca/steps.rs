@@ -19,7 +19,7 @@ pub(super) async fn plan(shared: &PostureContext, view: Arc<View>, apply: bool, 
     survey.sort();
     let mut secrets = HashSet::new();
     let mut tasks: Vec<_> = survey.findings.into_iter().filter_map(|finding| finding.task).collect();
-    // Allowed tasks come first, so that others never take their place: neither within the limit, nor as the one task of a secret.
+    // Sort allowed tasks first, so that they survive the two cuts below: one task per secret, and `TASKS_MAX` in total.
     tasks.sort_by_key(|(action, _)| !allow.contains(action) && !view.state.areas().posture.pdca().allows(*action));
     tasks.retain(|(_, target)| if let Target::Secret { secret, .. } = target { secrets.insert(*secret) } else { true });
     let omitted_tasks = tasks.len().saturating_sub(TASKS_MAX) as u64;
@@ -43,7 +43,7 @@ pub(super) async fn execute(shared: &PostureContext, view: Arc<View>, id: u64) -
     Ok(CycleStep::Do { id, unused: unused.await? })
 }
 
-/// Starts what a recorded do phase leaves to the node.
+/// Requests a snapshot from this node if the recorded do phase needs one.
 pub(super) fn after_do(shared: &PostureContext, state: &State, id: u64) {
     let Some(cycle) = state.areas().posture.cycle(id) else { return };
     let started = cycle.time_of(Phase::Do);

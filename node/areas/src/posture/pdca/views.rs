@@ -1,4 +1,4 @@
-//! Cycles and their settings as the contract has them.
+//! Converts cycles and their settings to API messages.
 
 use crate::posture::report::counts_to_proto;
 use crate::posture::service::PostureContext;
@@ -59,7 +59,7 @@ pub(crate) fn settings(state: &State) -> v1::PdcaSettings {
 fn task_to_proto(viewer: &Viewer, task: &Task) -> v1::PdcaTask {
     let (is_visible, environment, subject) = match &task.target {
         Target::Secret { environment, path, .. } => {
-            // The action says that the secret is exposed, which a report shows to fewer callers.
+            // `RotateExposed` reveals that the secret is exposed, so it needs `update` too, as in the posture report.
             let may = |capability| viewer.may(capability, Some(environment), path.as_str());
             let is_visible = may(Capability::List) && (task.action != Action::RotateExposed || may(Capability::Update));
             (is_visible, environment.to_string(), path.to_string())
@@ -71,7 +71,7 @@ fn task_to_proto(viewer: &Viewer, task: &Task) -> v1::PdcaTask {
     };
     let hidden =
         v1::PdcaTask { action: task.action.word().to_owned(), state: task.state.word().to_owned(), ..Default::default() };
-    // The audit log has the whole cycle.
+    // Auditors see every task, because the audit log shows them the whole cycle anyway.
     if is_visible || viewer.may(Capability::Audit, None, "") {
         return v1::PdcaTask { environment, subject, note: task.note.clone(), ..hidden };
     }

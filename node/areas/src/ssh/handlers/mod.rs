@@ -1,6 +1,6 @@
 //! The handlers of the gRPC service `Ssh`.
 //!
-//! A key is signed after the record that says so has committed, by the node that took the request.
+//! The node that received a request signs the key, after the audit record has committed.
 
 mod authorities;
 mod passwords;
@@ -22,7 +22,6 @@ fn ssh(command: SshCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Ssh(command)))
 }
 
-/// Where something is, and its name.
 fn parse_names(environment: &str, name: &str) -> Result<(EnvironmentName, SecretPath), Rejection> {
     Ok((EnvironmentName::parse(environment)?, convert::path(name)?))
 }

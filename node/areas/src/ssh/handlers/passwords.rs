@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 impl SshService {
     pub(super) async fn create_password(&self, call: Call<v1::CreateSshPasswordRequest>) -> Reply<v1::CreateSshPasswordResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SshPasswordCreate);
-        // People may have to type it.
+        // Use the UUID format, because people may have to type the password.
         let random_id = uuid::Builder::from_random_bytes(random(self.0.barrier.entropy())).into_uuid();
         let text = Zeroizing::new(random_id.to_string());
         let hash = self.0.barrier.token_hash(&text);
@@ -52,7 +52,8 @@ impl SshService {
             Ok(environment) => {
                 LoginCommand::SshPassword { environment, folder: path_or_placeholder(&message.folder).to_owned(), hash }
             }
-            // A login has no token, so as a malformed request it would be refused for that instead.
+            // Submit the error as a failed login. Submitted as an ordinary malformed request, it would be rejected for having no
+            // token instead.
             Err(rejection) => LoginCommand::Flawed { operation: Operation::SshPasswordUse, subject: String::new(), rejection },
         };
         let committed = self.0.submit(&caller, &message, Ok(Command::Login(Box::new(login)))).await?;

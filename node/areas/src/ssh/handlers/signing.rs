@@ -1,4 +1,4 @@
-//! Signing keys.
+//! Issues SSH certificates by signing public keys.
 
 use super::{SshService, parse_names, ssh};
 use node_core::status::Refused;
@@ -26,17 +26,17 @@ use zeroize::Zeroizing;
 const NO_PRINCIPALS: &str = "the certificate has no principals: OpenSSH 10.3 and later reject it, and earlier versions may accept it for any \
                              name. Name the users or hosts that it is for";
 
-/// A request whose key is at hand.
+/// A parsed signing request, with the supplied or generated key.
 struct SignRequest {
     environment: EnvironmentName,
     role: SecretPath,
     key: PublicKey,
-    /// Of a pair that was made for this request.
+    /// Set if the key pair was generated for this request.
     private_key: Option<Zeroizing<String>>,
     spec: Box<CertificateSpec>,
 }
 
-/// The lifetime of a certificate whose request names none, within the limits of the role's mount. 0 leaves it to the role.
+/// The TTL for a request that gives none, within the limits of the role's mount. 0 leaves it to the role.
 fn default_ttl_ms(role: &SshRole, mount: MountTtls) -> u64 {
     match &role.gives {
         SshRoleKind::Certificates(settings) if mount != MountTtls::default() => {
@@ -69,7 +69,7 @@ impl SshService {
             let command = SshCommand::Sign {
                 environment: request.environment.clone(),
                 role: request.role.clone(),
-                // Where this node knows none, the leader says so: or that the caller may not know.
+                // If this node does not know the role, the leader decides which error to return.
                 version: role.as_ref().map_or(0, |role| role.version),
                 spec: request.spec.clone(),
                 issued: request.private_key.is_some(),
@@ -121,12 +121,12 @@ impl SshService {
         let found = self.0.view().state.areas().ssh.role(&request.environment, &request.role).cloned();
         match found {
             Some(found) => Some(found),
-            // It may have come through another node a moment ago.
+            // It may have just been created through another node.
             None => self.0.catch_up(caller).await.state.areas().ssh.role(&request.environment, &request.role).cloned(),
         }
     }
 
-    /// Signs what the record says.
+    /// Signs the certificate that the committed record describes.
     async fn issue(
         &self,
         caller: &Caller,
@@ -143,7 +143,7 @@ impl SshService {
         let authority = state.areas().ssh.authority(&request.environment, &name).cloned().ok_or_else(gone)?;
         let principal = caller.token_for_reply(&committed.view)?.principal.clone();
         let base = request.role.as_str().rsplit('/').next().unwrap_or_default();
-        // The leader has come to the same by the same role.
+        // The leader derived the same certificate from the same role.
         let certificate = role.certificate(base, principal.as_str(), &request.spec)?;
         let warnings = certificate.principals.is_empty().then(|| NO_PRINCIPALS.to_owned()).into_iter().collect();
         let env = state.environment(&request.environment)?.metadata.clone();
@@ -151,7 +151,7 @@ impl SshService {
         let ca_key = decrypt_version(&self.0.barrier, &env, settings, authority.key.clone())?;
         let issuance = Issuance { serial, expires, nonce: random(self.0.barrier.entropy()) };
         let key = request.key;
-        // RSA takes milliseconds.
+        // Sign off the async threads, because RSA takes milliseconds.
         let signed = raft::offload(move || {
             let algorithm = match &role.gives {
                 SshRoleKind::Certificates(settings) => settings.algorithm.as_str(),

@@ -1,4 +1,5 @@
-//! Listing copies, and requests about one of them.
+//! Handlers for copies, the sync state of one secret in one external store: listing them, resolving drift, and requesting
+//! rotation by the store.
 
 use super::{RoutesService, command, views};
 use node_domain::Rejection;
@@ -53,7 +54,7 @@ impl RoutesService {
         let (environment, path) = parse_location(&message.environment, &message.path)?;
         let env = committed.view.state.areas().stores.of(&environment);
         let stores = env.stores.keys().filter(|store| message.store.is_empty() || store.as_str() == message.store);
-        // The leader may have settled it already, or dropped the row.
+        // The leader's sync task may already have resolved the drift, or removed the copy's row.
         let copy = stores.filter_map(|store| env.copy(store, &path)).max_by_key(|copy| (copy.resolution.is_some(), copy.turn));
         let gone = || v1::StoreCopy { path: message.path.clone(), store: message.store.clone(), ..Default::default() };
         Ok(copy.map_or_else(gone, |copy| views::copy(&committed.view.state, &environment, copy)))

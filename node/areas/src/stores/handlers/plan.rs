@@ -20,7 +20,7 @@ const ITEMS_MAX: usize = 1_000;
 /// Actions, those that need attention first.
 const ORDER: [&str; 5] = ["fail", "compare", "update", "create", "unchanged"];
 
-/// The route as if it existed, with one of its stores and the names that this store has.
+/// A simulation of the route against one of its stores and the names in that store.
 struct DryRun<'a> {
     stores: &'a EnvironmentStores,
     environment: &'a Environment,
@@ -113,7 +113,7 @@ impl DryRun<'_> {
                 }
             };
             let owner = *claims.entry(name.clone()).or_insert(path);
-            // Only the size is known. That of fields is about the same as JSON.
+            // Only the size is known. Encoded fields are about as large as their JSON.
             let size = secret.live().filter(|_| self.route.field.is_empty()).map(|live| live.seal.size_bytes as usize);
             let size_error = size.and_then(|size| kind.check_value(&vec![b'x'; size]).err()).map(|error| error.to_string());
             let has_no_fields = !self.route.field.is_empty() && secret.live().is_some_and(|live| !live.seal.structured);

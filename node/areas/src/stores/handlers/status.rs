@@ -1,4 +1,4 @@
-//! The status of a route. `in-sync` is said of a store only after that store has confirmed at least one secret.
+//! The status of a route. A store is `in-sync` only after it has confirmed at least one secret.
 
 use super::views;
 use crate::stores::client::{credential_written, kind_of};
@@ -10,7 +10,7 @@ use node_domain::ids::EnvironmentName;
 use node_domain::{Rejection, State};
 use proto::v1;
 
-/// Drifted or failed secrets that the status of one route names.
+/// Maximum drifted or failed secrets listed in the status of one route.
 const PROBLEMS_MAX: usize = 100;
 
 pub(super) fn status_of(
@@ -74,7 +74,7 @@ fn state_in(env: &EnvironmentStores, route: &Route, store: &Store, is_changed: b
     let (is_pull, scan) = (route.direction == Direction::Pull, route.status.scans.get(&store.name));
     let is_standby = is_pull && store.name != *env.active_store(route);
     let has = |state: CopyState| !is_standby && progress.count(state) > 0;
-    // A push has the store's reply to each write as its evidence.
+    // Only a pull route waits for a requested scan. For a push route, the store's reply to each write confirms the sync.
     let is_unscanned = is_changed || (is_pull && scan.is_none_or(|scan| scan.index < route.status.scan_wanted));
     first_that_applies(&[
         (route.status.is_removing, "removing"),

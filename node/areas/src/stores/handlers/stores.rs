@@ -33,7 +33,10 @@ impl StoresService {
         Ok(views::store(&committed.view.state, &environment, env, store))
     }
 
-    /// A credential with the wrong fields is refused now, rather than reported as an outage later. Only a caller who may read it is told.
+    /// Validates the request and builds the command. A credential with the wrong fields is rejected now, rather than reported as
+    /// an outage later.
+    ///
+    /// The credential is tested only if the command would be accepted, so unauthorized callers learn nothing about it.
     async fn validate(&self, caller: &Caller, message: &v1::PutStoreRequest) -> Result<node_domain::Command, Rejection> {
         caller.check_admitted()?;
         let (environment, store) = parse(message)?;
@@ -141,7 +144,7 @@ fn required_access(env: &EnvironmentStores, store: &Store, prefix: &str) -> Vec<
     });
     let mut needs: Vec<_> = by_route.collect();
     if needs.is_empty() {
-        // Names that only the store can create can only be pulled.
+        // If only the store itself can create names with this prefix, they cannot be pushed, so do not check for write access.
         let write = !store.is_read_only() && kind.existing_prefix(prefix) == kind.remote_prefix(prefix);
         let access = Access { write, delete: false, rotate: store.is_read_only() };
         needs.push((String::new(), kind.existing_prefix(prefix), access));
@@ -174,7 +177,8 @@ fn parse(message: &v1::PutStoreRequest) -> Result<(EnvironmentName, Store), Reje
     if !message.endpoint.is_empty() && options.insert(views::ENDPOINT.to_owned(), message.endpoint.clone()).is_some() {
         return Err(Rejection::invalid("the endpoint is given twice: as a field, and as an option"));
     }
-    // The usual refusals would quote a pasted credential as a path, in the audit log too.
+    // Use a fixed message. If the caller pasted the credential itself, the usual path errors would quote it, in the audit log
+    // too.
     let not_a_path = || Rejection::invalid("the credential must be the path of a secret, such as stores/bao, and not its value");
     if ["hvs.", "hvb.", "{"].into_iter().any(|start| message.credential.starts_with(start)) {
         return Err(not_a_path());

@@ -1,4 +1,4 @@
-//! Stores, routes and copies as the contract shows them.
+//! Converts stores, routes and copies to API messages.
 
 use crate::stores::client;
 use node_domain::State;
@@ -9,7 +9,7 @@ use proto::v1;
 use std::sync::Arc;
 
 pub(super) const ENDPOINT: &str = "endpoint";
-/// Stands for an empty remote prefix, because an empty field means the default.
+/// The API's spelling of an empty remote prefix, because an empty field means the default.
 pub(super) const NO_PREFIX: &str = "/";
 
 fn text(optional: Option<&impl ToString>) -> String {

@@ -1,4 +1,5 @@
-//! Runs the tasks of a batch. One request records all sends before they happen, and one records the outcomes.
+//! Runs a batch of sync jobs. The intent to send each value is committed before it is sent, and the outcomes are committed
+//! afterwards.
 
 use super::job::{Job, Outcome, invalid};
 use super::link::{CALLS_MAX, is_outage};
@@ -18,14 +19,15 @@ use node_domain::redaction::mask_tokens;
 use node_domain::sealed::Sealed;
 use std::sync::Arc;
 
-/// Attempts that may fail in passing before the secret is reported as failed.
+/// Transient failures that are tolerated before the secret is reported as failed.
 const QUIET_FAILURES_MAX: u32 = 2;
-/// One request records values of about this size.
+/// Approximate limit on the value bytes in one record request.
 const RECORD_BYTES_MAX: usize = 2 << 20;
-/// In a larger batch, Vault's owner marks follow after the values, because each takes a request of its own.
+/// The largest batch that sets Vault's owner marks along with the values. Larger batches defer them, because each mark needs a
+/// separate request.
 const MARKED_AT_ONCE_MAX: usize = 32;
 
-/// What the lane learns of one job.
+/// The result of one job, which is returned to its lane (sync worker).
 pub(super) struct JobResult {
     pub(super) path: SecretPath,
     /// The scan for which the secret has been compared.
@@ -33,7 +35,7 @@ pub(super) struct JobResult {
     pub(super) needs_retry: bool,
 }
 
-/// What a job does after the first record.
+/// What a job does once the batch's send intents are committed.
 enum NextStep {
     Run,
     Send(Outgoing),
@@ -67,7 +69,7 @@ pub(super) async fn run(store: Arc<Store>, mut jobs: Vec<Job>) -> Vec<JobResult>
     finished
 }
 
-/// Records each send as a read by the store, and leaves the recorded row in its job.
+/// Commits the intent of each send, which is audited as a read by the store. Updates each such job's `copy` to the committed row.
 async fn record_sends(store: &Store, jobs: &mut [Job]) -> Vec<NextStep> {
     let (mut next, mut intents) = (Vec::with_capacity(jobs.len()), Vec::new());
     for (index, job) in jobs.iter().enumerate() {
@@ -130,7 +132,7 @@ fn classify(job: &Job, outcome: Outcome) -> Option<(Option<CopyUpdate>, bool)> {
     if job.link.is_down() || error.kind == ErrorKind::Throttled || (is_outage(&error) && job.failures < QUIET_FAILURES_MAX) {
         return None;
     }
-    // As the record would have it, so that the same failure is recorded once.
+    // Truncate and mask the error as it would be stored, so that a repeated failure compares equal and is recorded only once.
     let error = mask_tokens(limits::truncate(error.to_string(), limits::STORE_ERROR_BYTES_MAX));
     Some((job.if_changed(CopyStep::Failed, StoreCopy { error, ..job.copy.clone() }), true))
 }

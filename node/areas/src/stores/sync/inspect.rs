@@ -1,4 +1,7 @@
-//! Comparing the copy of one secret with its row. When the store has an unknown version, its value says whose it is.
+//! Compares a secret in the external store with its row (`StoreCopy`), the last recorded sync state.
+//!
+//! An unknown remote version is identified by its value: it is foreign if Holdfast did not write that value. The owner mark is
+//! metadata on the remote secret that names the cluster, environment and route.
 
 use super::job::{Job, Outcome, inconsistent, invalid};
 use super::value::canonical;
@@ -11,14 +14,16 @@ use storage_crypto::secret_bytes::SecretBytes;
 /// A store that may lag is asked again after this long, before a new secret is reported as deleted.
 const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// Ends the owner mark of a secret that Holdfast did not create. The mark outlasts the row.
+/// Suffix of the owner mark of a secret that Holdfast did not create. The mark outlasts the row.
 pub(super) const ADOPTED: &str = "/adopted";
 
 pub(super) fn digest(job: &Job, value: &SecretBytes) -> u64 {
     job.digest(canonical(job.link.kind, value).as_ref().unwrap_or(value).expose())
 }
 
-/// Reads a value only if the current version is unknown. `may_have_landed`: a write of ours has had no reply.
+/// Compares the remote secret with the row, and reads its value only if its current version is unknown.
+///
+/// `may_have_landed` means that an earlier write got no reply, and so may have succeeded.
 pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
     let (link, old, mut copy) = (&job.link, &job.copy, job.row());
     let mut found = link.describe(&old.name).await?;
@@ -30,7 +35,7 @@ pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
         let is_disabled = matches!(found.state, RemoteState::Disabled(_)) && !job.may_enable();
         return Ok(match (old.remote.is_some() || is_disabled, &old.drift) {
             (true, _) => job.drifted(copy, job.drift_without_value(&found.state), None),
-            // What stood in the way is gone.
+            // The conflicting remote secret no longer exists.
             (false, Some(_)) => Some(job.update(CopyStep::Confirmed, StoreCopy { drift: None, resolution: None, ..copy })),
             (false, None) => None,
         });
@@ -54,7 +59,7 @@ pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
     examine(job, link.read(&old.name, Some(&current.id)).await?.ok_or_else(inconsistent)?, may_have_landed).await
 }
 
-/// An unknown version that has a value of ours is adopted, and any other is drift.
+/// Classifies an unknown remote version. It is adopted if its value is known to Holdfast, and otherwise reported as drift.
 pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> Outcome {
     let (link, old, mut copy, digest) = (&job.link, &job.copy, job.row(), digest(job, &found.value));
     let is_newest =
@@ -86,7 +91,8 @@ pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> 
     Ok(Some(track_version(job, copy, (found.version, digest), displaced)))
 }
 
-/// Where writes are not conditional, one of ours may have landed on a foreign version between the known one and `current`.
+/// Returns the foreign versions between the row's version and `current`. Azure and Google have no conditional writes, so a push
+/// may have displaced (written over) them.
 async fn displaced_before(job: &Job, current: &Version) -> Result<Vec<String>, StoreError> {
     let (link, old) = (&job.link, &job.copy);
     if !matches!(link.kind, StoreKind::Azure | StoreKind::Gcp) {
@@ -96,7 +102,7 @@ async fn displaced_before(job: &Job, current: &Version) -> Result<Vec<String>, S
     let known_at = versions.iter().position(|version| Some(&version.id) == old.remote.as_ref());
     let known_ms = known_at.and_then(|at| versions[at].created_ms).unwrap_or(old.remote_created_ms);
     let may_be_later = |(at, version): &(usize, Version)| {
-        // Azure's times are whole seconds, so the order within the second of the known version is open.
+        // Azure's times are whole seconds, so a version from the same second as the known one may be later.
         let is_later =
             if link.kind == StoreKind::Azure { version.created_ms.is_none_or(|ms| ms >= known_ms) } else { Some(*at) > known_at };
         is_later && ![old.remote.as_ref(), old.other_remote.as_ref(), Some(&current.id)].contains(&Some(&version.id))
@@ -109,14 +115,15 @@ fn drift(kind: DriftKind, remote: String, mut displaced: Vec<String>) -> Drift {
     Drift { kind, remote: Some(remote), displaced }
 }
 
-/// The row names another version of the store from now on.
+/// Builds the update that points the row at another remote version.
 pub(super) fn track_version(
     job: &Job,
     mut copy: StoreCopy,
     (version, digest): (Version, u64),
     displaced: Vec<String>,
 ) -> CopyUpdate {
-    // After a resolution the previous version is a foreign one, which must never be retired.
+    // After a drift resolution (`version` is 0), the previous remote version is foreign. Do not keep it in `other_remote`, which
+    // a later push may retire.
     copy.other_remote = copy.remote.replace(version.id.clone()).filter(|_| job.copy.version > 0);
     (copy.remote_created_ms, copy.digest, copy.intent) = (version.created_ms.unwrap_or(0), digest, 0);
     if displaced.is_empty() {
@@ -125,7 +132,8 @@ pub(super) fn track_version(
     job.update(CopyStep::Drifted, StoreCopy { drift: Some(drift(DriftKind::Displaced, version.id, displaced)), ..copy })
 }
 
-/// The ids of the versions whose values Holdfast has neither sent nor kept. One that cannot be read now is taken to be foreign.
+/// Returns the ids of versions with values that Holdfast has neither sent nor stored. An unreadable version is treated as
+/// foreign.
 pub(super) async fn foreign_versions(job: &Job, versions: Vec<Version>) -> Vec<String> {
     let mut foreign = Vec::new();
     for version in versions {
@@ -140,7 +148,8 @@ pub(super) async fn foreign_versions(job: &Job, versions: Vec<Version>) -> Vec<S
     foreign
 }
 
-/// A copy works without the mark, although it is then never deleted. So a store that refuses it is not asked again.
+/// Sets the owner mark on the remote secret. If the store rejects the mark, it is not retried: an unmarked copy still syncs,
+/// although Holdfast never deletes it.
 async fn mark_owner(job: &Job, copy: &mut StoreCopy) -> Result<(), StoreError> {
     let (link, owner) = (&job.link, owner_mark(job, copy.is_created));
     if !copy.is_marked {

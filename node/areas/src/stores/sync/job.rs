@@ -1,4 +1,5 @@
-//! One task for one secret, with all that it needs.
+//! A sync job: one task for one secret, with its context. The secret's row (`StoreCopy`) is its last recorded sync state in one
+//! store.
 
 use super::Leader;
 use super::link::{Link, error};
@@ -34,7 +35,7 @@ pub(super) struct Job {
     pub(super) secret: Option<Arc<Secret>>,
     pub(super) task: Task,
     pub(super) listed_name: Option<String>,
-    /// The scan that waits for it.
+    /// The id of the scan that is waiting for this secret to be compared.
     pub(super) scan: Option<u64>,
     /// Failed attempts in a row before this one.
     pub(super) failures: u32,
@@ -45,7 +46,7 @@ pub(super) fn invalid(why: impl ToString) -> StoreError {
     error(ErrorKind::Invalid, why.to_string())
 }
 
-/// The store's answers do not fit together yet, as happens while it lags. The task is repeated.
+/// The error for inconsistent responses, as from a store that lags. The task is retried.
 pub(super) fn inconsistent() -> StoreError {
     error(ErrorKind::Unavailable, "the store gives conflicting answers about its current version")
 }
@@ -65,17 +66,17 @@ impl Job {
         CopyUpdate { step, copy, newest: self.secret.as_ref().map_or(0, |secret| secret.newest), values: Vec::new() }
     }
 
-    /// The row without its error, as a task that has worked leaves it.
+    /// Returns the row with its error cleared, as after a successful task.
     pub(super) fn row(&self) -> StoreCopy {
         StoreCopy { error: String::new(), ..self.copy.clone() }
     }
 
-    /// Records the row unless it is what the state has.
+    /// Returns an update only if the row has changed.
     pub(super) fn if_changed(&self, step: CopyStep, copy: StoreCopy) -> Option<CopyUpdate> {
         (copy != self.copy).then(|| self.update(step, copy))
     }
 
-    /// Stops the secret. Displaced versions that were found before stay known.
+    /// Marks the copy as drifted, which stops its sync. Displaced versions that were found earlier are kept.
     pub(super) fn drifted(&self, mut copy: StoreCopy, kind: DriftKind, remote: Option<String>) -> Option<CopyUpdate> {
         let displaced = copy.drift.take().map(|drift| drift.displaced).unwrap_or_default();
         self.if_changed(CopyStep::Drifted, StoreCopy { drift: Some(Drift { kind, remote, displaced }), ..copy })
@@ -87,12 +88,13 @@ impl Job {
         if is_disabled { DriftKind::Disabled } else { DriftKind::Deleted }
     }
 
-    /// Whether a resolution has chosen to replace a disabled version. It leaves that version's id as the only one in the row.
+    /// Whether a drift resolution chose to replace a disabled remote version. It signals that by leaving `remote` empty and the
+    /// version's id in `other_remote`.
     pub(super) fn may_enable(&self) -> bool {
         self.copy.remote.is_none() && self.copy.other_remote.is_some()
     }
 
-    /// When the newest version becomes unreadable. The date on which its rotation is due is no expiry.
+    /// When the newest version becomes unreadable. A rotation due date is not an expiry.
     pub(super) fn expires_ms(&self) -> Option<u64> {
         let secret = self.secret.as_ref()?;
         Some(secret.expires_at(secret.live()?)?.as_ms())
@@ -153,7 +155,8 @@ impl Job {
         false
     }
 
-    /// Encrypts a value of the store. One that readers are to get must obey the value rules.
+    /// Encrypts a value read from the store. With `is_for_readers`, it will become the current version, and so must pass the
+    /// value rules.
     pub(super) fn seal(&self, plain: &Plaintext, is_for_readers: bool) -> Result<Sealed, StoreError> {
         if plain.bytes.len() > limits::VALUE_BYTES_MAX {
             return Err(invalid(format!("the value has {} bytes; the limit is {}", plain.bytes.len(), limits::VALUE_BYTES_MAX)));

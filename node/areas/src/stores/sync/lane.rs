@@ -1,4 +1,5 @@
-//! One direction of one store. It follows the changes of the state, so a million secrets cost nothing while nobody writes to them.
+//! A lane is the sync worker for one direction of one store. It reacts to state changes, so unchanged secrets cost nothing
+//! between scans.
 
 use super::batch::{self, JobResult};
 use super::job::Job;
@@ -15,15 +16,15 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// How often pauses and scans are looked at.
+/// How often retry delays and scans are checked.
 const TICK: Duration = Duration::from_millis(100);
-/// The shortest time between two looks at the state. Every read moves the revision.
+/// The pause after a state change, so that a burst of writes is handled in one step.
 const FOLLOW_PAUSE: Duration = Duration::from_millis(25);
 /// Batches at a time: while one waits for its record, the others keep the store busy. One more is reserved for urgent changes.
 const BATCHES_MAX: usize = 3;
 /// A batch is full when its values have this size.
 const BATCH_BYTES_MAX: usize = 4 << 20;
-/// Paths that are planned without a pause. A new leader looks at all of them, on a thread that also serves requests.
+/// Maximum paths planned per batch. A new leader plans all paths, on a thread that also serves requests.
 const PLANNED_MAX: usize = 4_096;
 
 /// What a lane's work depends on, besides secrets and copies: the versions and states of all stores and routes of the environment.
@@ -35,7 +36,7 @@ pub(super) struct Lane {
     direction: Direction,
     /// The state that `queue` is up to date with.
     followed: Option<(Arc<View>, ConfigVersions)>,
-    /// The links that were usable last time, by address. Another one ends all pauses.
+    /// The links that were usable at the last step, by memory address. Any change cancels all retry delays.
     links: Vec<usize>,
     queue: Queue,
     planner: Planner,
@@ -108,7 +109,7 @@ impl Lane {
         for scanned in self.scans.complete(&self.key.0) {
             self.leader.record(scanned).await;
         }
-        // The lane of the first store speaks for the route.
+        // Only the primary store's lane records the removal of a route.
         for route in
             routes.iter().filter(|route| route.status.is_removing && route.store == self.key.1 && self.batches.is_empty())
         {
@@ -126,7 +127,7 @@ impl Lane {
         if self.direction == Direction::Pull { stores.active_store(route) } else { &self.key.1 }
     }
 
-    /// Queues what has changed since the last look.
+    /// Queues the paths that have changed since the last call.
     async fn follow(&mut self, view: &Arc<View>, routes: &[Arc<Route>]) {
         let (environment, store) = &self.key;
         let stores = view.state.areas().stores.of(environment);
@@ -142,7 +143,8 @@ impl Lane {
         };
         for path in stores.copies_changed_since(before.state.areas().stores.of(environment), store) {
             let old = before.state.areas().stores.of(environment).copy(store, &path);
-            // Only a request sets these, or clears the error while they are set.
+            // Detect a user's request, which is urgent. Only a user sets `resolution` or `rotation.is_wanted`, or clears the
+            // error of a pending resolution.
             let is_requested = stores.copy(store, &path).is_some_and(|new| {
                 let is_resolving = new.resolution.is_some() && new.error.is_empty();
                 is_resolving || (new.rotation.is_wanted && old.is_none_or(|old| !old.rotation.is_wanted))

@@ -1,4 +1,4 @@
-//! The connection to one store. It bounds concurrency, slows down when throttled, and repeats calls that failed in passing.
+//! A link is the connection to one store. It bounds concurrency, backs off when throttled, and retries transient failures.
 
 use crate::stores::client::kind_of;
 use node_adapters::stores::{ErrorKind, Metadata, Reply, Secret, SecretStore, StoreError, StoreKind};
@@ -19,17 +19,17 @@ pub(super) const CALLS_MAX: usize = 16;
 const FAILURES_MAX: u32 = 3;
 /// Attempts of a call that is throttled.
 const THROTTLES_MAX: u32 = 8;
-/// The pauses after throttling, where the store names none.
+/// The backoff after throttling, if the store gives no retry delay.
 const THROTTLE: Backoff = Backoff::from_millis(100, 60_000);
-/// How often a call looks whether the probe has ended that it waits for.
+/// How often a waiting call checks whether the probe has finished.
 const PROBE_WAIT: Duration = Duration::from_millis(20);
-/// A leader that a quorum has answered within this time is the only one.
+/// If a quorum has responded within this time, no other node can be the leader.
 const LEADER_LEASE: Duration = Duration::from_secs(1);
 
 pub(super) struct Link {
     pub(super) store: Arc<Store>,
     pub(super) kind: StoreKind,
-    /// When the credential was written that `client` has.
+    /// When the credential that `client` uses was written.
     pub(super) credential_written: Option<Stamp>,
     pub(super) client: Arc<dyn SecretStore>,
     /// Wakes the monitor when a call has failed.
@@ -87,7 +87,7 @@ impl Link {
         self.is_suspect.load(Ordering::Relaxed)
     }
 
-    /// The verdict of the monitor, which ends the suspicion either way.
+    /// Stores the monitor's verdict, and clears `is_suspect` either way.
     pub(super) fn set_down(&self, is_down: bool) {
         self.is_down.store(is_down, Ordering::Relaxed);
         self.is_suspect.store(false, Ordering::Relaxed);
@@ -106,7 +106,7 @@ impl Link {
         self.retry(false, request).await
     }
 
-    /// A call that changes something. It is sent only while no other node can lead.
+    /// Makes a mutating call. It is sent only while this node holds the leader lease.
     pub(super) async fn change<'a, T>(&self, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
         self.retry(true, request).await
     }
@@ -136,7 +136,7 @@ impl Link {
                 return Err(error);
             }
             if failures == FAILURES_MAX || throttles == THROTTLES_MAX {
-                // The caller tells an outage from one bad secret by the verdict.
+                // Wait for the probe, so that the caller can distinguish an outage from one bad secret.
                 self.wait_ready(false).await?;
                 return Err(error);
             }

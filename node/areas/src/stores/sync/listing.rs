@@ -1,4 +1,4 @@
-//! The names that a pull route finds in a store, and what follows from them.
+//! Lists the names of a pull route in a store, and maps them to paths.
 
 use super::link::{Link, error};
 use crate::stores::client::primary_kind;
@@ -8,7 +8,7 @@ use node_domain::areas::stores::{EnvironmentStores, Route};
 use node_domain::ids::SecretPath;
 use std::collections::{HashMap, HashSet};
 
-/// Bounds a listing whose pages never end.
+/// Bounds a listing that never stops returning pages.
 const PAGES_MAX: usize = 100_000;
 const NAMES_MAX: usize = 1_000_000;
 /// Names that the error of a scan quotes.
@@ -26,12 +26,12 @@ pub(super) struct RemoteNames {
 }
 
 impl RemoteNames {
-    /// Each page is a call of its own, so that throttling does not restart the listing.
+    /// Lists all names with the prefix. Each page is retried separately, so that throttling does not restart the listing.
     pub(super) async fn list(link: &Link, prefix: &str) -> Result<RemoteNames, StoreError> {
         let (mut found, mut next) = (RemoteNames::default(), None::<String>);
         for _ in 0..PAGES_MAX {
             let page = match link.call(|| link.client.list(prefix, next.as_deref())).await {
-                // The secrets that are known may still be readable.
+                // Do not fail the scan: secrets that were pulled before may still be readable without the permission to list.
                 Err(error) if error.kind == ErrorKind::Denied => {
                     found.denied.push(DeniedFolder { prefix: prefix.to_owned(), error });
                     return Ok(found);
@@ -53,7 +53,7 @@ impl RemoteNames {
         Err(error(ErrorKind::Invalid, format!("the store lists more than {NAMES_MAX} names or {PAGES_MAX} pages")))
     }
 
-    /// Asks for one secret too, because the permission to list says nothing about the secrets.
+    /// Fetches the metadata of one sample secret, because the permission to list does not imply access to the secrets.
     pub(super) async fn check_sample(mut self, link: &Link, sample: Option<String>) -> Result<RemoteNames, StoreError> {
         if let Some(name) = sample
             && link.describe(&name).await?.state.current().is_none()
@@ -63,11 +63,12 @@ impl RemoteNames {
         Ok(self)
     }
 
-    /// The paths that were listed or pulled before, and what could not be included.
+    /// Returns the paths that were listed now or pulled before, and a description of skipped names and denied folders.
     pub(super) fn into_paths(self, stores: &EnvironmentStores, route: &Route, link: &Link) -> (Paths, String) {
         let copies = || stores.copies_from(&route.store, "").filter(|copy| copy.route == route.name);
         let mut paths: Paths = copies().map(|copy| (copy.path.clone(), None)).collect();
-        // A backup with another alphabet has known secrets under names that lead to other paths.
+        // A backup store with a different character set spells known secrets differently. Skip those names, or they would map to
+        // new paths.
         let (is_backup, primary) = (link.store.name != route.store, primary_kind(stores, route).unwrap_or(link.kind));
         let known: HashSet<String> =
             copies().filter(|_| is_backup).map(|copy| counterpart(route, &copy.name, primary, link.kind)).collect();

@@ -1,7 +1,8 @@
-//! The leader's work: it keeps the copies in step with their secrets.
+//! The leader's sync tasks, which keep the copies in external stores consistent with their secrets.
 //!
-//! Each store that has a route gets a [monitor](monitor) and two [lanes](lane), one for each direction. All that matters is in the state, so
-//! a new leader needs no handover: a send whose outcome is not recorded is repeated as the same conditional write.
+//! Each store that has a route gets a [monitor](monitor) and two [lanes](lane) (workers), one for each direction. All progress is
+//! in the replicated state, so a new leader needs no handover: a send without a recorded outcome is repeated as the same
+//! conditional write.
 //!
 //! | file | does |
 //! |---|---|
@@ -50,19 +51,19 @@ use tokio::task::{AbortHandle, JoinSet};
 
 /// How long a record may take to commit.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
-/// The shortest time between two looks at the list of stores.
+/// The minimum time between two checks of the list of stores.
 const SUPERVISION_PAUSE: Duration = Duration::from_millis(100);
 
 /// A store, by environment and name.
 type StoreKey = (EnvironmentName, IdentityName);
 
-/// What the tasks of one term share.
+/// The context shared by all sync tasks while this node is the leader.
 struct Leader {
     context: FeatureContext,
     links: Mutex<HashMap<StoreKey, Arc<Link>>>,
 }
 
-/// Works for as long as the node runs.
+/// Runs until the node stops, and syncs while it is the leader.
 pub(super) async fn run(context: FeatureContext) {
     let mut role = context.replica.watch_role();
     loop {
@@ -139,14 +140,14 @@ impl Leader {
         (is_current && !link.is_down()).then_some(link)
     }
 
-    /// Ends the calls that wait for this store.
+    /// Drops the link to a store, which fails the calls that wait for it.
     fn disconnect(&self, key: &StoreKey) {
         if let Some(link) = self.links.lock().remove(key) {
             link.set_down(true);
         }
     }
 
-    /// Has the cluster record something, if this node still leads. `None` if that failed; the caller plans again later.
+    /// Commits a command, if this node is still the leader. `None` if that failed; the caller plans again later.
     async fn record(&self, system_command: StoresSystemCommand) -> Option<(CommandReply, Arc<View>)> {
         let command = Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Stores(system_command))));
         let submitted = self.context.services.submit_local("sync", command, RECORD_TIMEOUT).await;

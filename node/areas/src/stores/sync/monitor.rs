@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// A store that has or is a backup is probed this often, so that a failover does not wait for the next scan.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
-/// So many failed probes in a row open the breaker. Two do if they took `FAILING_MAX`, as timeouts do.
+/// This many consecutive failed probes open the breaker. Two are enough if they took `FAILING_MAX`, as timeouts do.
 const FAILURES_MAX: u32 = 5;
 const FAILING_MAX: Duration = Duration::from_secs(8);
 const RETRY: Backoff = Backoff::from_millis(200, 30_000);
@@ -37,7 +37,7 @@ struct Monitor {
     /// What `link` was made from.
     settings: Option<Settings>,
     link: Option<Arc<Link>>,
-    /// The newest request for a scan. Another one is worth a probe.
+    /// The newest scan request. A newer one triggers a probe of a failing store.
     scan_wanted: u64,
     /// Failed probes in a row, and when the first began.
     failures: Option<(u32, Instant)>,
@@ -104,7 +104,7 @@ impl Monitor {
         Ok(link)
     }
 
-    /// A store that throttles the probe, or denies only some names, has answered.
+    /// Probes the store. Throttling, or a denial of only some names, is not treated as an outage.
     async fn probe(&mut self, view: &View, stores: &EnvironmentStores, store: &Arc<Store>) -> Result<(), StoreError> {
         let link = match self.link.clone() {
             Some(link) => link,
@@ -152,8 +152,11 @@ impl Monitor {
     }
 }
 
-/// AWS and Vault report a network rule like a missing permission, and a lost role has the same effect everywhere. So where a backup can
-/// take over, a store is down if it denies each route's secrets. A list counts as an answer until all of them have failed.
+/// Sends the probe request. If it is denied and a route has a backup, also tests whether the store denies everything.
+///
+/// AWS and Vault report a network block as a missing permission, and a lost role looks the same in every store. So the store is
+/// treated as down if it denies the sample secrets and the listing of every route. A route's listing is not tried if it has
+/// samples and all its synced secrets have failed, or the store is already down.
 async fn send_probe(link: &Link, stores: &EnvironmentStores, name: &str) -> Result<(), StoreError> {
     let is_denied = |error: &StoreError| error.kind == ErrorKind::Denied;
     let routes: Vec<_> = stores.routes_of(&link.store.name).filter(|route| !route.status.is_paused).collect();

@@ -1,4 +1,6 @@
-//! Chooses the task for one secret from the state alone. Nothing is decrypted or sent here.
+//! Chooses the sync task for one secret from the state alone. Nothing is decrypted or sent here.
+//!
+//! The secret's row (`StoreCopy`) is its last recorded sync state in one store.
 
 use super::scans::PendingScan;
 use crate::stores::client::kind_of;
@@ -29,7 +31,7 @@ pub(super) enum Task {
     /// Drop the row.
     Release,
     Fail(String),
-    /// A send is due, but not yet. A scan inspects the secret meanwhile.
+    /// A send is needed, but is delayed by pacing (see `DAILY_BURST`). A scan still inspects the secret meanwhile.
     Wait,
 }
 
@@ -45,7 +47,7 @@ pub(super) struct PlannedTask {
 
 #[derive(Default)]
 pub(super) struct Planner {
-    /// Which path each name in the store belongs to. Several paths can have one name there.
+    /// The path that owns each remote name. It detects collisions, because several paths can map to the same name.
     claims: HashMap<String, SecretPath>,
 }
 
@@ -118,7 +120,7 @@ impl Planner {
         Some((route, copy, task))
     }
 
-    /// A row whose secret is deleted, or no longer pushed to this store.
+    /// Plans for a row after its secret was deleted, or is no longer pushed to this store.
     fn leftover<'a>(&self, subject: &Subject<'a>) -> Choice<'a> {
         let route = subject.old_route().filter(|route| route.direction == Direction::Push && !route.status.is_paused)?;
         let old = subject.old?;
@@ -128,7 +130,8 @@ impl Planner {
         } else if route.removes_copy_of(subject.secret) {
             Task::Remove
         } else if old.has_problem() {
-            // It is no longer compared. What someone else has changed must still never be deleted.
+            // The copy is no longer compared, so clear its problem. If it had drifted, clear `is_created` too, so that a third
+            // party's change is never deleted.
             let is_created = old.is_created && old.drift.is_none();
             return Some((
                 route,

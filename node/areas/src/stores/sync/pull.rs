@@ -13,7 +13,7 @@ use node_domain::limits;
 const ROTATION_MS_MAX: u64 = 15 * 60 * 1000;
 /// A scheduled rotation that has failed is tried again after this long, or after its interval if that is shorter.
 const ROTATION_RETRY_MS: u64 = 60 * 60 * 1000;
-/// Ends the verdict on a value of the backup. It stands until that value changes, unlike a failure of the first store.
+/// Suffix of the error for a rejected backup value. It persists until that value changes, unlike a failure of the primary store.
 const NOT_USED: &str = ", which is not used";
 
 pub(super) async fn pull(job: &Job) -> Outcome {
@@ -47,7 +47,8 @@ pub(super) async fn pull(job: &Job) -> Outcome {
         return Ok(None);
     }
     let has_local = job.secret.as_ref().is_some_and(|secret| secret.live().is_some());
-    // Not even `overwrite` takes readers back to the value from before the outage.
+    // The primary store is behind the value pulled from the backup. Report drift even with `overwrite`, so that readers never go
+    // back to the older value.
     if !is_same && (id == old.remote.as_ref() || (old.is_from_backup && is_older)) {
         return Ok(job.drifted(copy, DriftKind::Behind, Some(current.id)));
     }
@@ -66,7 +67,8 @@ pub(super) async fn pull(job: &Job) -> Outcome {
     Ok(Some(update))
 }
 
-/// The backup may lag, so a value that is older than what Holdfast has is refused, and readers are told that theirs is unconfirmed.
+/// Pulls from the backup store. It may lag, so a value older than Holdfast's is rejected, and Holdfast's value is reported as
+/// unconfirmed.
 async fn from_backup(job: &Job) -> Outcome {
     let (link, old) = (&job.link, &job.copy);
     let primary = primary_kind(job.view.state.areas().stores.of(&job.environment), &job.route).unwrap_or(link.kind);
@@ -102,7 +104,10 @@ async fn from_backup(job: &Job) -> Outcome {
     accept(job, copy, &plain, is_same).map(Some)
 }
 
-/// A version without a time may be older. A row without one, as release 0.2.0 wrote for AWS, is as old as its version in Holdfast.
+/// Whether the backup's version may be older than the value that Holdfast has. A version without a creation time is assumed to be
+/// older.
+///
+/// If the row has no remote creation time, as release 0.2.0 wrote for AWS, the time of Holdfast's newest version is used.
 fn may_be_older(job: &Job, version: &Version) -> bool {
     let Some(newest) = job.secret.as_ref().and_then(|secret| secret.live()).filter(|_| job.copy.version > 0) else {
         return false;
@@ -125,7 +130,7 @@ async fn compare(job: &Job, found: &Secret) -> Result<(Plaintext, bool), StoreEr
     Ok((plain, is_same))
 }
 
-/// The value is current from now on. It becomes a version unless the newest one has it.
+/// Makes the value current. It becomes a new version unless the newest one has it.
 fn accept(job: &Job, mut copy: StoreCopy, plain: &Plaintext, is_same: bool) -> Result<CopyUpdate, StoreError> {
     let superseded = std::mem::replace(&mut copy.digest, digest(job, plain));
     copy.drift = None;
@@ -133,7 +138,7 @@ fn accept(job: &Job, mut copy: StoreCopy, plain: &Plaintext, is_same: bool) -> R
     if copy.version > 0 && superseded != copy.digest {
         copy.remember(superseded);
     }
-    // The last verdict on the backup's value was about another current value.
+    // Forget which backup version was last checked, because it was compared with the value that is now being replaced.
     if !is_same && !copy.is_from_backup {
         copy.other_remote = None;
     }
@@ -144,7 +149,7 @@ fn accept(job: &Job, mut copy: StoreCopy, plain: &Plaintext, is_same: bool) -> R
     Ok(CopyUpdate { values: vec![job.seal(plain, true)?], ..job.update(CopyStep::Pulled, copy) })
 }
 
-/// The next step of a rotation by the store, whose current version is the one that Holdfast has.
+/// Performs the next step of a rotation by the store. Holdfast already has the `current` version.
 async fn rotate(job: &Job, current: &Version) -> Outcome {
     let (link, old, now) = (&job.link, &job.copy, job.leader.now());
     let Some((record, started)) = old.rotation.started else {
@@ -166,7 +171,7 @@ async fn rotate(job: &Job, current: &Version) -> Outcome {
     Ok(Some(job.update(CopyStep::RotationFailed, copy)))
 }
 
-/// A schedule counts from the newest version.
+/// Whether a scheduled rotation is due. The interval is measured from the creation of the newest version.
 fn is_due(job: &Job) -> bool {
     let (rotation, now) = (&job.copy.rotation, job.leader.now());
     let newest = job.secret.as_ref().and_then(|secret| secret.live());

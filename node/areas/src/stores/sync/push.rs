@@ -1,4 +1,5 @@
-//! Sending the copy of one secret. Every write is conditional on the version that the row names.
+//! Pushes one secret to a store. Every write expects the remote version in the secret's row (`StoreCopy`), its last recorded sync
+//! state.
 
 use super::inspect::{ADOPTED, digest, examine, foreign_versions, inspect, owner_mark, owner_prefix, track_version};
 use super::job::{Job, Outcome, inconsistent, invalid};
@@ -18,7 +19,8 @@ pub(super) struct Outgoing {
 }
 
 impl Outgoing {
-    /// `recorded` contains the intent, and the job still has the row from before it.
+    /// Decrypts the value to send. `recorded` must contain the committed send intent, while `job.copy` must still be the row from
+    /// before that commit.
     pub(super) async fn load(job: &Job, recorded: &View) -> Result<Outgoing, StoreError> {
         let value = job.outgoing(recorded).await?;
         Ok(Outgoing { digest: digest(job, &value), value, is_retry: job.copy.intent != 0 })
@@ -42,7 +44,8 @@ pub(super) async fn prepare(job: &Job) -> Result<PreparedPush, StoreError> {
         job.set_current(&mut copy);
         return Ok(PreparedPush::Unchanged(job.update(CopyStep::Confirmed, copy)));
     }
-    // Twice is enough to remember a lost attempt beside the one that will succeed.
+    // Store the digest at most twice: once for this attempt, and once for an earlier attempt that got no reply and may still take
+    // effect.
     let mut copy = job.copy.clone();
     if copy.digests.iter().filter(|known| **known == digest).count() < 2 {
         copy.remember(digest);
@@ -80,7 +83,8 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
         }
         Err(error) => return Err(error),
     };
-    // These two stores keep no token. The equal secret may be someone else's, so it is adopted, and never deleted.
+    // Vault and Google store no idempotency token, so an existing secret with the same value may be a third party's. Adopt it,
+    // which means that it is never deleted.
     if written.is_repeat && old.remote.is_none() && matches!(link.kind, StoreKind::Vault | StoreKind::Gcp) {
         return examine(
             job,
@@ -98,11 +102,11 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
     copy.writes = if now < since.plus_ms(DAY_MS) { (since, count.saturating_add(1)) } else { (now, 1) };
     if old.remote.is_none() {
         copy.is_created = is_created(job, &written.origin);
-        // The write has set the mark of a creator.
+        // The write marked the secret as created by Holdfast. If it was adopted instead, it must be marked again.
         copy.is_marked &= copy.is_created;
     }
     job.set_current(&mut copy);
-    // Readers may still use the previous version, so the one before it goes. Google bills for each.
+    // Google bills for each version, so retire old ones. Readers may still use the previous version, so retire the one before it.
     if let Some(retired) =
         old.other_remote.as_deref().filter(|_| old.remote.is_some() && old.is_created && link.kind == StoreKind::Gcp)
     {
@@ -122,7 +126,8 @@ fn renews_expiry(job: &Job) -> bool {
         || secret.versions.iter().any(|version| secret.expires_at(version).is_some())
 }
 
-/// A copy that Holdfast has removed is its own again when it is restored. One that its row or mark shows as adopted is not.
+/// Whether Holdfast created the remote secret. A secret that this write undeleted qualifies if it has this environment's owner
+/// mark, unless the row or the mark shows that it was adopted.
 fn is_created(job: &Job, origin: &Origin) -> bool {
     match origin {
         Origin::Created => true,

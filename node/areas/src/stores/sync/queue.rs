@@ -1,4 +1,4 @@
-//! The paths that a lane has to look at. Each is worked on by one task at a time, and waits after a failure.
+//! The queue of paths of a lane (sync worker). Each path is processed by one task at a time, and is delayed after a failure.
 
 use node_domain::ids::SecretPath;
 use proto_time::Backoff;
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 const RETRY: Backoff = Backoff::from_millis(500, 5 * 60_000);
 
-/// What someone waits for goes before the bulk of a first sync or a scan.
+/// Changes that a user waits for come before the bulk work of an initial sync or a scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Priority {
     Bulk,
@@ -20,7 +20,7 @@ pub(super) struct Queue {
     order: [VecDeque<SecretPath>; 2],
     /// Invariant: the contents of `order`.
     queued: HashSet<(Priority, SecretPath)>,
-    /// Paths that a task works on, with the priority at which they have come up again meanwhile.
+    /// The paths being processed. If a path was queued again meanwhile, the value is that priority.
     busy: HashMap<SecretPath, Option<Priority>>,
     /// Failures in a row, and the end of the pause if there is one.
     retries: HashMap<SecretPath, (u32, Option<Instant>)>,
@@ -29,7 +29,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// A path that pauses is looked at when its pause ends.
+    /// Queues a path. One that is paused after a failure is processed when its pause ends.
     pub(super) fn add(&mut self, path: SecretPath, priority: Priority) {
         if self.queued.insert((priority, path.clone())) {
             self.order[priority as usize].push_back(path);
@@ -44,7 +44,8 @@ impl Queue {
         self.add(path, priority);
     }
 
-    /// Ends the pauses that are over at `now`; without it, all of them, with their failures.
+    /// Requeues the paths with a retry delay that has elapsed at `now`. With `None`, requeues all delayed paths and resets their
+    /// failure counts.
     pub(super) fn end_pauses(&mut self, now: Option<Instant>) {
         while let Some((_, path)) = self.pauses.first().filter(|(until, _)| now.is_none_or(|now| *until <= now)).cloned() {
             self.wake(path, Priority::Bulk);

@@ -19,7 +19,9 @@ const NOT_CREATED: &str = "Holdfast did not create it, or cannot be sure that it
 /// A row of any store and environment that has the remote name of a copy that is to be removed.
 pub(super) type SameNameRow = (EnvironmentName, Arc<StoreCopy>);
 
-/// One server can have several store entries, so this walks all rows of the cluster, once for a whole batch.
+/// Finds the rows that share a remote name with a copy that this batch removes.
+///
+/// The same server can be configured as several stores, so this scans all rows of the cluster, once per batch.
 pub(super) async fn find_same_name(jobs: &[Job]) -> Vec<SameNameRow> {
     let names: HashSet<String> =
         jobs.iter().filter(|job| job.task == Task::Remove).map(|job| job.copy.name.to_ascii_lowercase()).collect();
@@ -35,7 +37,8 @@ pub(super) async fn find_same_name(jobs: &[Job]) -> Vec<SameNameRow> {
     raft::offload(walk).await.expect("listing rows does not panic")
 }
 
-/// A copy that must stay is no longer tracked, and an alert says why it stays.
+/// Deletes the remote secret if that is safe. Otherwise leaves it in the store and stops tracking it, and an alert gives the
+/// reason.
 pub(super) async fn remove(job: &Job, same_name_rows: &[SameNameRow]) -> Outcome {
     let (link, name) = (&job.link, &job.copy.name);
     let found = link.describe(name).await?;
@@ -70,7 +73,7 @@ async fn reason_to_keep(job: &Job, current: &Version, same_name_rows: &[SameName
     {
         return Ok(Some("another route uses it".to_owned()));
     }
-    // After a large batch, Vault's marks may still be on their way.
+    // A missing owner mark is acceptable if it has not been set yet: large batches defer Vault's marks.
     let owner = link.call(|| link.client.owner(&old.name)).await?;
     if owner.map_or(old.is_marked, |owner| !owner.starts_with(&owner_prefix(job))) {
         return Ok(Some("it does not have the owner mark of this environment".to_owned()));
@@ -90,7 +93,8 @@ async fn reason_to_keep(job: &Job, current: &Version, same_name_rows: &[SameName
     })
 }
 
-/// Whether a pull route covers the name. It has a row only after its next scan.
+/// Whether a pull route covers the remote name. Checking rows is not enough, because such a route creates its row only in its
+/// next scan.
 fn is_pulled(job: &Job) -> bool {
     job.view.state.areas().stores.environments().any(|(environment, stores)| {
         let is_here = |store: &Arc<Store>| is_same_backend(&job.link.store, store, *environment == job.environment);
@@ -101,7 +105,8 @@ fn is_pulled(job: &Job) -> bool {
     })
 }
 
-/// Version ids are unique, so a shared one shows the same secret even behind another address.
+/// Whether another row refers to the same remote secret. Version ids are unique, so a shared id proves that even if the stores
+/// have different addresses.
 fn is_same_secret(job: &Job, current: &Version, (environment, other): &SameNameRow) -> bool {
     let (own, store, stores) = (&job.copy, &job.link.store, job.view.state.areas().stores.of(environment));
     let is_own_row = *environment == job.environment && (&other.store, &other.path) == (&own.store, &own.path);
@@ -114,7 +119,8 @@ fn is_same_secret(job: &Job, current: &Version, (environment, other): &SameNameR
         || stores.stores.get(&other.store).is_some_and(|entry| is_same_backend(store, entry, *environment == job.environment))
 }
 
-/// At AWS and Google, the login selects the account unless an option does.
+/// Whether two stores point at the same backend. At AWS and Google, the credential determines the account unless `role` or
+/// `project` is set.
 fn is_same_backend(first: &Store, other: &Store, is_same_environment: bool) -> bool {
     let is_same = |option: &str| first.options.get(option) == other.options.get(option);
     let is_same_login = first.credential == other.credential && (is_same_environment || first.credential.is_none());
@@ -128,7 +134,8 @@ fn is_same_backend(first: &Store, other: &Store, is_same_environment: bool) -> b
         }
 }
 
-/// A route that removes its copy too has no use for it, nor has one that never got to sync it.
+/// Whether another row's route still needs the remote secret. It does not if it never synced the secret, or is removing its copy
+/// too.
 fn is_in_use(state: &State, (environment, copy): &SameNameRow) -> bool {
     let secret = state.environment(environment).ok().and_then(|env| env.secrets.get(&copy.path));
     let route = state.areas().stores.of(environment).routes.get(&copy.route);

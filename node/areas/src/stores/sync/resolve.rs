@@ -1,4 +1,7 @@
-//! Settles drift. The store is only read: the losing values become versions first, and a push overwrites the store afterwards.
+//! Resolves drift by keeping Holdfast's value ("ours") or the store's ("theirs").
+//!
+//! The store is only read here. Values that are not chosen are first saved as versions in Holdfast, and a later push overwrites
+//! the store.
 
 use super::job::{Job, Outcome, invalid};
 use super::value::Plaintext;
@@ -19,13 +22,14 @@ pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
     };
     let missing = job.drift_without_value(&state);
     let was_deleted = old.drift.as_ref().is_some_and(|drift| matches!(drift.kind, DriftKind::Deleted | DriftKind::Disabled));
-    // Only a person who knows that it has no value may enable it again.
+    // Never re-enable a disabled remote secret automatically. That needs a user's resolution of drift that was reported as
+    // deleted or disabled.
     if missing == DriftKind::Disabled && !(was_deleted && old.resolution.is_some()) {
         return Ok(job.drifted(StoreCopy { resolution: None, ..job.row() }, missing, None));
     }
     match (keep, current.is_none() && foreign.is_empty()) {
         (Keep::Theirs, true) if was_deleted => return Ok(Some(job.update(CopyStep::DeletionAccepted, copy))),
-        // Someone chose a value, not a deletion.
+        // The user chose the store's value, which has since been deleted. Report new drift instead of accepting the deletion.
         (Keep::Theirs, true) => return Ok(job.drifted(copy, DriftKind::Deleted, None)),
         (Keep::Ours, true) if is_pull => return Ok(Some(job.update(CopyStep::Released, copy))),
         _ => {}
@@ -57,7 +61,8 @@ async fn foreign_values(job: &Job, current: Option<&Secret>) -> Result<Vec<Secre
     Ok(values)
 }
 
-/// The versions to add, with the winner last. Ours is added again, so that readers never get a value that has lost.
+/// Returns the versions to add, with the chosen value last. If Holdfast's value is chosen, it is added again after the others, so
+/// that it stays current.
 async fn new_versions(job: &Job, foreign: &[SecretBytes], keep: Keep) -> Result<Vec<Sealed>, StoreError> {
     let (ours, local) = job.local_value().await?.ok_or_else(|| invalid("it has no value in Holdfast"))?;
     let is_ours = |value: &SecretBytes| local.is_rendered_as(job.link.kind, &job.route.field, value);

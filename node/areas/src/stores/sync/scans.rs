@@ -1,4 +1,5 @@
-//! The scans of one lane. A scan is complete when each of its secrets has been compared with the store, and then gets one record.
+//! The scans of one lane (sync worker). A scan compares each secret of a route with the store, and is recorded once, when it is
+//! complete.
 
 use super::link::Link;
 use super::listing::{Paths, RemoteNames, required_names};
@@ -30,7 +31,7 @@ struct RunningScan {
     waiting: Option<Paths>,
 }
 
-/// A scan waits for a path.
+/// The scan that is waiting for a path.
 pub(super) struct PendingScan {
     pub(super) id: u64,
     pub(super) listed_name: Option<String>,
@@ -40,7 +41,7 @@ pub(super) struct PendingScan {
 pub(super) struct Listing(u64, Result<RemoteNames, StoreError>);
 
 impl Scans {
-    /// Drops the scans whose route has changed or whose link is gone. They start again.
+    /// Drops a scan if its route has changed or its link is gone. It then starts again.
     pub(super) fn retain(&mut self, routes: &[Arc<Route>], links: &[Option<Arc<Link>>]) {
         // After a failover, the backup gets a full scan instead.
         self.standby.retain(|_, running| {
@@ -92,7 +93,8 @@ impl Scans {
         paths
     }
 
-    /// Lists the unused backup of a pull route after each scan of its first store. That confirms no value.
+    /// After each scan of a pull route's primary store, lists its idle backup to check that it could take over. No values are
+    /// compared.
     pub(super) fn start_standby_if_due(
         &mut self,
         stores: &EnvironmentStores,
@@ -169,7 +171,8 @@ impl Scans {
     }
 }
 
-/// Whether the store has new settings or a new credential since the route last looked at it. Either may lead to another account.
+/// Whether the store's settings or credential changed since the route's last scan. Either change may point the store at a
+/// different account.
 pub(in crate::stores) fn is_store_changed(route: &Route, store: &Store, credential_written: Option<Stamp>) -> bool {
     let (index, time) =
         route.status.scans.get(&store.name).map_or((route.version, route.updated), |last| (last.index, last.ends));

@@ -1,4 +1,4 @@
-//! Values as Holdfast keeps them, and as stores do. Fields are one JSON object there; everything else is the same bytes.
+//! Converts values between Holdfast's form and a store's. Fields become one JSON object there; other values keep their bytes.
 
 use crate::stores::client::{decode_fields, json_object};
 use base64::Engine;
@@ -55,7 +55,7 @@ impl Plaintext {
             || (self.is_structured && Plaintext::parse(&rendered) == Plaintext::parse(remote))
     }
 
-    /// This value as it would be with the store's in its place, or in the place of the one field that is pushed.
+    /// Returns this value replaced by the store's, or with only `field` replaced if the route pushes one field.
     pub(super) fn with_remote(&self, field: &str, remote: &SecretBytes) -> Plaintext {
         let fields = decode_fields(&self.bytes).ok().filter(|_| self.is_structured && !field.is_empty());
         let Some(mut fields) = fields else { return Plaintext::parse(remote) };

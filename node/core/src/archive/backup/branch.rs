@@ -1,7 +1,9 @@
-//! The branch of an old primary: the records that it wrote after its standbys were cut off.
+//! Exports, stores and verifies branches. A branch is the audit records that the old primary region wrote after its standbys were
+//! cut off.
 //!
-//! An old node exports them as files of the audit backup, and a head. Both are encrypted with a key from the seal, so a token is not enough to
-//! forge them. Each node has its own folder, because their logs can end in different uncommitted records.
+//! Each old node exports its branch as audit backup files, plus a head file that describes them. All are encrypted with a key
+//! from the seal, so a token is not enough to forge them. Each node has a separate folder, because their logs can end in
+//! different uncommitted records.
 
 use super::file::{AuditFile, backup_key};
 use super::upload::read_block;

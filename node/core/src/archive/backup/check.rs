@@ -35,12 +35,13 @@ impl Archive {
         pass.problem.clone().or_else(|| self.backup.scrub_error.lock().clone())
     }
 
-    /// The indicators of the archive and of the journal report on earlier records.
+    /// The oldest local record that is not archived. Earlier records are covered by the health indicators of the archive and the
+    /// journal.
     pub(super) fn oldest_unarchived(&self) -> u64 {
         self.engine.journal.first_seq().max(self.engine.view().state.areas().archive.newest().0 + 1)
     }
 
-    /// Earlier records are left to the scrub.
+    /// The first record covered by the uploader's listing. The scrub verifies earlier records.
     pub(super) async fn listed_from(&self) -> u64 {
         self.backup.uploaded.lock().await.as_ref().map_or(0, |listing| listing.from)
     }
@@ -78,7 +79,8 @@ impl Archive {
         }
     }
 
-    /// Takes unusable files off the listing, so that their records are uploaded again.
+    /// Verifies the file that leads to `to`, and returns the position before it. Unusable files are removed from the listing, so
+    /// that their records are uploaded again.
     async fn step_back(&self, store: &Store, pass: &mut Pass, to: Position) -> Result<Position, AuditError> {
         let candidates =
             self.backup.uploaded.lock().await.as_ref().map(|listing| ChainVerifier::candidates(&listing.files, to.record));
@@ -95,8 +97,8 @@ impl Archive {
                 }
             }
             listing.files.retain(|file| !lost.contains(file));
-            // An earlier epoch can have two histories, and names do not show which one was restored. The preceding files are
-            // probably of the other one too, so one upload replaces them all.
+            // An earlier epoch can have two histories, and file names do not show which one was restored. If this file is from
+            // the wrong history, the preceding ones probably are too, so drop them all and let one upload replace them.
             let preceding = to.record.saturating_sub(FILE_RECORDS)..=to.record;
             for other in candidates.iter().filter(|file| file.epoch != epoch && !lost.contains(file)) {
                 listing.files.retain(|file| file != other && (file.epoch != other.epoch || !preceding.contains(&file.first)));

@@ -1,4 +1,4 @@
-//! Which records the files of the audit backup cover, judged by their names.
+//! Which records the files of the audit backup cover, according to their names.
 //!
 //! After a restore, two epochs have different records under the same numbers. A file of an earlier epoch belongs to today's journal only
 //! up to the record where the next epoch began.
@@ -38,7 +38,7 @@ impl<'a> Lineage<'a> {
 
     /// The last record that an earlier epoch shares with this one. `None` for this epoch, and for those that did not lead to it.
     pub(super) fn shared_with(&self, epoch: u32) -> Option<u64> {
-        // A full list may have lost the timeline that followed the founding.
+        // A full list may have dropped the timeline that followed the first epoch.
         let initial = (epoch == BOOTSTRAP_EPOCH && self.timelines.len() < limits::TIMELINES_MAX).then_some(0);
         let following = self.timelines.iter().position(|timeline| timeline.epoch == epoch).map(|at| at + 1).or(initial)?;
         self.timelines.get(following).map(|timeline| timeline.after.0)

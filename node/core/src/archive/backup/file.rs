@@ -14,7 +14,7 @@ pub(crate) async fn list(store: &Store, cluster: &ClusterId) -> Result<Vec<Audit
     store.audit_files(cluster).await
 }
 
-/// The same for the branch of a node.
+/// Lists the files of a node's branch, or else the cluster's, sorted and including abandoned ones.
 pub(super) async fn list_branch(store: &Store, cluster: &ClusterId, node: Option<u64>) -> Result<Vec<AuditFile>, StoreError> {
     let objects = store.list_folder(Some(&folder(cluster, node))).await?;
     let mut files: Vec<_> =

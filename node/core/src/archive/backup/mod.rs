@@ -1,9 +1,10 @@
-//! The audit backup: a continuous copy of the journal in the backup store, from which a restored cluster gets its history back.
+//! The audit backup: a continuous copy of the journal in the backup store, from which a restored cluster recovers its history.
 //!
-//! Unlike the archive, it is not on the log: it must be found when all nodes are lost, and an idle cluster must stay idle. File names
-//! say what a file holds ([`file`]), and the hash chain proves it. The leader writes ([`upload`]). A node whose journal starts late puts
-//! the older records in front ([`reattach`]). Records after a restore point belong to no journal, but can be searched ([`unrestored`]).
-//! After a promotion, the old nodes add theirs ([`branch`]).
+//! Unlike the archive, its files are not recorded in the Raft log: they must be found even if all nodes are lost, and an idle
+//! cluster must stay idle. Each file's name gives its record range ([`file`]), and the hash chain authenticates its contents. The
+//! leader writes the files ([`upload`]). A node that lacks older records prepends them to its journal ([`reattach`]). Records
+//! after a restore point belong to no journal, but can be searched ([`unrestored`]). After a standby promotion, the old primary's
+//! nodes upload their remaining records ([`branch`]).
 
 mod branch;
 mod check;
@@ -30,7 +31,7 @@ use tokio::time::Instant;
 /// A file in the data directory, with the location that the node was restored from.
 pub(crate) const RESTORED_FROM: &str = "restored-from";
 
-/// What one node knows of the audit backup.
+/// One node's state of the audit backup.
 #[derive(Default)]
 pub(super) struct Backup {
     /// The files in `backup.to`. Holding the lock is the permission to upload.
@@ -42,10 +43,10 @@ pub(super) struct Backup {
     status: Mutex<BackupStatus>,
 }
 
-/// How the audit backup works on this node.
+/// The status of the audit backup on this node.
 #[derive(Clone, Debug, Default)]
 pub struct BackupStatus {
-    /// Why new records are not copied. Only the leader has one.
+    /// Why new records could not be copied. Set only on the leader.
     pub upload_error: Option<String>,
     /// Why records from before a restore are not reattached.
     pub reattach_error: Option<String>,

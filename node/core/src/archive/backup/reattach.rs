@@ -11,13 +11,14 @@ use storage::journal::Block;
 use storage_backup::Store;
 use tokio::time::Instant;
 
-/// A journal without a backup asks every few seconds, for ever. The stores are listed at most this often.
+/// A journal without a backup retries every few seconds, indefinitely. The stores are listed at most this often.
 const LISTING_AGE_MAX: Duration = Duration::from_secs(60);
 const TIMEOUT: Duration = Duration::from_secs(600);
 const LOCATION_BYTES_MAX: u64 = 8192;
 
 impl Archive {
-    /// As many of the records `from..first` as lead to `link` without a gap. `None` if the backup does not have the last of them.
+    /// Reads from the audit backup as many of the records `from..first` as chain to `link` without a gap. `None` if the backup
+    /// lacks the last of them.
     pub(crate) async fn read_before(&self, from: u64, first: u64, link: Link) -> Result<Option<Block>, String> {
         let read = tokio::time::timeout(TIMEOUT, self.read_backwards(from, first, link)).await;
         let read = read.unwrap_or_else(|_| Err("the backup store does not answer".to_owned()));
@@ -41,7 +42,7 @@ impl Archive {
         None
     }
 
-    /// The journal got its older records from elsewhere.
+    /// Clears the error once the journal has got its older records from another source.
     pub(crate) fn forget_reattach_error(&self) {
         self.backup.status.lock().reattach_error = None;
     }
@@ -68,7 +69,7 @@ impl Archive {
         Ok((!leaves.is_empty()).then_some(Block { first_seq: start, leaves, chain_before: before, chain_after: link }))
     }
 
-    /// With those of branches, which begin before the fork if the promoted standbys lacked older records.
+    /// Includes the files of branches, which begin before the fork if the promoted standbys lacked older records.
     async fn all_files(&self) -> Result<Vec<(Store, AuditFile)>, String> {
         let nodes: Vec<u64> =
             self.engine.view().state.recovery().failbacks().iter().flat_map(|failback| &failback.nodes).copied().collect();

@@ -17,7 +17,7 @@ pub(super) struct RecentFiles {
     /// Earlier records were not listed. Files are written in order, so those were copied.
     pub(super) from: u64,
     pub(super) files: Vec<AuditFile>,
-    /// Their names must not be used again.
+    /// The files of abandoned histories, whose names must not be reused.
     pub(super) abandoned: Abandoned,
     /// Files that a check found unusable. Their replacements get other names, because the store may forbid overwriting.
     pub(super) unusable: Vec<AuditFile>,

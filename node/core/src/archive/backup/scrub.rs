@@ -11,7 +11,8 @@ use storage_backup::audit::{AuditError, ChainVerifier, Position};
 use tokio::time::sleep;
 
 const PASS_PAUSE: Duration = Duration::from_secs(600);
-/// Added to that pause for each listed file, so that listings take the same number of requests a day however many there are.
+/// Added to the pause between passes for each listed file, so that the number of list requests per day does not grow with the
+/// backup.
 const LISTED_PAUSE: Duration = Duration::from_millis(600);
 const FILE_PAUSE: Duration = Duration::from_secs(5);
 

@@ -15,7 +15,7 @@ use tokio::sync::OwnedSemaphorePermit;
 /// Whether a record is wanted.
 type Filter = Box<dyn Fn(&Leaf<'_>) -> bool + Send + Sync>;
 
-/// A search that continues where it was left.
+/// A resumable search.
 pub struct UnrestoredSearch {
     archive: Arc<Archive>,
     /// The files that are left, each with the first of its records that no other one has.
@@ -57,7 +57,7 @@ impl UnrestoredSearch {
         Ok(UnrestoredSearch { archive, files: files.into(), found: VecDeque::new(), filter, oldest_first, _permit: permit })
     }
 
-    /// The next records that match, at most `most`; perhaps none yet. `None` at the end.
+    /// Returns up to `limit` more matching records, possibly none yet. `None` at the end.
     ///
     /// # Errors
     /// When a file cannot be read.

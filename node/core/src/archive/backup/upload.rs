@@ -52,7 +52,8 @@ pub async fn run_audit_backup(archive: Arc<Archive>, replica: Replica) {
     }
 }
 
-/// A snapshot waits for this, because history is reattached from the snapshot's record backwards.
+/// Saving a snapshot waits for its audit records to be copied, because a restore reattaches history backwards from the snapshot's
+/// record.
 impl AuditBackup for Archive {
     fn newest_copied<'a>(&'a self, store: &'a Store) -> BoxFuture<'a, Option<(u64, String)>> {
         Box::pin(async move {
@@ -98,7 +99,7 @@ impl Archive {
         uploaded.unwrap_or_else(|_| Err(format!("the backup store did not answer within {} s", TIMEOUT.as_secs())))
     }
 
-    /// Writes one file if a record up to `through` is in none, and returns whether to go on.
+    /// Uploads one file if a record up to `through` is not backed up yet. Returns whether to continue.
     async fn upload(&self, through: u64) -> Result<bool, String> {
         let (view, head) = (self.engine.view(), self.engine.journal.head());
         if !view.state.is_initialized() || head.is_empty() {
@@ -156,7 +157,8 @@ impl Archive {
     }
 }
 
-/// As [`read_block`], but a record longer or shorter while the file would replace another one. `None` if that takes more records.
+/// Like [`read_block`], but adjusts the range one record at a time until the file's name is unused. `None` if no such range
+/// exists yet.
 pub(super) fn read_with_free_name(
     journal: &Journal,
     mut first: u64,
@@ -178,7 +180,7 @@ pub(super) fn read_with_free_name(
     Ok(None)
 }
 
-/// All records from `first` up to the `new` ones, and as many of those as a file takes, but at least one.
+/// Reads all records from `first` up to the `new` ones, and as many of those as fit in a file, but at least one.
 pub(super) fn read_block(journal: &Journal, first: u64, new: Range<u64>, bytes_max: usize) -> Result<Block, JournalError> {
     let (next, end) = (new.start, new.end);
     let merged = if first < next { journal.read(first, (next - first) as usize, usize::MAX)? } else { Vec::new() };

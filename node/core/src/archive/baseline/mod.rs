@@ -1,8 +1,10 @@
-//! Stores baselines, with which a replay of the journal can begin in the middle.
+//! Stores access baselines: checkpoints of the state derived from the journal, so that a replay need not start at the first
+//! record.
 //!
-//! A baseline follows from the records, so it is not on the log, and losing one costs only time. Each node keeps its own in `baselines`
-//! in the data directory. When their records are archived, the leader's move to `baselines/CLUSTER` in the backup store. One is used only
-//! if its chain hash is that of this journal, which rules out those of other timelines.
+//! A baseline is derived data, so it is not in the Raft log, and losing one costs only time. Each node keeps its baselines in
+//! `baselines` in the data directory. When their records are archived, the leader uploads its baselines to `baselines/CLUSTER` in
+//! the backup store. A baseline is used only if its chain hash matches this journal, which rules out those of a history that a
+//! restore discarded.
 
 mod file;
 
@@ -113,7 +115,7 @@ impl Archive {
             tracing::info!(file = id.name(), %error, "an access baseline is not used");
             if matches!((error, source), (BaselineError::Invalid, Source::Disk)) {
                 let (disk, path) = (self.disk.clone(), self.baseline_path(id));
-                // If it stays, it is skipped again.
+                // Best effort: if removal fails, the file is skipped again next time.
                 let _ = raft::offload(move || disk.remove(&path)).await;
             }
         }

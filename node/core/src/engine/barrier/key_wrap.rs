@@ -1,4 +1,5 @@
-//! Wrapping keys: new ones by the root key, all of them by a new root key, and values' data keys by a newer key of their environment.
+//! Key wrapping: wraps new keys with the root key, rewraps all keys with a new root key, and rewraps data keys with a newer
+//! environment key.
 
 use super::{Barrier, BarrierError, payload_key_version};
 use bytes::Bytes;
@@ -15,18 +16,18 @@ use storage_crypto::sealed::key_version;
 use storage_crypto::value::SealedValue;
 
 impl Barrier {
-    /// A new environment's id and its first key, wrapped.
+    /// Generates an environment id and its first key, wrapped.
     pub fn new_environment(&self) -> (EnvironmentId, Bytes) {
         self.new_environment_at(1)
     }
 
-    /// The same with a first key of this version.
+    /// Like [`new_environment`](Self::new_environment), with the given version for the first key.
     pub fn new_environment_at(&self, version: u32) -> (EnvironmentId, Bytes) {
         let id = random(self.entropy());
         (id, self.wrap_new(id, version))
     }
 
-    /// The version after the newest of an environment's key, wrapped.
+    /// Generates and wraps the next version of an environment's key.
     pub fn next_environment_key(&self, environment: &EnvironmentMetadata) -> (u32, Bytes) {
         let version = environment.newest_key().saturating_add(1);
         (version, self.wrap_new(environment.id, version))
@@ -39,8 +40,8 @@ impl Barrier {
         })
     }
 
-    /// The root key that the state says, or the seal's newest where the state is ahead of the seal: what is wrapped by an older one still
-    /// opens, and comes under the newer one with the next rotation.
+    /// Calls `wrap` with the state's active root key, or with the keyring's current one if the state is ahead of the seal. A key
+    /// wrapped by an older root key stays readable, and is rewrapped at the next rotation.
     pub(super) fn with_root<T>(&self, wrap: impl FnOnce(u32, &Key) -> T) -> T {
         let version = self.root_version();
         let keyring = self.keyring.read();
@@ -48,13 +49,13 @@ impl Barrier {
         wrap(root_version, root)
     }
 
-    /// A new version of the root key; nothing is wrapped by it yet.
+    /// Generates a new root key.
     pub(crate) fn new_root(&self) -> Key {
         Key::generate(self.entropy())
     }
 
-    /// Everything that the state has wrapped, wrapped by version `number` of the root key. Keys of sealed environments pass through
-    /// too, and do not stay.
+    /// Rewraps all environment and system keys with root key `root_version`. Keys of sealed environments are included, but not
+    /// cached.
     pub(crate) fn rewrap_all(&self, state: &State, root_version: u32) -> Result<WrappedKeys, BarrierError> {
         let mut wrapped = WrappedKeys::default();
         for environment in state.environments() {
@@ -84,7 +85,7 @@ impl Barrier {
         self.keyring.read().root(root_version).map(Key::duplicate).ok_or_else(missing)
     }
 
-    /// Versions of the root key that something in the state is wrapped by.
+    /// Returns the root key versions that wrap a key in the state.
     pub(crate) fn roots_in(&self, state: &State) -> std::collections::BTreeSet<u32> {
         let environments =
             state.environments().flat_map(|environment| environment.metadata.keys.iter().map(|(_, wrapped)| wrapped));
@@ -92,7 +93,7 @@ impl Barrier {
         environments.chain(system).filter_map(|wrapped| key_version(wrapped).ok()).collect()
     }
 
-    /// The same value with its data key under the newest key of its environment; nothing where it is already, and the state says so.
+    /// Rewraps a value's data key with its environment's newest key. Returns `None` if there is nothing to rewrap or record.
     pub fn rewrap(
         &self,
         environment: &EnvironmentMetadata,
@@ -117,14 +118,15 @@ impl Barrier {
         Ok(Some(Sealed::new(newest, seal.value_id, seal.size_bytes, seal.structured, payload)))
     }
 
-    /// Whether the bytes are the value that the state names, under a newer key than it says. A restored cluster has such values if they were
-    /// rewrapped while the snapshot was written. Until the leader has recorded them, their older key cannot be retired.
+    /// Whether the payload is the value that `seal` refers to, but wrapped by a newer key than the state records. A restored
+    /// cluster has such values if they were rewrapped while the snapshot was written. The older key cannot be retired until the
+    /// leader has recorded the rewrap.
     pub(crate) fn is_ahead(&self, environment: &EnvironmentMetadata, seal: &SealRef, payload: &Payload) -> bool {
         payload_key_version(seal, payload).is_ok_and(|version| version > seal.key_version)
             && self.open(environment, Purpose::Integrity.clearance(seal), payload).is_ok()
     }
 
-    /// The value as its bytes are now: whole, whichever version of the key wraps it by now.
+    /// Describes a value as it is stored now, with the key version that actually wraps it.
     pub fn as_stored(&self, seal: &SealRef, payload: &Payload) -> Result<Sealed, BarrierError> {
         let version = payload_key_version(seal, payload)?;
         Ok(Sealed::new(version, seal.value_id, seal.size_bytes, seal.structured, payload.clone()))

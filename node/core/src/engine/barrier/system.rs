@@ -1,4 +1,4 @@
-//! The system's own key, and the small secrets that the system keeps for itself: seeds of second factors, keys of web hooks.
+//! The system key, which encrypts the cluster's own small secrets, such as TOTP seeds and webhook keys.
 
 use super::{Barrier, BarrierError};
 use bytes::Bytes;
@@ -9,15 +9,15 @@ use storage_crypto::sealed::{self, Binding, OpenError, Purpose, key_version};
 use storage_crypto::secret_bytes::SecretBytes;
 
 impl Barrier {
-    /// Seals something small that the system keeps for itself. `what` says what and whose it is, such as `totp/ana`: nothing sealed as
-    /// one thing opens as another.
+    /// Encrypts a small internal secret. `label`, such as `totp/ana`, is authenticated, so the result does not decrypt under
+    /// another label.
     pub fn seal_system(&self, label: &str, plaintext: &[u8]) -> Result<Vec<u8>, BarrierError> {
         let cache = self.cache.read();
         let (version, key) = cache.system.last_key_value().ok_or(BarrierError::NoSystemKey { version: 0 })?;
         Ok(sealed::seal(key, *version, &self.system_binding(label), plaintext, self.entropy()))
     }
 
-    /// Opens what [`seal_system`](Sealing::seal_system) sealed as `what`, by whichever version of the key.
+    /// Decrypts what [`seal_system`](Self::seal_system) encrypted under `label`, with any version of the key.
     pub fn open_system(&self, label: &str, blob: &[u8]) -> Result<SecretBytes, BarrierError> {
         let version = key_version(blob).map_err(BarrierError::Value)?;
         let cache = self.cache.read();
@@ -25,12 +25,12 @@ impl Barrier {
         sealed::open(key, &self.system_binding(label), blob).map_err(BarrierError::Value)
     }
 
-    /// The first version of the system's key, wrapped: for a founding.
+    /// Generates and wraps the first system key, for bootstrap.
     pub(crate) fn first_system_key(&self) -> Bytes {
         self.wrap_system(1, &Key::generate(self.entropy()))
     }
 
-    /// The version after the newest of the system's key, wrapped.
+    /// Generates and wraps the next version of the system key.
     pub fn next_system_key(&self, state: &State) -> (u32, Bytes) {
         let version = state.keys().system().last().map_or(1, |(newest, _)| newest.saturating_add(1));
         let key = Key::generate(self.entropy());

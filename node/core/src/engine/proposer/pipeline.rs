@@ -1,8 +1,8 @@
-//! When a batch may be proposed while earlier ones are in flight.
+//! Decides when a batch may be proposed while earlier ones are in flight.
 //!
-//! Waiting for them costs a request half a round trip on average, but each further batch costs as much CPU as a dozen decisions. So the
-//! interval between two batches grows with the number of waiting requests. A few overlapping requests hardly wait, while under heavy
-//! load the batch in flight commits first, and batches stay large.
+//! Waiting for them costs a request half a round trip on average, but each further batch costs as much CPU as a dozen decisions.
+//! So the interval between two batches grows with the number of waiting requests. A few overlapping requests hardly wait, while
+//! under heavy load the batch in flight commits first, and batches stay large.
 
 use super::FULL_BYTES;
 use std::collections::VecDeque;
@@ -23,8 +23,9 @@ const INTERVAL_PER_REQUEST: Duration = Duration::from_micros(500);
 pub(super) struct Pipeline {
     /// Oldest first.
     in_flight: VecDeque<ProposedBatch>,
-    /// Whether a batch of this head has been accepted. Until then, an abandoned batch of an earlier head may still commit in place of the
-    /// first one. With as many records, it would lead to the revision that the second one names, but to another state.
+    /// Whether a batch of this head has been accepted. Until then only one may be in flight, because an abandoned batch of an
+    /// earlier head could still commit in its place. If both had the same number of records, a second batch would pass the
+    /// revision check and be applied to the wrong state.
     is_confirmed: bool,
 }
 
@@ -39,7 +40,7 @@ impl Pipeline {
         self.in_flight.push_back(ProposedBatch { decisions, bytes, at: Instant::now() });
     }
 
-    /// The oldest batch has its outcome.
+    /// Records the outcome of the oldest batch.
     pub(super) fn on_finished(&mut self, is_accepted: bool) {
         self.in_flight.pop_front();
         self.is_confirmed = is_accepted;
@@ -56,7 +57,7 @@ impl Pipeline {
         self.is_empty() || (self.is_confirmed && self.in_flight.len() < batches_max)
     }
 
-    /// Until when a batch of so many decisions, which is not full, waits for those in flight. `None`: it is due now.
+    /// Returns until when a partial batch of `decisions` waits for those in flight, or `None` if it is due now.
     pub(super) fn deadline(&self, decisions: usize) -> Option<Instant> {
         let newest = self.in_flight.back()?;
         let requests = decisions + self.in_flight.iter().map(|batch| batch.decisions).sum::<usize>();

@@ -1,4 +1,4 @@
-//! When the leader [rebases](Head::rebase) its head on the committed state, so that it does not hold the state twice.
+//! Decides when the leader [rebases](Head::rebase) its head on the committed state, so that it does not hold the state twice.
 
 use super::OpenBatch;
 use bytes::Bytes;
@@ -12,7 +12,7 @@ const CHANGED_BYTES_MIN: usize = 512 << 10;
 /// A rebase applies the pending decisions again, so it waits until this many times their size has been committed.
 const CHANGED_PER_PENDING: usize = 16;
 
-/// Follows the batches in flight.
+/// Tracks the batches in flight.
 #[derive(Default)]
 pub(super) struct Rebaser {
     /// Encoded batches, oldest first, and whether each changes the state.
@@ -26,7 +26,7 @@ impl Rebaser {
         self.in_flight.push_back((payload, is_change));
     }
 
-    /// The oldest batch has its outcome, whichever that is.
+    /// Records that the oldest batch has finished, with any outcome.
     pub(super) fn on_finished(&mut self) {
         if let Some((payload, true)) = self.in_flight.pop_front() {
             self.changed_bytes += payload.len();

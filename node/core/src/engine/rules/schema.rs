@@ -1,9 +1,9 @@
-//! JSON schemas that structured values have to fit.
+//! Validates structured values against JSON schemas.
 
 use super::REGEX_BYTES_MAX;
 use serde_json::Value;
 
-/// Expressions in one schema: each takes time to compile, on every node.
+/// Maximum regular expressions in one schema. Each takes time to compile, on every node.
 pub(super) const PATTERNS_MAX: usize = 64;
 
 pub(super) struct Schema(jsonschema::Validator);
@@ -13,7 +13,7 @@ impl Schema {
         jsonschema::validator_for(&parse(text)?).map(Schema).map_err(|_| invalid_schema())
     }
 
-    /// As `compile`, with bounds for what is new.
+    /// Like `compile`, with the limits that apply to new schemas.
     pub(super) fn check(text: &str) -> Result<(), String> {
         let schema = parse(text)?;
         if count_patterns(&schema) > PATTERNS_MAX {
@@ -23,7 +23,7 @@ impl Schema {
         jsonschema::options().with_pattern_options(bounded).build(&schema).map(drop).map_err(|_| invalid_schema())
     }
 
-    /// The first place at which a value does not fit. The validator's own words would quote the value.
+    /// Returns the path of the first validation error. The validator's own message would quote the value.
     pub(super) fn misfit(&self, value: &Value) -> Option<String> {
         Some(self.0.iter_errors(value).next()?.instance_path().to_string())
     }
@@ -41,7 +41,7 @@ fn invalid_schema() -> String {
         .to_owned()
 }
 
-/// How many regular expressions there are at most in a schema.
+/// Returns an upper bound on the number of regular expressions in a schema.
 fn count_patterns(schema: &Value) -> usize {
     match schema {
         Value::Array(items) => items.iter().map(count_patterns).sum(),

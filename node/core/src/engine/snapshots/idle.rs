@@ -2,13 +2,13 @@
 
 /// Fewer changes are replayed in a fraction of a second.
 const CHANGES_MIN: u64 = 10_000;
-/// A snapshot costs in proportion to the secrets, so it also waits for one change per so many of them.
+/// A snapshot's cost grows with the number of secrets, so it also requires one change per this many secrets.
 const SECRETS_PER_CHANGE: u64 = 32;
-/// The node is quiet after so many consecutive checks, a second apart, with at most so many changes and records each.
+/// The node is idle after this many consecutive checks, a second apart, that each stay within the next two limits.
 const QUIET_CHECKS: u64 = 5;
 const QUIET_CHANGES_MAX: u64 = 10;
 const QUIET_RECORDS_MAX: u64 = 500;
-/// Members take turns. A turn lasts so many checks, and one more per so many secrets.
+/// Members stagger their snapshots. Each turn lasts this many checks, plus one per `SECRETS_PER_CHECK` secrets.
 const TURN_CHECKS_MIN: u64 = 2;
 const SECRETS_PER_CHECK: u64 = 30_000;
 
@@ -29,7 +29,7 @@ impl IdleTrigger {
         self.records_since_check += records;
     }
 
-    /// Ends one check period. Returns whether a state with so many secrets should be saved now, if `turn` members go first.
+    /// Ends one check period. Returns whether a state with this many secrets should be saved now, if `turn` members go first.
     pub(crate) fn check(&mut self, secrets: u64, turn: u64) -> bool {
         let is_quiet = self.changes_since_check <= QUIET_CHANGES_MAX && self.records_since_check <= QUIET_RECORDS_MAX;
         (self.changes_since_check, self.records_since_check) = (0, 0);

@@ -4,7 +4,7 @@ use crate::engine::values::ValueKey;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 
-/// Empty unless a [`Recording`] exists.
+/// Empty unless a [`RemovalsGuard`] exists.
 #[derive(Default)]
 pub(crate) struct Removals(Mutex<Option<BTreeSet<ValueKey>>>);
 
@@ -12,7 +12,7 @@ pub(crate) struct Removals(Mutex<Option<BTreeSet<ValueKey>>>);
 pub(super) struct RemovalsGuard<'a>(&'a Removals);
 
 impl Removals {
-    /// Only one recording may exist at a time.
+    /// Starts to record removals. Only one guard may exist at a time.
     pub(super) fn record(&self) -> RemovalsGuard<'_> {
         *self.0.lock() = Some(BTreeSet::new());
         RemovalsGuard(self)

@@ -11,22 +11,22 @@ use std::path::Path;
 use storage::snapshot::read_header;
 use storage::workers;
 
-/// With fewer bytes of values, the node waits for its databases.
+/// With fewer bytes of values, the databases are filled synchronously.
 const BACKGROUND_BYTES_MIN: u64 = 16 << 20;
 
-/// What the snapshots of a node amount to when it starts.
+/// The result of loading a node's snapshots at startup.
 pub(crate) enum RestoreOutcome {
-    /// A state, from which the log goes on.
+    /// The state from which the log continues.
     State(Box<AppliedState>),
-    /// There is none, and the log starts at the beginning.
+    /// There is no usable snapshot, and the log is complete from its first entry.
     Empty,
-    /// The log goes on from entry `index_min`, and no snapshot here reaches it: another member has to give one.
+    /// The log is purged up to `index_min`, and no local snapshot covers that. Another member must supply one.
     Lost { index_min: u64 },
 }
 
 impl Snapshots {
-    /// Takes over a received file that has verified: names it, and rebuilds the databases from it. Waits for a snapshot that is being
-    /// written, whose values would be taken away under it.
+    /// Installs a received, verified snapshot: renames it and rebuilds the databases from it. First waits for any snapshot in
+    /// progress, which still reads them.
     pub(crate) fn install(&self, received: &Path, materializer: &Materializer, values: &Values) -> io::Result<AppliedState> {
         let _guard = self.exclusive.lock();
         let path = self.path_at(read_header(&*self.disk, received).map_err(io::Error::other)?.at.revision);
@@ -35,9 +35,8 @@ impl Snapshots {
         self.restore(&path, materializer, values)
     }
 
-    /// The state of the newest snapshot that verifies, with the databases brought to it or beyond. `purged` is the last entry that the
-    /// log does not hold any more: an older snapshot serves only where the log goes on from it. What does not verify is set aside, and
-    /// told to `damaged`.
+    /// Loads the newest snapshot that verifies, and ensures that the databases are at least as new. `purged` is the last purged
+    /// log entry, which the snapshot must cover. Corrupt snapshots are quarantined and reported to `on_damage`.
     pub(crate) fn restore_newest(
         &self,
         materializer: &Materializer,
@@ -59,12 +58,12 @@ impl Snapshots {
         if let Some(index_min) = purged {
             return Ok(RestoreOutcome::Lost { index_min });
         }
-        // The log reaches back to the beginning and writes every row again: whatever is there is not needed, and may be another's.
+        // Replaying the complete log rewrites every row. Existing databases are not needed, and may be another node's.
         self.stores.reset()?;
         Ok(RestoreOutcome::Empty)
     }
 
-    /// `None` where the log does not go on from the snapshot.
+    /// Loads a snapshot, rebuilding the databases if needed. Returns `None` if it is too old for the log.
     fn load(
         &self,
         path: &Path,
@@ -86,7 +85,7 @@ impl Snapshots {
             }
             self.restore(path, materializer, values).map(Some)
         };
-        // One says enough: then the snapshot is read once.
+        // Check the system database first: if it is behind, the snapshot is read only once.
         if !self.stores.have_reached(&[DatabaseId::System], header.at.revision) {
             return rebuild();
         }
@@ -96,7 +95,8 @@ impl Snapshots {
         if self.stores.have_reached(&databases, header.at.revision) { Ok(Some(applied)) } else { rebuild() }
     }
 
-    /// The state of a snapshot, whose values can be read on return. Large databases are filled in the background.
+    /// Rebuilds the databases from a snapshot and returns its state. Its values are readable at once, although large databases
+    /// are filled in the background.
     fn restore(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<AppliedState> {
         let (applied, bytes) = self.stage(path, materializer, values)?;
         if bytes < BACKGROUND_BYTES_MIN || workers::are_simulated() {
@@ -114,7 +114,8 @@ impl Snapshots {
         let reader = self.reader(path)?;
         values.clear();
         self.stores.reset()?;
-        // Until the last row is in, the databases say that they stand at the beginning, whoever flushes: a crash halfway starts anew.
+        // The revision markers stay at zero until the last row is written, despite any flush, so that a crash restarts the
+        // rebuild.
         materializer.flush_to(&State::empty(self.owner.cluster))?;
         let mut staged = StagedValues::new(self.stores.directory());
         let applied = AppliedState::read(&reader, path, |environment, key, payload| {

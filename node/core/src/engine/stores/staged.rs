@@ -10,7 +10,7 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use storage::materialized::MaterializedError;
 
-/// Rows are written once so many bytes have collected. A smaller snapshot needs no file.
+/// Rows are written once this many bytes are buffered. A smaller snapshot needs no file.
 const BUFFER_BYTES: usize = 4 << 20;
 
 /// Encoded rows, with an index in memory.

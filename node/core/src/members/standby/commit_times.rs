@@ -16,7 +16,8 @@ impl CommitTimes {
         }
         self.0.push((committed, now));
         if self.0.len() > SAMPLES_MAX {
-            // The pair that spans the least time for its age, so that the error stays a small share of any lag.
+            // Merge the two adjacent samples that span the least time relative to their age, so that the error stays a small
+            // fraction of any lag.
             let share =
                 |at: &usize| (self.0[at + 2].1 - self.0[*at].1).as_micros() * 1_000_000 / ((now - self.0[*at].1).as_micros() + 1);
             let at = (0..self.0.len() - 2).min_by_key(share).unwrap_or(0);
@@ -24,7 +25,7 @@ impl CommitTimes {
         }
     }
 
-    /// The age of the oldest entry after `acknowledged`. Entries from before the first sample count from then.
+    /// Returns the age of the oldest entry after `acknowledged`. Entries that predate the first sample get that sample's time.
     pub(super) fn lag(&self, acknowledged: u64, now: Instant) -> Duration {
         let first_missing = self.0.partition_point(|(committed, _)| *committed <= acknowledged);
         self.0.get(first_missing).map_or(Duration::ZERO, |(_, at)| now - *at)

@@ -69,7 +69,8 @@ impl Standbys {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let progress = |follower: &FollowerStatus| {
             let silent_ms = follower.acknowledged.map(millis).filter(|silent_ms| *silent_ms >= OUT_OF_SYNC_MS);
-            // Missing audit records are older than the log shows. A silent standby cannot be checked, and is out of sync anyway.
+            // The Raft log understates the lag of a standby that lacks older audit records, so its lag is reported as unknown. An
+            // unresponsive standby cannot be checked, and is out of sync anyway.
             let matched =
                 follower.matched.filter(|_| silent_ms.is_some() || self.has_complete_journal(follower.id, status.purged));
             StandbyProgress { node_id: follower.id, lag_ms: matched.map(|matched| millis(times.lag(matched, now))), silent_ms }

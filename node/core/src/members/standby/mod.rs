@@ -47,12 +47,12 @@ impl Standbys {
         })
     }
 
-    /// Their ids. The votes are Raft's, because the state learns of a change a moment later.
+    /// Returns the standbys' ids. Voter status comes from Raft, because the state learns of a change a moment later.
     pub fn ids(&self) -> BTreeSet<u64> {
         self.marked().iter().filter(|member| !member.voter).map(|member| member.id).collect()
     }
 
-    /// All other members: those among which votes are placed.
+    /// Returns the members that are not standbys, among which votes are placed.
     pub fn primary_members(&self) -> Vec<MemberState> {
         let standbys = self.ids();
         self.replica.members().into_values().filter(|member| !standbys.contains(&member.id)).collect()

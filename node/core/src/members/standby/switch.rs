@@ -20,12 +20,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Requests wait until the new voters have caught up, so these may be only this far behind.
+/// The maximum lag of a standby at a switch, since requests wait until the new voters have caught up.
 const LAG_MS_MAX: u64 = 1000;
 /// How long the standbys have to show that they can take over.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
-/// Below the default deadline of clients, so that they learn what to do.
+/// Shorter than the clients' default deadline, so that they receive the error with its advice instead of timing out.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Sets or clears the standby mark of members. Only the leader can.
@@ -81,7 +81,7 @@ impl Standbys {
     /// The rest of step 2, and then step 3 or 4.
     async fn finish(&self, engine: &Engine) -> Result<(), Refused> {
         self.replica.finish_change().await.map_err(retryable)?;
-        // Raft answers a change before it publishes the commit.
+        // Raft acknowledges a membership change before it publishes the commit.
         while self.replica.committed_members().is_none() {
             self.check_leading()?;
             sleep(CHECK_INTERVAL).await;
@@ -112,7 +112,7 @@ impl Standbys {
         }
     }
 
-    /// Only an answer to something sent within `waited` counts: an earlier one says nothing of a node that has just failed.
+    /// Requires a response to a message sent within `waited`: an earlier one would not reveal that the node has just failed.
     fn check_ready(&self, id: u64, waited: Duration) -> Result<(), String> {
         let follower = self.replica.status().followers.into_iter().find(|follower| follower.id == id);
         let answered = follower.and_then(|follower| follower.acknowledged).filter(|ago| *ago < waited);

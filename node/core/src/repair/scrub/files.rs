@@ -1,4 +1,4 @@
-//! Journal, log and snapshots, read from first byte to last.
+//! Scrubs the journal, the Raft log and the snapshots.
 
 use super::{Scrub, ScrubTargets, Stopped, is_loss};
 use crate::engine::snapshots::is_damage;
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Scrub {
-    /// Every frame, leaf and link of the journal; whether it is whole now.
+    /// Verifies every frame, leaf and link of the journal. Returns whether it is intact now.
     pub(super) fn check_journal(&self) -> Result<bool, Stopped> {
         let ScrubTargets { records, repair, .. } = &self.targets;
         let mut is_intact = true;
@@ -40,7 +40,7 @@ impl Scrub {
         Ok(is_intact)
     }
 
-    /// Has a damaged segment replaced; the record after its last, if it reads now.
+    /// Replaces a damaged segment. Returns the number after its last record, if it verifies now.
     fn repair_segment(&self, span: &JournalSpan, error: &JournalError) -> Result<Option<u64>, Stopped> {
         let records = &self.targets.records;
         let exists = records.journal.spans().iter().any(|other| other.segment == span.segment);
@@ -65,8 +65,8 @@ impl Scrub {
         Ok(checked.inspect_err(|error| self.skip("a journal segment", error)).ok().map(|checked| checked.next_seq))
     }
 
-    /// A damaged older segment of the log is not needed once a snapshot holds what stands in it: the vote and the newest entries are in
-    /// memory, and in the newest segment.
+    /// Verifies the older segments of the log. A damaged one can be purged once a snapshot covers it, because the vote and the
+    /// newest entries are in memory and in the newest segment.
     pub(super) fn check_log(&self) -> Result<bool, Stopped> {
         let wal = &self.targets.wal;
         let mut is_intact = true;
@@ -100,7 +100,7 @@ impl Scrub {
         Ok(self.report_result(RepairPart::Log, result))
     }
 
-    /// Takes a snapshot and purges the log to it, so that the segment is needed no more.
+    /// Takes a snapshot and purges the log up to it, which drops the segment.
     async fn purge_segment(&self, segment: u64) -> Result<(), String> {
         let ScrubTargets { replica, wal, .. } = &self.targets;
         let index = replica.trigger_snapshot().await.map_err(|error| error.to_string())?;
@@ -111,7 +111,7 @@ impl Scrub {
         Ok(())
     }
 
-    /// Every chunk of every snapshot. A damaged one makes way once a new one is there: until then it may be the best there is.
+    /// Verifies every snapshot. A damaged one is quarantined only once a new one exists: until then it may be the best available.
     pub(super) fn check_snapshots(&self) -> Result<bool, Stopped> {
         let snapshots = &self.targets.snapshots;
         let mut damaged = Vec::new();
@@ -136,7 +136,7 @@ impl Scrub {
         if damaged.is_empty() { Ok(true) } else { self.replace_snapshots(&damaged) }
     }
 
-    /// Whoever renews snapshots takes the new one as soon as damage is known.
+    /// Waits for the renewal task to write a new snapshot, then quarantines the damaged ones.
     fn replace_snapshots(&self, damaged: &[PathBuf]) -> Result<bool, Stopped> {
         let (snapshots, repairs) = (&self.targets.snapshots, &self.targets.repair.repairs);
         let deadline = Instant::now() + RENEWAL_TIMEOUT;

@@ -1,15 +1,16 @@
-//! The index of the journal, built once more and held against what is stored.
+//! Scrubs the journal index by recomputing it and comparing it with the stored one.
 
 use super::{Scrub, Stopped};
 use node_domain::repair::RepairPart;
 use storage::journal::JournalError;
 use storage::journal_index::IndexError;
 
-/// About what the records of one chapter have, in the journal.
+/// The approximate journal size of one chapter, which is a fixed range of records that is indexed together.
 const CHAPTER_BYTES: u64 = 8 << 20;
 
 impl Scrub {
-    /// Every chapter of the index; whether all of it is right now. Questions are answered from the journal until a wrong one is built anew.
+    /// Checks every chapter, and returns whether the index is correct now. Queries read the journal until a wrong chapter is
+    /// rebuilt.
     pub(super) fn check_index(&self) -> Result<bool, Stopped> {
         let index = &self.targets.repair.engine.index;
         let mut is_intact = true;
@@ -31,7 +32,7 @@ impl Scrub {
                     is_intact &= self.report_result(RepairPart::Database, result);
                 }
                 Err(IndexError::Database(error)) => self.skip("the journal index", &error),
-                // The journal is mended first; then the index can be held against it.
+                // The journal must be repaired before the index can be compared with it.
                 Err(IndexError::Journal(error)) => {
                     self.check_running()?;
                     // A chapter that was archived meanwhile needs no check.

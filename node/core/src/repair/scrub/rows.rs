@@ -1,4 +1,4 @@
-//! The row of every value, against the digest that the state has of it.
+//! Scrubs the database row of every value against its digest in the state.
 
 use super::{Scrub, Stopped};
 use crate::engine::values::{Row, ValueKey};
@@ -10,13 +10,13 @@ use node_domain::secret::VersionState;
 use std::time::Duration;
 use storage::materialized::MaterializedError;
 
-/// Secrets looked at on one view: an old view keeps old state in memory.
+/// Secrets checked per view, since an old view keeps old state in memory.
 const SECRETS_AT_ONCE: usize = 128;
-/// How often a row that does not fit is held against a newer view, and how long to wait for that: it may have been rewrapped.
+/// How many times a mismatching row is checked, each against a newer view: it may have been rewrapped.
 const CHECKS_MAX: u32 = 4;
 const RECHECK_DELAY: Duration = Duration::from_millis(100);
 
-/// One value of the state.
+/// Identifies one value of the state.
 struct ValueRef {
     environment: EnvironmentName,
     path: SecretPath,
@@ -24,7 +24,7 @@ struct ValueRef {
 }
 
 impl Scrub {
-    /// Every row of a value; whether all of them fit now.
+    /// Checks every value's row, and returns whether all are intact now.
     pub(super) fn check_values(&self) -> Result<bool, Stopped> {
         let view = self.targets.repair.engine.view();
         let names: Vec<EnvironmentName> = view.state.environments().map(|env| env.metadata.name.clone()).collect();
@@ -69,11 +69,11 @@ impl Scrub {
         Ok(intact)
     }
 
-    /// Values of the next secrets, and where to go on.
+    /// Returns the values of the next page of secrets, and the cursor for the following page.
     fn next_page(&self, name: &EnvironmentName, cursor: &str) -> (Vec<ValueRef>, Option<SecretPath>) {
         let view = self.targets.repair.engine.view();
         let Ok(env) = view.state.environment(name) else { return (Vec::new(), None) };
-        // A row from elsewhere must open before it is put back, and nothing opens here.
+        // A fetched row must decrypt before it is restored, which is impossible in a sealed environment.
         if view.state.keys().sealed(name).is_some() {
             return (Vec::new(), None);
         }
@@ -108,7 +108,7 @@ impl Scrub {
         Ok(!damaged || self.report_result(RepairPart::Value, lost.map_or(Ok(()), Err)))
     }
 
-    /// Whether a row holds what the state names: the inner error says why not.
+    /// Checks a row against the state, with retries. The inner error describes the mismatch.
     fn check_row(&self, value: &ValueRef) -> Result<Result<(), String>, Stopped> {
         let mut result = self.check_once(value)?;
         for _ in 1..CHECKS_MAX {
@@ -123,7 +123,7 @@ impl Scrub {
 
     fn check_once(&self, value: &ValueRef) -> Result<Result<(), String>, Stopped> {
         let row = self.targets.repair.engine.values.find_on_disk(&value.environment, value.key);
-        // Looked up after the row: a value that was destroyed or rewrapped meanwhile is judged by what it is now.
+        // Read the state after the row, so that a concurrent destroy or rewrap is taken into account.
         let Some(seal) = self.current_seal(value) else { return Ok(Ok(())) };
         let payload = match row {
             Ok(Row::Pending) => return Ok(Ok(())),
@@ -141,14 +141,14 @@ impl Scrub {
         Ok(if is_valid { Ok(()) } else { Err("its database row does not match its checksum".to_owned()) })
     }
 
-    /// Whether a row is whole, and only the state has yet to learn by which key.
+    /// Whether a row is intact, but wrapped by a newer key than the state records.
     fn is_ahead(&self, value: &ValueRef, seal: &SealRef, payload: &Payload) -> bool {
         let engine = &self.targets.repair.engine;
         let view = engine.view();
         view.state.environment(&value.environment).is_ok_and(|env| engine.barrier.is_ahead(&env.metadata, seal, payload))
     }
 
-    /// How the state names the value now, if it does.
+    /// Returns the value's seal reference in the newest state, if the value still exists.
     fn current_seal(&self, value: &ValueRef) -> Option<SealRef> {
         let view = self.targets.repair.engine.view();
         let secret = view

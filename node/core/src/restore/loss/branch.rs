@@ -1,4 +1,5 @@
-//! Lists the changes in the branch of an old primary. None of them is applied, because the live timeline has moved on.
+//! Lists the changes that an old primary made but never replicated to the promoted standbys (its branch). None of them is
+//! applied, because the live timeline has moved on.
 
 use super::records::Record;
 use super::report::Loss;

@@ -1,7 +1,7 @@
-//! What happened after the restore point, as far as the backup location shows it.
+//! Determines from the backup location what happened after the restore point.
 //!
-//! [`records`] reads the later records. [`Restore`] turns those that take something away into events of the new timeline, [`versions`]
-//! reserves the version numbers that they gave out, and [`report`] lists the rest.
+//! [`records`] reads the later records. [`Restore`] turns revocations and destructions into events of the new timeline,
+//! [`versions`] reserves the version numbers already assigned, and [`report`] lists the rest.
 
 mod branch;
 mod records;
@@ -20,7 +20,8 @@ use std::collections::BTreeSet;
 use storage_backup::StoreError;
 use versions::Versions;
 
-/// All these events are in the first log entry, so that no request is served before them. The rest of that entry is for reserved versions.
+/// Reapplied events all go into the first log entry, so that no request is served before them. The rest of that entry is for
+/// reserved versions.
 const REAPPLIED_BYTES_MAX: usize = raft::PAYLOAD_BYTES_MAX / 2;
 const REAPPLIED_MAX: usize = 20_000;
 
@@ -33,7 +34,7 @@ pub(super) enum Reapply {
     WithTokens,
 }
 
-/// What was lost, and the events with which the new timeline makes up for it.
+/// Returns what was lost, and the events with which the new timeline compensates.
 pub(super) async fn assess(
     sources: &Sources<'_>,
     restored: &State,
@@ -85,7 +86,8 @@ impl Replay<'_> {
         }
     }
 
-    /// Returns whether the event fits. It does not if its object was created after the restore point.
+    /// Applies an event, and returns whether it could. It cannot beyond the limits, or if its object was created after the
+    /// restore point.
     fn apply(&mut self, event: Event) -> bool {
         let bytes = self.bytes + codec::encode(Kind::Event, &event).len();
         if bytes > REAPPLIED_BYTES_MAX || self.events.len() >= REAPPLIED_MAX {

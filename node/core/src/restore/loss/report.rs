@@ -26,7 +26,7 @@ pub struct Loss {
     pub lost: ChangeList,
     /// Secrets and transit keys whose next version skips lost numbers.
     pub reserved: u64,
-    /// Revocations and reservations for which the first log entry had no room.
+    /// Revocations and reservations that exceeded the limits of the first log entry.
     pub over_limit: u64,
 }
 

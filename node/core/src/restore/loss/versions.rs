@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// The share of the first log entry: about 70,000 paths of 30 bytes.
 const BYTES_MAX: usize = raft::PAYLOAD_BYTES_MAX * 3 / 8;
-/// What a path takes there besides its text.
+/// Encoded bytes per path, besides its text.
 const PATH_OVERHEAD_BYTES: usize = 14;
 const PATHS_PER_RECORD: usize = 256;
 
@@ -56,7 +56,7 @@ impl Versions {
     }
 
     fn note_secret(&mut self, environment: &EnvironmentName, path: &SecretPath, secret: SecretId, version: u64) {
-        // No client sees the versions of these.
+        // Vault API settings are stored as secrets, but no client sees their version numbers.
         if !is_vault_setting(environment.as_str(), path.as_str()) {
             let entry = self.secrets.entry(environment.clone()).or_default().entry(path.clone()).or_insert((secret, 0));
             *entry = (secret, version.max(entry.1));
@@ -83,7 +83,7 @@ impl Versions {
         }
         for (environment, paths) in self.secrets {
             let Ok(env) = state.environment(&environment) else { continue };
-            // An id is a record number, so the new timeline may give that of a lost secret to another one.
+            // A secret's id is a record number, so the new timeline may assign a lost secret's id to another secret.
             let existing_id = |id| env.secret_by_id(id).map_or(SecretId(0), |secret| secret.id);
             let lost = paths.into_iter().filter(|(path, (_, newest))| *newest >= env.next_version(path) && try_reserve(path));
             let lost: Vec<_> = lost.map(|(path, (id, newest))| (path, existing_id(id), newest)).collect();

@@ -1,4 +1,5 @@
-//! The first keys of a node that has none: made here, or taken from another node. The caller shows the node's setup code.
+//! Initializes a node: generates a new cluster's keys, or adopts another node's seal file. The caller presents the node's setup
+//! code.
 
 use super::{FIRST_START, Phase, SealManager, sealed_phase};
 use crate::bootstrap::{self, Bootstrap};
@@ -18,7 +19,7 @@ use storage_crypto::entropy::random;
 use storage_crypto::root_keyring::Keyring;
 use storage_crypto::seal_file::SealFile;
 
-/// What is in a data directory only where the node had keys.
+/// Returns the name of an entry in the data directory that only an initialized node has.
 pub(super) fn find_existing_data(data_dir: &Path) -> Option<&'static str> {
     ["wal", "journal", "identity.json"].into_iter().find(|name| data_dir.join(name).exists())
 }
@@ -33,7 +34,7 @@ impl SealManager {
         Ok(random(&*self.platform.entropy))
     }
 
-    /// Makes the keys of a new cluster, which [`begin_init`](SealDesk::begin_init) has allowed. Blocking.
+    /// Generates the keys of a new cluster, after [`begin_init`](SealManager::begin_init) has authorized it. Blocking.
     pub fn init(&self, cluster: ClusterId, new_seal: &NewSeal) -> Result<v1::InitResponse, Refused> {
         let mut phase = self.phase.lock();
         self.check_uninitialized(&phase)?;
@@ -64,7 +65,7 @@ impl SealManager {
         })
     }
 
-    /// Takes the seal file of a cluster. Blocking.
+    /// Installs the seal file of an existing cluster. Blocking.
     pub fn adopt(&self, json: &[u8], setup_code: &str, origin: Origin) -> Result<(), Refused> {
         self.attempts.lock().take(origin)?;
         let mut phase = self.phase.lock();
@@ -112,7 +113,7 @@ impl SealManager {
         }
     }
 
-    /// The marker first, the seal file last: with it the node belongs to the cluster.
+    /// Writes the marker first, because the node belongs to the cluster as soon as the seal file exists.
     fn write_seal(&self, file: &SealFile) -> std::io::Result<()> {
         self.write(FIRST_START, b"")?;
         storage::disk::replace(&*self.platform.disk, &self.seal_path, &file.to_json())

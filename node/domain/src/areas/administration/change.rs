@@ -38,13 +38,13 @@ pub struct PolicyRemoval {
     pub policies: Vec<PolicyName>,
 }
 
-/// What a caller asks for. New kinds are added at the end.
+/// A requested administrative change. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdminRequest {
     /// Add the policies.
     Grant(PolicyGrant),
-    /// Let the requester treat the policies as their own towards this one grantee. Invitations and secret ids are secrets that only the
-    /// requester should see, so an approval permits them instead of producing them.
+    /// Let the requester administer this one grantee as if the requester held the policies. Only the requester should see the
+    /// resulting invitations and secret ids, so the approval permits creating them instead of creating them itself.
     Delegate(PolicyGrant),
     /// Confirm that this user is independent of those who invited or reset them.
     Confirm(IdentityName),
@@ -64,7 +64,7 @@ pub enum AdminRequest {
 /// A request, with the state in which it was reviewed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminChange {
-    /// What is asked.
+    /// The requested change.
     pub request: AdminRequest,
     /// A hash of the versions of the policies, the grantee and its credentials. The leader sets it.
     pub reviewed: [u8; 32],
@@ -118,7 +118,7 @@ impl From<AdminRequest> for AdminChange {
 }
 
 impl AdminChange {
-    /// One word for clients.
+    /// The name of its kind in the API.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self.request {

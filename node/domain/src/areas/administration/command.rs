@@ -8,7 +8,7 @@ use crate::operation::Operation;
 use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
-/// What callers do without an approval.
+/// Client commands that need no approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum AdministrationCommand {
@@ -17,18 +17,18 @@ pub enum AdministrationCommand {
     Confirm(IdentityName),
 }
 
-/// What the leader asks.
+/// Commands that the leader issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdministrationSystemCommand {
-    /// Removes a record that is due, and the policy of a temporary grant.
+    /// Removes a grant record that is due. For a temporary grant, also removes the policy from the grantee.
     Expire(Box<GrantRecord>),
 }
 
-/// What happens.
+/// Policy grant and login confirmation events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum AdministrationEvent {
-    /// The change of the grantee itself has its own event.
+    /// Policies were granted or delegated. Any update of the grantee's own policy list is a separate event.
     Granted {
         subject: String,
         records: Vec<GrantRecord>,

@@ -71,7 +71,7 @@ impl Grantee {
         }
     }
 
-    /// How policies name it for the capability `identities`.
+    /// The path on which the `identities` capability is checked for this grantee.
     #[must_use]
     pub fn subject(&self) -> String {
         if matches!(self, Grantee::Entity(_) | Grantee::Group(_)) { self.to_string() } else { self.parts().1.to_owned() }

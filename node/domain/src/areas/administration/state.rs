@@ -31,13 +31,13 @@ pub struct GrantRecord {
     pub term: GrantTerms,
 }
 
-/// New kinds are added at the end.
+/// The expiry and conditions of a grant. New kinds are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum GrantTerms {
     /// The grantee loses the policy at this time.
     Temporary { expires: Stamp },
-    /// The requester may grant the policy to the grantee, unless it has changed since `written`.
+    /// The requester may grant the policy to the grantee until `expires`, unless the policy has changed since `written`.
     Delegated { expires: Stamp, written: Stamp },
     /// A login role got the policy by approval. The requester may be able to log in through it, so they may not edit the policy.
     Requested,

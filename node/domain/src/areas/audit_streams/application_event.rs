@@ -3,7 +3,8 @@
 use crate::ids::{EnvironmentName, SecretPath};
 use serde::{Deserialize, Serialize};
 
-/// An application's claim about a secret. The record's actor is the application, so a claim never passes for another's request.
+/// An event that an application reports about a secret. The record's actor is always the application, so the event cannot be
+/// mistaken for a request by `principal`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplicationEvent {
     /// The secret's environment.

@@ -1,4 +1,4 @@
-//! What callers and the leader ask of audit streams.
+//! Client and system commands for audit streams.
 
 use super::{ApplicationEvent, Destination, RETENTION_FOLDER, STREAMS_FOLDER, retention_path, snapshot_name_path, stream_path};
 use crate::areas::Described;
@@ -6,7 +6,7 @@ use crate::ids::{EnvironmentName, IdentityName, Revision};
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 
-/// What callers with a token ask.
+/// Commands from authenticated clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum AuditStreamsCommand {
@@ -37,7 +37,7 @@ pub enum AuditStreamsCommand {
     RecordEvent(Box<ApplicationEvent>),
 }
 
-/// What the leader reports about the stream `name`, as the record `version` wrote it.
+/// The leader's delivery reports for the stream `name`. `version` is the record that last wrote the stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum AuditStreamsSystemCommand {

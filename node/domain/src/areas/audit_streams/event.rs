@@ -1,4 +1,4 @@
-//! What happens to audit streams and retention.
+//! Audit stream and retention events.
 
 use super::{ApplicationEvent, Stream, stream_path};
 use crate::areas::Recorded;
@@ -9,7 +9,7 @@ use bytes::Bytes;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
+/// An audit stream event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum AuditStreamsEvent {

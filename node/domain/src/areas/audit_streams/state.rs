@@ -1,7 +1,8 @@
-//! The streams with their cursors, and the retention of each environment.
+//! The audit streams with their cursors, and the retention of each environment.
 //!
-//! Saving a cursor writes a record, which the streams deliver too. If that moved the cursor again, an idle cluster would never stop
-//! writing. So the state knows the newest run of such records, and they alone are no reason to save a cursor.
+//! Saving a cursor writes an audit record, which the streams deliver too. If that delivery caused another save, an idle cluster
+//! would never stop writing. So the state tracks the latest consecutive range of cursor records, and does not treat them as
+//! pending.
 
 use super::{AuditStreamsCommand, AuditStreamsEvent, AuditStreamsSystemCommand, Stream, StreamFailure};
 use crate::areas::Area;
@@ -15,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub struct AuditStreams {
     streams: OrdMap<IdentityName, Stream>,
     retention_ms: OrdMap<EnvironmentName, u64>,
-    /// The first and last record of the newest unbroken run of saved cursors.
+    /// The first and last revision of the latest consecutive range of records that only save a cursor.
     cursor_records: Option<(Revision, Revision)>,
 }
 
@@ -45,7 +46,8 @@ impl AuditStreams {
         self.retention_ms.iter().map(|(environment, keep_ms)| (environment, *keep_ms))
     }
 
-    /// How many records follow the stream's cursor, up to `through`, without the newest run of saved cursors.
+    /// Counts the records after the stream's cursor, up to `through`, excluding the latest range of records that only save a
+    /// cursor.
     #[must_use]
     pub fn pending(&self, stream: &Stream, through: Revision) -> u64 {
         let after = stream.delivered.0;

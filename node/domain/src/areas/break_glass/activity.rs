@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 pub struct Activity {
     /// The secret versions that the requester may know.
     pub exposures: OrdMap<ExposureKey, Exposure>,
-    /// All other audit records. Equal ones are counted.
+    /// All other audit records, with identical ones merged into one entry.
     pub actions: OrdMap<Action, Tally>,
-    /// The tokens and wrappings that end with the grant, its own token included.
+    /// The tokens and wrappings that are valid only during the grant, including the grant's own token.
     pub credentials: OrdSet<Accessor>,
     /// Invariant: those of `exposures` whose state is not final.
     pub unresolved: OrdSet<ExposureKey>,
@@ -78,7 +78,7 @@ pub struct Action {
 pub enum Effect {
     /// Nothing.
     Unchanged,
-    /// Something of which only the audit record has the details.
+    /// A change that only the audit record describes in detail.
     Changed,
     /// Its subject is new.
     Created,
@@ -90,13 +90,13 @@ pub enum Effect {
     MovedTo(SecretPath),
     /// These fields of a secret's metadata had these values before. A list has one entry per item.
     Metadata(Vec<(String, String)>),
-    /// This token or wrapping was created, and ends with the grant.
+    /// This token or wrapping was created, and is valid only during the grant.
     Derived(Accessor),
     /// This token was created, and outlives the grant.
     LastingToken(Accessor),
 }
 
-/// The first of equal audit records, and their number.
+/// The revision and time of the first of several identical audit records, and how many there are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct Tally {
@@ -112,7 +112,7 @@ pub struct Usage {
     pub reads: Vec<(ExposureKey, SecretPath, Revision)>,
     /// Its other records.
     pub actions: Vec<(Action, Revision)>,
-    /// Records for which the report has no room.
+    /// The number of records omitted because the report is full.
     pub omitted: u64,
 }
 

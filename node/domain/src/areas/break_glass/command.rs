@@ -1,4 +1,4 @@
-//! What callers and the leader ask of break-glass.
+//! Client and system commands for break-glass.
 
 use super::{FOLDER, Profile, Signature, audit_tag, profile_path};
 use crate::areas::Described;
@@ -6,7 +6,7 @@ use crate::ids::{IdentityName, TokenHash};
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 
-/// What a caller asks. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum BreakGlassCommand {
@@ -27,7 +27,7 @@ pub enum BreakGlassCommand {
     ListApprovals,
 }
 
-/// What the leader asks. New kinds are added at the end.
+/// Commands that the leader issues. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BreakGlassSystemCommand {
     /// Take the step that is due: a reminder, the end, or a part of the clean-up. The decision works out which, so repeating it is safe.

@@ -1,4 +1,4 @@
-//! What happens to profiles and requests.
+//! Break-glass profile and request events.
 
 use super::{
     AccessRequest, Approval, Closure, ClosureKind, ExposureKey, ExposureState, Grant, Profile, RequestKind, Review, Usage,
@@ -11,7 +11,7 @@ use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
+/// A break-glass event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum BreakGlassEvent {
@@ -23,14 +23,15 @@ pub enum BreakGlassEvent {
         subject: String,
         name: IdentityName,
     },
-    /// These people could log in as the approver from now on, so the approver cannot approve for them until someone else sets the password.
+    /// The principals in `by` set the approver's password, so they could log in as the approver. The approver cannot approve
+    /// their requests until someone else sets the password.
     PasswordReset {
         subject: String,
         profile: IdentityName,
         approver: PrincipalName,
         by: Vec<PrincipalName>,
     },
-    /// `replaces` is a finished request that is dropped to make room.
+    /// `replaces` is a finished request that is evicted to stay within the limit.
     Requested {
         subject: String,
         request: Arc<AccessRequest>,
@@ -115,7 +116,7 @@ impl Recorded for BreakGlassEvent {
     fn drop_payload(&mut self) -> bool {
         let BreakGlassEvent::Stepped { step, .. } = self else { return false };
         let Step::Used { fingerprints, .. } = &mut **step else { return false };
-        // They would tell auditors which secrets have equal values.
+        // Fingerprints would tell auditors which secrets have equal values.
         !std::mem::take(fingerprints).is_empty()
     }
 

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 words! {
-    /// What a request leads to.
+    /// The kind of a break-glass request.
     RequestKind, "the kind of a request" {
-        /// A grant.
+        /// Emergency access, which leads to a grant.
         Access "access",
-        /// Nothing: it is a rehearsal.
+        /// A rehearsal, which grants nothing.
         Drill "drill",
         /// Only a review: a root token was generated with the unseal keys, which needs no approval.
         Root "root",
@@ -21,7 +21,7 @@ words! {
 }
 
 words! {
-    /// Where a request stands.
+    /// The status of a request.
     Status, "the state of a request" {
         /// It waits for approvals.
         Pending "pending",
@@ -53,7 +53,7 @@ pub struct Incident {
     pub approved: Option<Stamp>,
     /// Its grant, once it is activated.
     pub grant: Option<Grant>,
-    /// How it ended, once that is recorded. `State::break_glass_closure` also knows ends that are not recorded yet.
+    /// How it was closed, once that is recorded. `State::break_glass_closure` also reports a closure that is not recorded yet.
     pub closure: Option<Closure>,
     /// When the clean-up had handled every exposure once.
     pub cleaned_up: Option<Stamp>,
@@ -63,7 +63,7 @@ pub struct Incident {
     pub reminders: u32,
     /// When the last reminder was sent, or else when it was requested.
     pub reminded: Stamp,
-    /// Audit records for which its report had no room.
+    /// The number of audit records omitted because its report was full.
     pub omitted: u64,
 }
 
@@ -72,13 +72,13 @@ pub struct Incident {
 pub struct AccessRequest {
     /// The number of the record that created it.
     pub id: u64,
-    /// What it leads to.
+    /// Its kind.
     pub kind: RequestKind,
     /// The profile as it was then.
     pub profile: Arc<Profile>,
     /// Who requested it.
     pub requester: PrincipalName,
-    /// Everyone who led to the requester's token. None of them can approve.
+    /// The principals who created the requester's token or login. None of them can approve.
     pub makers: Vec<PrincipalName>,
     /// The justification: one line.
     pub reason: String,
@@ -127,7 +127,7 @@ pub struct Grant {
     pub token: Option<Accessor>,
     /// When it began.
     pub activated: Stamp,
-    /// When it ends at the latest. Only a root token can be without an end.
+    /// When it expires. Only a root token can have no expiry.
     pub ends: Option<Stamp>,
     /// The approvers whose approvals were valid at activation.
     pub approved_by: Vec<PrincipalName>,
@@ -140,13 +140,13 @@ pub struct Closure {
     pub ending: ClosureKind,
     /// When.
     pub at: Stamp,
-    /// Who ended it; `None` if it ended by itself.
+    /// Who closed it; `None` if it was closed automatically.
     pub by: Option<PrincipalName>,
     /// Why.
     pub reason: String,
 }
 
-/// The ways in which a request ends: see [`Status`].
+/// How a request was closed: see [`Status`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ClosureKind {
@@ -210,7 +210,7 @@ impl Incident {
         self.request.id
     }
 
-    /// When it expires unless it is approved, or else activated, before.
+    /// The deadline for its approval or, once it is approved, for its activation.
     #[must_use]
     pub fn expires(&self) -> Stamp {
         self.approved.map_or_else(|| self.request.approval_deadline(), |at| at.plus_ms(limits::BREAK_GLASS_APPROVED_MS))

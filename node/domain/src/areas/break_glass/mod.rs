@@ -1,7 +1,8 @@
-//! Break-glass: emergency access that other people approve, that ends by itself, and that is cleaned up and reviewed.
+//! Break-glass: emergency access that other people approve, that expires automatically, and that is cleaned up and reviewed.
 //!
-//! A [`Profile`] says who may request what. An [`Incident`] is one request and what became of it. Its grant is a token of its own, so the
-//! requester's login never has more permissions than usual. The [`Activity`] of an incident is what that token and its children did.
+//! A [`Profile`] defines who may request what. An [`Incident`] is one request and its history. Its grant is a separate token, so
+//! the requester's login never has more permissions than usual. The [`Activity`] of an incident is what that token and its
+//! children did.
 
 mod activity;
 mod command;
@@ -26,7 +27,8 @@ pub fn profile_path(name: &str) -> String {
     format!("{FOLDER}{name}")
 }
 
-/// How audit records name a request: as their subject, and in their source if they were made under its grant.
+/// The tag of a break-glass request in the audit log. It is the subject of records about the request, and part of the source of
+/// records written under its grant.
 #[must_use]
 pub fn audit_tag(id: u64) -> String {
     format!("break-glass:{id}")

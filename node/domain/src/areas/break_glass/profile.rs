@@ -38,9 +38,9 @@ pub struct Profile {
     pub allow_permission_changes: bool,
     /// Whether the grant may obtain credentials that outlive it.
     pub allow_lasting_credentials: bool,
-    /// Counts changes, from 1.
+    /// Starts at 1 and increases with each change.
     pub version: u64,
-    /// When it last changed. A user who was created later is not the person that it names.
+    /// When the profile last changed. A user created after this time does not match an entry of the same name in the profile.
     pub updated: Stamp,
     /// Who last changed it.
     pub updated_by: PrincipalName,
@@ -130,7 +130,7 @@ impl Profile {
         self.reviewers.iter().collect()
     }
 
-    /// Checks what does not depend on the state.
+    /// Validates the profile's own fields, without consulting the state.
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         let (min, max) = (limits::BREAK_GLASS_APPROVALS_MIN, limits::APPROVALS_MAX);
         let why = if self.name.as_str() == ROOT {

@@ -15,7 +15,8 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub struct BreakGlass {
     profiles: OrdMap<IdentityName, Arc<Profile>>,
-    /// Profile, approver, and who set that approver's password last while the profile named them.
+    /// `(profile, approver, setter)`: `setter` was the last to set the approver's password while the profile listed that
+    /// approver.
     resets: OrdSet<(IdentityName, PrincipalName, PrincipalName)>,
     incidents: OrdMap<u64, Arc<Incident>>,
     activities: OrdMap<u64, Activity>,

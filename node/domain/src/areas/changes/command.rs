@@ -1,4 +1,4 @@
-//! What callers and the leader ask about change requests.
+//! Client and system commands for change requests.
 
 use super::event::subject;
 use super::{Change, ChangeRule, PreparedItem};
@@ -8,7 +8,7 @@ use crate::operation::Operation;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
-/// What callers ask. `prepared` has one entry for each of [`Change::items`].
+/// Client commands. `prepared` has one entry for each of [`Change::items`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ChangesCommand {
@@ -24,7 +24,7 @@ pub enum ChangesCommand {
     Reveal { id: u64 },
 }
 
-/// What the leader asks by itself.
+/// Commands that the leader issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ChangesSystemCommand {

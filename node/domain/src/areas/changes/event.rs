@@ -10,7 +10,7 @@ use crate::record::AuditTarget;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
-/// What happens. New kinds are added at the end.
+/// Change rule and change request events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ChangesEvent {
@@ -30,7 +30,7 @@ pub enum ChangesEvent {
     Approved {
         request: RequestRef,
     },
-    /// Its pending values are dropped. If it was applied, the records of the change precede this one.
+    /// The request was closed, and its pending values are dropped. If it was applied, the records of the change precede this one.
     Closed {
         request: RequestRef,
         outcome: Outcome,
@@ -40,7 +40,8 @@ pub enum ChangesEvent {
         item: u32,
         sealed: Box<Sealed>,
     },
-    /// The same decision changed a protected secret without approval: under this break-glass grant, or else by an exception.
+    /// Accompanies a change to a protected secret that was made without approval: under the break-glass request `grant` or, if
+    /// that is `None`, by an exception of the rule.
     Exempted {
         environment: EnvironmentName,
         path: SecretPath,
@@ -52,7 +53,8 @@ pub enum ChangesEvent {
         id: u64,
         viewer: PrincipalName,
     },
-    /// The same decision stored a value that `viewer` saw in the request `id`. Only now does it have a version that a record can name.
+    /// A value that `viewer` saw in the request `id` was stored as `version`. It is recorded at this point because a pending
+    /// value has no version to refer to.
     Seen {
         environment: EnvironmentName,
         id: u64,
@@ -97,7 +99,8 @@ impl Recorded for ChangesEvent {
         }
     }
 
-    /// Numbers of approvals take the place of the version, so that they can be verified without decoding events.
+    /// For a rule or an applied request, the `version` field holds the number of approvals, so that it can be verified without
+    /// decoding events.
     fn audit_target(&self) -> AuditTarget<'_> {
         let (environment, subject, version) = match self {
             Self::RuleSet { rule } => (rule.environment.as_str(), rule.folder.as_str(), u64::from(rule.approvals)),

@@ -15,13 +15,13 @@ pub struct ChangeItem {
     pub step: Step,
     /// What was at `path` when the request was created.
     pub reviewed: Option<ReviewedState>,
-    /// The same for [`Step::other_path`].
+    /// What was at [`Step::other_path`] when the request was created.
     pub other_reviewed: Option<ReviewedState>,
     /// The masked diff, if the step adds a version.
     pub difference: Option<Difference>,
 }
 
-/// The ordinary command that an item stands for. New kinds are added at the end.
+/// The operation that an item performs. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Step {
@@ -36,7 +36,7 @@ pub enum Step {
     Move { to: SecretPath },
 }
 
-/// Identifies the state of a secret. Any change of its versions or metadata gives another one.
+/// The state of a secret that approvers review. It differs after any change to the secret's versions or metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct ReviewedState {
@@ -45,12 +45,12 @@ pub struct ReviewedState {
     pub updated: Stamp,
 }
 
-/// What the receiving node adds to an item, because the leader's decision cannot decrypt.
+/// The data that the receiving node computes for an item, because the leader's decision logic cannot encrypt or decrypt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PreparedItem {
     /// The value of the new version, checked against the value rules.
     pub sealed: Option<Sealed>,
-    /// The check of the current value for a new path or type.
+    /// The result of checking the current value against the value rules for a new path or type.
     pub held: Option<Box<StoredValueCheck>>,
     /// The proposer's own precondition.
     pub expect: Option<Expectation>,

@@ -6,7 +6,7 @@ use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 use crate::{limits, quantity};
 use serde::{Deserialize, Serialize};
 
-/// A change that waits for approval, or did.
+/// A change that needs approval, open or closed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeRequest {
     /// The number of the record that created it.
@@ -81,7 +81,7 @@ impl ChangeRequest {
         self.closed_as(now).is_none()
     }
 
-    /// How it ended, in a word.
+    /// The name of its outcome, or `None` while it is open.
     #[must_use]
     pub fn closed_as(&self, now: Stamp) -> Option<&'static str> {
         match self.closure.as_ref().map(|closure| &closure.outcome) {

@@ -19,7 +19,8 @@ pub struct ChangeRule {
     pub folder: String,
     /// How many other people must approve. Invariant: at least 1.
     pub approvals: u32,
-    /// Invariant: it includes every rotation schedule and pull route that can write to the folder.
+    /// The writers that need no approval. Invariant: includes every rotation schedule and pull route that can write to the
+    /// folder.
     pub exceptions: BTreeSet<Exception>,
 }
 
@@ -33,7 +34,7 @@ pub enum Exception {
 }
 
 impl ChangeRule {
-    /// As users write it: `production:payments/`.
+    /// The protected folder as users write it: `production:payments/`.
     #[must_use]
     pub fn location(&self) -> String {
         format!("{}:{}", self.environment, self.folder)

@@ -100,7 +100,7 @@ impl Changes {
         self.viewers.get(&id).map_or(&[], Vec::as_slice)
     }
 
-    /// Cancels the open requests of someone who leaves: a value that they know must not go into use afterwards.
+    /// Cancels the open requests of a person who is leaving, so that a value which they know is not put into use afterwards.
     pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, ctx: &RecordContext<'_>, digest: &mut Digest) {
         let open = self.requests().filter(|request| request.closure.is_none() && request.requested_by == *leaver);
         let ids: Vec<_> = open.map(|request| request.id).collect();
@@ -232,7 +232,7 @@ impl Area for Changes {
         self.insert(row);
     }
 
-    /// Rules and items are checked when they are proposed, which is before their own records.
+    /// Returns nothing: the names in rules and items are already checked when they are proposed.
     fn new_names<'a>(&self, _event: &'a ChangesEvent) -> Vec<&'a str> {
         Vec::new()
     }

@@ -1,4 +1,4 @@
-//! What is asked of entities, and what happens to them.
+//! Commands and events for entities, aliases and groups.
 
 use super::entry::{EntityId, Entry, EntryBody};
 use super::native_command::NamedCommand;
@@ -9,19 +9,19 @@ use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum EntitiesCommand {
-    /// All of these changes, or none. Whoever asks has seen the entries as they are: another version of one is refused.
+    /// Applies the changes atomically. Rejected if an entry's version has changed since the caller read it.
     Change { operation: Operation, subject: String, changes: Vec<Change> },
-    /// A look at one entry, or at all where there is none. Everybody may look at his own.
+    /// Reads one entry, or lists entries if `entry` is `None`. Any caller may read their own entity.
     Look { operation: Operation, subject: String, entry: Option<EntityId> },
     /// A request of the native API.
     Named(Box<NamedCommand>),
 }
 
-/// One change.
+/// A write or deletion of one entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Change {
@@ -29,7 +29,7 @@ pub enum Change {
     Drop(EntityId),
 }
 
-/// What a node asks that has let somebody in.
+/// Commands that nodes issue after a login, or to remove idle identities. `Meet` links a login to its entity alias.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum EntitiesSystemCommand {
@@ -59,20 +59,20 @@ pub struct GroupSync {
     pub ids: [EntityId; 2],
 }
 
-/// Somebody has logged in under a name by which no entity is known yet, or another one.
+/// A login whose principal is not yet linked to the matching entity alias.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AliasLogin {
-    /// What the journal calls him.
+    /// The principal, as recorded in the journal.
     pub principal: PrincipalName,
-    /// The accessor of the mount that he came by.
+    /// The accessor of the auth mount used for the login.
     pub mount: String,
-    /// His name there.
+    /// The alias name at that mount.
     pub name: String,
-    /// Ids for a new entity and its alias, where there has to be one.
+    /// Ids for a new entity and its alias, if they must be created.
     pub ids: [EntityId; 2],
 }
 
-/// What happens to entities. New kinds are added at the end.
+/// Entity events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum EntitiesEvent {
@@ -123,7 +123,7 @@ impl Recorded for EntitiesEvent {
             Change::Put(entry) => Some(Arc::make_mut(entry).metadata_mut().values_mut()),
             Change::Drop(_) => None,
         });
-        // Names have none: they are refused.
+        // Names need no redaction: those that contain a token are rejected.
         metadata.flatten().chain([subject]).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! What is kept of an entity, a group, and a name under which somebody logs in.
+//! The stored form of entities, groups and aliases.
 
 use crate::ids::{PolicyName, PrincipalName, Stamp};
 use serde::{Deserialize, Serialize};
@@ -8,25 +8,25 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EntityId(pub [u8; 16]);
 
-/// Named texts about an entry.
+/// Custom key-value metadata.
 pub(crate) type Metadata = BTreeMap<String, String>;
 
-/// One entry.
+/// A stored entity, group or alias.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// Its id.
     pub id: EntityId,
-    /// How often it was written, from 1.
+    /// Starts at 1 and increases with each write.
     pub version: u64,
-    /// The stamp of the record that made it. Whatever is sent here is ignored.
+    /// The creation time. Set from the record's timestamp; the value in a command is ignored.
     pub created: Stamp,
-    /// When it was written last; whatever is sent, it is the stamp of the record.
+    /// The time of the last write. Set from the record's timestamp; the value in a command is ignored.
     pub updated: Stamp,
-    /// What it is.
+    /// The entity, group or alias itself.
     pub about: EntryBody,
 }
 
-/// What an entry is. New kinds are added at the end.
+/// The kind-specific part of an entry. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum EntryBody {
@@ -38,51 +38,51 @@ pub enum EntryBody {
 /// A person or a program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entity {
-    /// What it is called.
+    /// The entity's name.
     pub name: String,
     /// Policies that its tokens have besides their own.
     pub policies: Vec<PolicyName>,
-    /// Its logins are refused, and their tokens do not count.
+    /// Whether its logins and their tokens are rejected.
     pub disabled: bool,
-    /// What is known of it.
+    /// Custom metadata.
     pub metadata: Metadata,
-    /// Entities that it was made of.
+    /// The entities that were merged into it.
     pub merged: Vec<EntityId>,
 }
 
-/// Entities, and groups of them.
+/// A set of entities and subgroups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// What it is called.
+    /// The group's name.
     pub name: String,
-    /// Whether another service says who is in it.
+    /// Whether an identity provider determines its membership.
     pub is_external: bool,
     /// Policies that tokens of its members have besides their own.
     pub policies: Vec<PolicyName>,
-    /// What is known of it.
+    /// Custom metadata.
     pub metadata: Metadata,
-    /// Entities in it.
+    /// Its member entities.
     pub entities: Vec<EntityId>,
-    /// Groups whose members are in it, too.
+    /// Its subgroups, whose members also belong to it.
     pub groups: Vec<EntityId>,
 }
 
-/// A name that a way to log in knows an entity or a group by.
+/// The name of an entity or group at one auth method.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alias {
-    /// Whose it is.
+    /// The entity or group that owns the alias (Vault's `canonical_id`).
     pub of: EntityId,
-    /// Whether that is a group.
+    /// Whether it is a group alias.
     pub is_of_group: bool,
-    /// The accessor of the mount: its type, `_`, and more. The alias of a group may name an issuer instead: `issuer/NAME`.
+    /// The mount accessor, which starts with the mount's type and `_`. A group alias may name an issuer instead: `issuer/NAME`.
     pub mount: String,
-    /// The name there.
+    /// The name at that mount.
     pub name: String,
-    /// What is known of it.
+    /// Custom metadata.
     pub metadata: Metadata,
-    /// Entities that had it before.
+    /// The entities that owned it before they were merged.
     pub merged_from: Vec<EntityId>,
-    /// Who logs in under that name, as the journal calls him: nobody, before somebody has.
+    /// The principals that log in under this alias. Empty until one is linked to it.
     pub principals: Vec<PrincipalName>,
 }
 
@@ -94,7 +94,7 @@ impl Alias {
     }
 }
 
-/// A key that belongs to one entry at most.
+/// A unique index key of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Key {
     Entity(String),
@@ -104,7 +104,7 @@ pub(super) enum Key {
 }
 
 impl Key {
-    /// Names are the same in any case.
+    /// Names are case-insensitive.
     pub(super) fn name(is_group: bool, name: &str) -> Key {
         if is_group { Key::Group(name.to_lowercase()) } else { Key::Entity(name.to_lowercase()) }
     }
@@ -127,7 +127,7 @@ impl Entry {
         Entry { version: self.version + 1, about: body, ..*self }
     }
 
-    /// What it is called.
+    /// The entry's name.
     #[must_use]
     pub fn name(&self) -> &str {
         match &self.about {
@@ -137,25 +137,25 @@ impl Entry {
         }
     }
 
-    /// The entity, where it is one.
+    /// Returns the entity, if the entry is one.
     #[must_use]
     pub fn entity(&self) -> Option<&Entity> {
         if let EntryBody::Entity(entity) = &self.about { Some(entity) } else { None }
     }
 
-    /// The group, where it is one.
+    /// Returns the group, if the entry is one.
     #[must_use]
     pub fn group(&self) -> Option<&Group> {
         if let EntryBody::Group(group) = &self.about { Some(group) } else { None }
     }
 
-    /// The alias, where it is one.
+    /// Returns the alias, if the entry is one.
     #[must_use]
     pub fn alias(&self) -> Option<&Alias> {
         if let EntryBody::Alias(alias) = &self.about { Some(alias) } else { None }
     }
 
-    /// The policies that it gives by itself.
+    /// The policies attached directly to it.
     pub(crate) fn policies(&self) -> &[PolicyName] {
         match &self.about {
             EntryBody::Entity(entity) => &entity.policies,
@@ -180,7 +180,7 @@ impl Entry {
         }
     }
 
-    /// Entries that have to be there for this one: members, or whose alias it is.
+    /// The entries that it refers to, which must exist: a group's members, or an alias's owner.
     pub(crate) fn references(&self) -> Vec<EntityId> {
         match &self.about {
             EntryBody::Entity(_) => Vec::new(),
@@ -200,7 +200,7 @@ impl Entry {
         }
     }
 
-    /// About how many bytes of varying size it takes.
+    /// Estimates its encoded size in bytes.
     pub(crate) fn varying_bytes(&self) -> usize {
         let metadata_bytes = self.metadata().iter().map(|(name, value)| name.len() + value.len() + 16).sum::<usize>();
         let ids = match &self.about {

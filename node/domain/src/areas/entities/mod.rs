@@ -1,7 +1,7 @@
-//! Whom clients of Vault know: entities, the names under which they log in, and groups of them.
+//! Entities, aliases and groups, as in Vault's identity engine.
 //!
-//! An entity is a person or a program, whatever it logs in with. Its policies and those of its groups count for the tokens of its logins,
-//! besides those that the logins give, and from the record on that changes them.
+//! An entity is one person or application across all its logins. Its policies and those of its groups apply to its tokens in
+//! addition to the logins' own policies. Changes take effect immediately.
 
 mod command;
 mod entry;

@@ -5,15 +5,15 @@ use crate::ids::{IdentityName, PolicyName, PrincipalName};
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 
-/// How policies name all entities: `entity/ana` is one of them.
+/// The policy path prefix of entities, as in `entity/ana`.
 pub const ENTITIES_FOLDER: &str = "entity/";
-/// How policies name all groups.
+/// The policy path prefix of groups.
 pub const GROUPS_FOLDER: &str = "group/";
 
 /// A request about the entity or group with this name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedCommand {
-    /// The name, in any case.
+    /// The name, case-insensitive.
     pub name: String,
     /// What to do with it.
     pub action: Action,
@@ -84,7 +84,7 @@ pub enum Provider {
 }
 
 impl Provider {
-    /// How `Alias::mount` begins if it names an issuer. No accessor of a mount has a slash.
+    /// The prefix of an `Alias::mount` that names an issuer. Mount accessors contain no slash, so they cannot collide with it.
     const ISSUER: &str = "issuer/";
 
     /// `Alias::mount` of the group aliases at this issuer.

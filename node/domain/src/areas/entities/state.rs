@@ -1,4 +1,4 @@
-//! All entities, groups and aliases, as the records have made them.
+//! The state of entities, groups and aliases, with its indexes.
 
 use super::command::{Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand};
 use super::entry::{Alias, Entity, EntityId, Entry, Group, Key};
@@ -9,17 +9,17 @@ use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Beginnings of the accessors of mounts where Holdfast itself knows who logs in. At all other mounts it trusts an issuer of tokens or a
-/// certificate authority.
+/// Accessor prefixes of the auth mounts at which Holdfast verifies credentials itself. All other mounts trust an external issuer
+/// or certificate authority.
 const LOCAL_MOUNTS: [&str; 3] = ["approle_", "token_", "userpass_"];
 
-/// The part of the state that is about entities. A persistent structure: a clone costs nothing.
+/// All entities, groups and aliases. A persistent data structure, so clones are cheap.
 #[derive(Clone, Debug, Default)]
 pub struct Entities {
     entries: OrdMap<EntityId, Arc<Entry>>,
     /// Invariant: the keys of every entry, and no others.
     keys: OrdMap<Key, EntityId>,
-    /// Which entries need this one: its aliases, and the groups that it is in. Invariant: as `keys`.
+    /// For each entry, the entries that refer to it: its aliases and its groups. Invariant: derived from `entries`.
     referrers: OrdMap<EntityId, OrdSet<EntityId>>,
     /// How many entities are disabled.
     disabled: usize,
@@ -27,7 +27,7 @@ pub struct Entities {
     pub(crate) generation: Arc<()>,
 }
 
-/// Something of an entry, with the entry.
+/// An entity, group or alias, with the entry that contains it.
 pub type EntryAndBody<'a, T> = (&'a Arc<Entry>, &'a T);
 
 impl Entities {
@@ -108,10 +108,10 @@ impl Entities {
         Some((entry, entry.alias()?))
     }
 
-    /// The alias under which somebody logs in.
+    /// The alias under which this principal logs in.
     #[must_use]
     pub fn alias_for(&self, principal: &PrincipalName) -> Option<EntryAndBody<'_, Alias>> {
-        // Most clusters have none: nothing is spent there.
+        // Fast path: most clusters have no entities.
         if self.entries.is_empty() {
             return None;
         }
@@ -142,7 +142,7 @@ impl Entities {
         self.referrers(id).filter_map(|entry| Some((entry, entry.group()?)))
     }
 
-    /// The groups above an entity or a group, each once: first those that name it, then those above them.
+    /// All ancestor groups of an entity or group, each once, direct parents first.
     #[must_use]
     pub fn ancestor_groups(&self, id: EntityId) -> Vec<EntityId> {
         let mut ancestors: Vec<EntityId> = self.groups_of(id).map(|(group, _)| group.id).collect();
@@ -155,7 +155,7 @@ impl Entities {
         ancestors
     }
 
-    /// The policies of an entity or a group, with those of all groups above it.
+    /// The policies of an entity or group, including those of its ancestor groups.
     #[must_use]
     pub fn policies_of(&self, id: EntityId) -> BTreeSet<PolicyName> {
         let all = std::iter::once(id).chain(self.ancestor_groups(id));
@@ -167,20 +167,20 @@ impl Entities {
         self.entity_for(principal).map(|(entry, _)| self.policies_of(entry.id)).unwrap_or_default()
     }
 
-    /// The policies that entities give to people whom issuers and certificate authorities vouch for: one set for each person.
+    /// The distinct sets of policies that aliases at external auth methods (issuers and certificate authorities) grant.
     pub(crate) fn external_policy_sets(&self) -> BTreeSet<BTreeSet<PolicyName>> {
         let is_external = |alias: &&Alias| !LOCAL_MOUNTS.iter().any(|prefix| alias.mount.starts_with(prefix));
         let external = self.entries().filter_map(|entry| entry.alias()).filter(is_external);
         external.map(|alias| self.policies_of(alias.of)).collect()
     }
 
-    /// Everybody whose logins give the policy besides their own.
+    /// The principals that get this policy from their entity or its groups.
     pub(crate) fn principals_with(&self, policy: &PolicyName) -> BTreeSet<PrincipalName> {
         let holders = self.entries().filter(|entry| entry.policies().contains(policy)).map(|entry| entry.id);
         self.principals_below(holders.collect())
     }
 
-    /// Everybody who logs in by one of these entries: by an alias, as an entity, or as a member of a group.
+    /// The principals of these aliases and entities, and of the direct and indirect members of these groups.
     pub(crate) fn principals_below(&self, mut pending: Vec<EntityId>) -> BTreeSet<PrincipalName> {
         let mut seen = BTreeSet::new();
         while let Some(id) = pending.pop() {
@@ -203,7 +203,7 @@ impl Entities {
         self.disabled > 0
     }
 
-    /// Which entry has a key of this one already.
+    /// Returns another entry that already has one of this entry's unique keys.
     pub(crate) fn find_conflict(&self, entry: &Entry) -> Option<&Arc<Entry>> {
         entry.keys().iter().find_map(|key| self.lookup(key).filter(|other| other.id != entry.id))
     }
@@ -216,15 +216,15 @@ impl Entities {
         self.entry(*self.keys.get(key)?)
     }
 
-    /// The state after these changes.
+    /// Applies the changes in order.
     ///
     /// # Errors
-    /// When one of them does not fit.
+    /// If an entry to delete does not exist, a version is not the next one, or a unique key is in use.
     pub(crate) fn apply(&mut self, changes: &[Change], stamp: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
         changes.iter().try_for_each(|change| match change {
             Change::Drop(id) => self.remove(*id, 0, digest).map(drop).ok_or("its entry does not exist"),
             Change::Put(entry) => {
-                // A login appends one member to a group of thousands, whose index entries can stay.
+                // A login may append one member to a group of thousands. Avoid reindexing the existing members in that case.
                 let old = self.entry(entry.id).map(|existing| existing.references()).unwrap_or_default();
                 let kept = if entry.references().starts_with(&old) { old.len() } else { 0 };
                 let existing = self.remove(entry.id, kept, digest);
@@ -243,7 +243,7 @@ impl Entities {
         })
     }
 
-    /// The first `kept` entries that it needs are indexed already.
+    /// Inserts an entry whose first `kept` references are already indexed.
     fn insert(&mut self, entry: Arc<Entry>, kept: usize) {
         self.keys.extend(entry.keys().into_iter().map(|key| (key, entry.id)));
         for target in entry.references().into_iter().skip(kept) {
@@ -254,7 +254,7 @@ impl Entities {
         self.generation = Arc::new(());
     }
 
-    /// The first `kept` entries that it needs stay indexed.
+    /// Removes an entry, but leaves its first `kept` references indexed.
     fn remove(&mut self, id: EntityId, kept: usize, digest: &mut Digest) -> Option<Arc<Entry>> {
         let entry = self.entries.remove(&id)?;
         self.generation = Arc::new(());
@@ -297,7 +297,7 @@ impl Area for Entities {
     }
 
     fn new_names<'a>(&self, _event: &'a EntitiesEvent) -> Vec<&'a str> {
-        // The rules of entities refuse a token in any name, also where it is not new.
+        // Entity validation already rejects a token in any name, new or not.
         Vec::new()
     }
 

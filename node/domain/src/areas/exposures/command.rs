@@ -9,16 +9,16 @@ use crate::secret::fingerprints::Fingerprints;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ExposuresCommand {
-    /// The node has found `versions` in the audit log.
+    /// Reports `versions`, which the receiving node found in the audit log, as exposed.
     Report {
         cause: ExposureCause,
         versions: Vec<(VersionId, Access)>,
     },
-    /// No `causes` means all that are open. `version`, if given, must be the current one.
+    /// Accepts the exposures of a secret; all open ones if `causes` is empty. `version`, if given, must be the current one.
     SignOff {
         environment: EnvironmentName,
         path: SecretPath,
@@ -37,19 +37,20 @@ pub enum ExposuresCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ExposuresSystemCommand {
-    /// Part of what the leaver of the record `left` knows.
+    /// One batch of the versions that `leaver` read or wrote. `left` is the audit record of their departure.
     Found {
         leaver: PrincipalName,
         left: Revision,
         versions: Vec<(VersionId, Access)>,
         is_last: bool,
     },
-    /// `archived` is the first record of their segment, if they come from the archive.
+    /// Stores facts from audit records. If they come from the archive, `archived` is the first record of their segment.
     Note {
         facts: Vec<Fact>,
         archived: Option<Revision>,
     },
-    /// `is_unread` if the archived segment that ends there could not be read.
+    /// Marks the audit log as summarized up to `through`. `is_unread` is set if the archived segment that ends there could not be
+    /// read.
     Advance {
         through: Revision,
         is_unread: bool,
@@ -65,7 +66,8 @@ pub enum ExposuresSystemCommand {
 /// A secret, and the fingerprints of its versions that an earlier release wrote.
 pub type ParsedSecret = (SecretId, Vec<(u64, Fingerprints)>);
 
-/// What must be remembered of an audit record. Copies sort first, because they identify the versions of other facts.
+/// A fact from an audit record that must stay available after the record is archived. `Copied` sorts first, because it is needed
+/// to resolve the versions in other facts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Fact {
@@ -75,7 +77,7 @@ pub enum Fact {
     TokenCreated { creator: PrincipalName, name: PrincipalName },
 }
 
-/// One thing that happened. New kinds are added at the end.
+/// An exposure event. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ExposuresEvent {
@@ -95,7 +97,7 @@ pub enum ExposuresEvent {
         leavers: Vec<PrincipalName>,
         reason: String,
     },
-    /// All that this leaver knows has been recorded.
+    /// The audit log search for the values that this leaver read or wrote has finished.
     Searched {
         leaver: PrincipalName,
     },
@@ -107,11 +109,11 @@ pub enum ExposuresEvent {
         through: Revision,
         is_unread: bool,
     },
-    /// The values of these secrets that no version has any more are forgotten.
+    /// Drops the rows about values that no remaining version of these secrets contains.
     Pruned {
         secrets: Vec<SecretId>,
     },
-    /// The list is empty in the audit log.
+    /// Fingerprints were computed for versions that an earlier release wrote. The audit log omits the list.
     Parsed {
         secrets: Vec<ParsedSecret>,
     },

@@ -1,9 +1,11 @@
-//! Values that someone knows who should not.
+//! Exposures: secret values known to someone who should not know them.
 //!
-//! An exposure belongs to a credential, not to a version or a path, and nothing closes it: it is open wherever that credential is current
-//! or awaits its revocation, unless it is signed off there. So no write can bring it back unnoticed.
+//! An exposure belongs to a credential, not to a version or a path, and has no stored closed state. It is open in every secret
+//! where that credential is current or awaits revocation, unless it is signed off (accepted) there. So writing an exposed value
+//! again reopens the exposure.
 //!
-//! A read changes nothing here. The leader searches the audit log when a person leaves, and before records are archived.
+//! Reads do not update this state. Instead, the leader searches the audit log when a person leaves (a *leaver*). Before records
+//! are archived, it also stores who read or wrote each value (the value's *holders*).
 
 mod command;
 mod rows;
@@ -16,9 +18,10 @@ pub use state::{Departure, Exposures, ExposuresRow, Progress};
 pub use token_names::{TokenName, TokenNames};
 pub use value::{Access, Exposure, ExposureCause, Holder, Lineage, Revocation, SignOff, ValueId, VersionId};
 
-/// The most exposures. Beyond it, those of leavers wait. Leaks and break-glass reads, which the stored versions bound, are still recorded.
+/// The maximum number of exposures. At the limit, recording a leaver's exposures is deferred. Leaks and break-glass reads are
+/// still recorded, because the number of stored versions bounds them.
 pub const EXPOSURES_MAX: usize = 500_000;
-/// The most readers and writers of archived records that are stored by name. Further ones are stored as their group.
+/// The maximum number of holders that are stored by name. Further ones are stored only by group.
 pub const HOLDERS_MAX: usize = 200_000;
 /// The most versions, facts or secrets in one record.
 pub const BATCH_SIZE: usize = 1_000;

@@ -5,10 +5,10 @@ use crate::record::Digest;
 use imbl::{OrdMap, OrdSet};
 use serde::Serialize;
 
-/// The kind of these rows in the digest.
+/// The tag of the exposure rows in the state digest.
 pub(super) const ROWS: u8 = 245;
 
-/// The entries of one value. `least` is the smallest second half that a key can have.
+/// The entries of one value. `min_key` is the smallest possible second component of a key.
 pub(super) fn rows_of<K: Ord + Clone, V: Clone>(
     map: &OrdMap<(ValueId, K), V>,
     value: ValueId,

@@ -1,4 +1,8 @@
-//! The stored rows. `state/exposures` folds the events that refer to secrets, and answers what is open.
+//! The stored exposure rows. `state/exposures` applies the events that refer to secrets, and computes which exposures are open.
+//!
+//! A *holder* is a principal who read or wrote a value, a *leaver* is a principal who was disabled, deleted or offboarded, and a
+//! *lineage* is the range of a secret's versions that contained a value. Audit records are *summarized* into these rows before
+//! they are archived. *The upgrade* is the point at which the cluster began to track exposures.
 
 use super::rows::{self, clear, copy, rows_of, set, set_member};
 use super::{
@@ -14,14 +18,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::{Bound, RangeInclusive};
 
-/// A value with this many holders names no further person.
+/// Once a value has this many holders, further people are recorded only by group.
 const NAMED_PEOPLE_MAX: usize = 1_024;
-/// The same for other principals, such as the subjects of CI jobs. They also get only half of `HOLDERS_MAX`.
+/// The corresponding limit for principals that are not people, such as CI jobs. They may also fill only half of `HOLDERS_MAX`.
 const NAMED_PROGRAMS_MAX: usize = 128;
-/// If one cause has exposed a credential in more secrets, only this many are considered for each of the others.
+/// The maximum number of secrets, per cause, that are considered when looking for exposures of the same credential.
 const SOURCES_MAX: usize = 64;
 
-/// Rows about a value stay while a version has it, and afterwards until the leader needs the room.
+/// The exposure state. Rows about a value stay while a version contains it, and afterwards until the leader prunes them to free
+/// space.
 #[derive(Clone, Debug, Default)]
 pub struct Exposures {
     exposed: OrdMap<(ValueId, ExposureCause), Exposure>,
@@ -37,16 +42,16 @@ pub struct Exposures {
     accounts: OrdSet<(PrincipalName, PrincipalName)>,
     unread: OrdSet<Revision>,
     progress: Progress,
-    /// What a token reads is known to its creator, whatever name it has.
+    /// The names under which principals created tokens, so that a token's reads are attributed to its creator.
     pub token_names: TokenNames,
 }
 
 /// A leaver whose exposures are not all recorded yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Departure {
-    /// The record by which they left.
+    /// The audit record of their departure.
     pub record: Revision,
-    /// Only records from before the upgrade remain.
+    /// Whether the audit log search has finished, except for the records from before the upgrade.
     pub is_searched: bool,
 }
 
@@ -57,7 +62,7 @@ pub struct Progress {
     pub through: Revision,
     /// Leaks and copies up to this record are known only from the audit log. 0 if there can be none.
     pub upgraded: Revision,
-    /// The time of that record.
+    /// The time of the record `upgraded`.
     pub since: Stamp,
 }
 
@@ -70,7 +75,7 @@ pub enum ExposuresRow {
     Holder((ValueId, Holder), Access),
     Lineage(ValueId, Lineage),
     Departure(PrincipalName, Departure),
-    /// An account, and a leaver who cannot use it.
+    /// An account, and a leaver for whom it was signed off that they cannot use the account.
     Account((PrincipalName, PrincipalName)),
     /// The last record of an archived segment that could not be read.
     Unread(Revision),
@@ -114,7 +119,7 @@ impl Exposures {
         self.departures.iter().filter(|(_, departure)| !departure.is_searched).map(|(name, departure)| (name, departure.record))
     }
 
-    /// What these principals know according to the summarized records. It looks at all holders.
+    /// Returns the values that these principals read or wrote, according to the summarized records. Scans all holders.
     pub fn held_by(&self, principals: &BTreeSet<PrincipalName>) -> Vec<(ValueId, Access)> {
         let wanted: BTreeSet<_> =
             principals.iter().flat_map(|name| [Holder::Named(name.clone()), Holder::group_of(name)]).collect();
@@ -219,14 +224,14 @@ impl Exposures {
 }
 
 impl Exposures {
-    /// If it is known already, its earlier sign-offs no longer apply.
+    /// Records an exposure. If it already exists, its earlier sign-offs no longer apply.
     pub(crate) fn open(&mut self, key: (ValueId, ExposureCause), access: Access, ctx: &RecordContext<'_>, digest: &mut Digest) {
         let (access, since) = self.exposed.get(&key).map_or((access, ctx.stamp), |existing| (existing.access, existing.since));
         let exposure = Exposure { access, since, record: ctx.seq };
         self.set_exposure(key, Some(exposure), digest);
     }
 
-    /// Removes the exposures that this cause has opened since then.
+    /// Removes the exposures with this cause that were first recorded at or after `since`.
     pub(crate) fn withdraw(&mut self, cause: &ExposureCause, since: Stamp, digest: &mut Digest) {
         let opened = self.exposed.iter().filter(|(key, exposure)| key.1 == *cause && exposure.since >= since);
         for key in opened.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
@@ -289,7 +294,7 @@ impl Exposures {
         set(&mut self.revocations, value, revocation, ExposuresRow::Revocation, digest);
     }
 
-    /// Everyone who knows `from` knows `to`.
+    /// Copies the exposures, sign-offs, holders and lineage of `from` to `to`: everyone who knows the former knows the latter.
     pub(crate) fn copy_rows(&mut self, from: ValueId, to: ValueId, digest: &mut Digest) {
         for (cause, exposure) in self.causes_of(from).map(|(cause, exposure)| (cause.clone(), *exposure)).collect::<Vec<_>>() {
             if self.exposed.get(&(to, cause.clone())).is_none_or(|existing| cause.reopens() && existing.record < exposure.record)
@@ -357,7 +362,7 @@ impl Exposures {
                 .filter(|(_, departure)| departure.is_searched)
                 .map(|(name, departure)| (name.clone(), *departure));
             for (name, departure) in searched.collect::<Vec<_>>() {
-                // The first search could not follow their tokens into the archive.
+                // Search again for a leaver who created tokens: the first search could not follow those tokens into the archive.
                 let has_tokens = !self.token_names.created_by(&name).is_empty();
                 self.set_departure(&name, has_tokens.then_some(Departure { is_searched: false, ..departure }), digest);
             }
@@ -386,7 +391,7 @@ impl Area for Exposures {
                 self.set_departure(leaver, waiting.map(|departure| Departure { is_searched: true, ..departure }), digest);
             }
             E::Advanced { through, is_unread } => self.advance(*through, *is_unread, digest),
-            // These refer to secrets: `State::fold_exposures`.
+            // These events refer to secrets, so `State::fold_exposures` applies them.
             E::Opened { .. } | E::SignedOff { .. } | E::Noted { .. } | E::Pruned { .. } | E::Parsed { .. } => {}
         }
         Ok(())

@@ -1,4 +1,5 @@
-//! The other names under which principals have created tokens, according to the summarized records.
+//! Tracks tokens that a principal created under another name, so that their reads can be attributed to the creator after the
+//! audit records are archived.
 
 use super::{Exposures, ExposuresRow, HOLDERS_MAX, Holder};
 use crate::areas::Area;
@@ -7,7 +8,7 @@ use crate::record::Digest;
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
-/// The most pairs. Programs get only half, because they may use a new name for each job.
+/// The maximum number of creator and name pairs. Programs get only half, because they may use a new name for each job.
 const PAIRS_MAX: usize = HOLDERS_MAX / 4;
 
 /// One stored row.
@@ -15,11 +16,12 @@ const PAIRS_MAX: usize = HOLDERS_MAX / 4;
 pub struct TokenName {
     /// Who has created the token.
     pub creator: Holder,
-    /// The token's principal. `None`, for a group of creators, if there was no room for it.
+    /// The token's principal. `None`, for a group of creators, if it was omitted because the limit was reached.
     pub name: Option<PrincipalName>,
 }
 
-/// Rows are never removed: a token may be used long after its creation was archived.
+/// All creator and token name pairs. None is ever removed, because a token may be used long after the record of its creation was
+/// archived.
 #[derive(Clone, Debug, Default)]
 pub struct TokenNames(pub(super) OrdSet<TokenName>);
 
@@ -32,7 +34,7 @@ impl TokenNames {
         rows.take_while(|row| row.creator == creator).filter_map(|row| row.name.clone()).collect()
     }
 
-    /// Whether [`of`](Self::of) may lack names.
+    /// Whether `created_by` may lack names.
     #[must_use]
     pub fn is_incomplete(&self, creator: &PrincipalName) -> bool {
         self.0.contains(&TokenName::omitted(creator))

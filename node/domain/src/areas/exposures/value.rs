@@ -1,4 +1,4 @@
-//! Values, who knows them, and why that matters.
+//! Identifiers of secret values, the principals who know them, and the causes of exposure.
 
 use crate::ids::{ConnectionName, PrincipalName, Revision, SecretId, Stamp};
 use crate::operation::{CREDENTIALS_LEVEL, MAINTENANCE_LEVEL, Operation};
@@ -21,7 +21,7 @@ impl ValueId {
         version.credentials().iter().map(move |fingerprint| ValueId { secret, fingerprint: *fingerprint })
     }
 
-    /// Stands for whatever else the pruned versions of a secret contained. It equals nothing in another secret.
+    /// A placeholder for any other credentials in the pruned versions of a secret. It matches nothing in another secret.
     #[must_use]
     pub fn forgotten(secret: SecretId) -> ValueId {
         ValueId { secret, fingerprint: u128::from(secret.0).to_be_bytes() }
@@ -41,7 +41,7 @@ pub struct VersionId {
 /// The versions of a secret that had a credential.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// Equal for copies that were made below feature level 16. Since then it is the secret itself.
+    /// Copies made below feature level 16 share one origin, which links them. From that level on, it is the secret's own id.
     pub origin: SecretId,
     /// The first version with the value. With `last`, it identifies the value in records about versions that are no longer kept.
     pub first: u64,
@@ -62,7 +62,7 @@ pub enum Revocation {
     Unidentified,
 }
 
-/// How someone came to know a value. For one who did both, the smaller is stored.
+/// How a principal learned a value. If they both read and wrote it, `Read` is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Access {
     /// They read it, or had it sent somewhere.
@@ -72,7 +72,8 @@ pub enum Access {
 }
 
 impl Access {
-    /// What a successful record of this operation says about its actor. A rollback, move or promotion does not show them the value.
+    /// Returns how a successful operation of this kind reveals a value to its actor, if it does. A rollback, move or promotion
+    /// does not.
     #[must_use]
     pub fn from_operation(operation: u16) -> Option<Access> {
         match Operation::from_number(operation)? {
@@ -95,14 +96,15 @@ impl Access {
 /// Who knows a value according to archived records.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Holder {
-    /// Any principal of this group may: there were too many to name.
+    /// Any principal of this group may know the value: there were too many to store by name.
     Group(String),
-    /// This principal does.
+    /// This principal knows the value.
     Named(PrincipalName),
 }
 
 impl Holder {
-    /// The logins of one issuer form a group. So do all other names with a slash, and all names without one.
+    /// Returns the principal's group: one per JWT issuer, one for all other names with a slash, and one for names without a
+    /// slash.
     pub(crate) fn group_of(principal: &PrincipalName) -> Holder {
         let mut parts = principal.as_str().split('/');
         Holder::Group(match (parts.next(), parts.next()) {
@@ -132,7 +134,7 @@ impl ExposureCause {
     /// Parses what `Display` writes.
     ///
     /// # Errors
-    /// When it is no cause.
+    /// If the text is not a valid cause.
     pub fn parse(text: &str) -> Result<ExposureCause, Rejection> {
         let invalid =
             || Rejection::invalid("a cause is leak, emergency, break-glass:ID, compromised:PRINCIPAL or leaver:PRINCIPAL");
@@ -160,12 +162,12 @@ impl ExposureCause {
         matches!(self, Self::Leak | Self::Emergency | Self::Compromised(_))
     }
 
-    /// The feature level from which members can read it.
+    /// The feature level from which cluster members can decode this cause.
     pub(crate) fn level(&self) -> u32 {
         if *self == Self::Emergency { CREDENTIALS_LEVEL } else { MAINTENANCE_LEVEL }
     }
 
-    /// A clause for people. `label` says how to show a principal.
+    /// Returns a human-readable explanation. `label` formats a principal.
     pub fn describe(&self, access: Access, label: impl FnOnce(&PrincipalName) -> String) -> String {
         let verb = access.word();
         match self {
@@ -190,7 +192,7 @@ impl fmt::Display for ExposureCause {
     }
 }
 
-/// That one value is exposed by one cause.
+/// The exposure of one value by one cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exposure {
     /// How the value became known.

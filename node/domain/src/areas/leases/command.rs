@@ -1,4 +1,4 @@
-//! What can be asked about credentials for a while.
+//! Client and system commands for dynamic credentials.
 
 use super::role::CredsRole;
 use crate::areas::Described;
@@ -6,18 +6,18 @@ use crate::ids::{CredsRoleName, EnvironmentName, LeaseName, PrincipalName};
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 
-/// Which leases are meant.
+/// Selects leases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LeaseSelector {
-    /// This one.
+    /// The lease with this name.
     One(LeaseName),
-    /// All whose names begin so: `orders-db/` are those of a role.
+    /// All leases with this name prefix: `orders-db/` selects those of one role.
     Under(String),
-    /// All that this principal has.
+    /// All leases of this principal.
     Of(PrincipalName),
 }
 
-/// What a holder of a token asks.
+/// Commands from authenticated clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum LeasesCommand {
@@ -32,7 +32,7 @@ pub enum LeasesCommand {
     ListRoles {
         environment: EnvironmentName,
     },
-    /// The node that took the request makes the user once this is on the journal. `ttl_ms` 0: as the role says.
+    /// The receiving node creates the user once this is committed. A `ttl_ms` of 0 means the role's default.
     Create {
         environment: EnvironmentName,
         role: CredsRoleName,
@@ -43,7 +43,7 @@ pub enum LeasesCommand {
         environment: EnvironmentName,
         prefix: String,
     },
-    /// `increment_ms` counts from now; 0: as the role said.
+    /// `increment_ms` is measured from now; 0 means the lease's default.
     Renew {
         environment: EnvironmentName,
         lease: LeaseName,
@@ -53,26 +53,26 @@ pub enum LeasesCommand {
         environment: EnvironmentName,
         which: LeaseSelector,
     },
-    /// Their users may still be there.
+    /// Drops leases without removing their users, which may still exist.
     Forget {
         environment: EnvironmentName,
         which: LeaseSelector,
     },
 }
 
-/// What nodes ask by themselves. They have seen an older state: what they decided on has to hold still.
+/// Commands that nodes issue. They may be based on stale state, so their preconditions are checked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum LeasesSystemCommand {
-    /// The node that took the request has made the user.
+    /// The receiving node has created the user.
     Made { environment: EnvironmentName, lease: LeaseName },
-    /// The node that took the request could not, or nobody can be told the password any more.
+    /// The receiving node could not create the user, or can no longer return the password.
     Abandon { environment: EnvironmentName, lease: LeaseName, why: String },
-    /// The node that leads has seen that it is over.
+    /// The leader has found that the lease has expired.
     Expire { environment: EnvironmentName, lease: LeaseName },
-    /// The node that leads could not remove the user, after so many failures before.
+    /// The leader could not remove the user. `failures` is the number of earlier failures.
     Fail { environment: EnvironmentName, lease: LeaseName, failures: u32, why: String },
-    /// The node that leads has removed the user.
+    /// The leader has removed the user.
     End { environment: EnvironmentName, lease: LeaseName },
 }
 

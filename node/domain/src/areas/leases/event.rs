@@ -1,4 +1,4 @@
-//! What happened to credentials for a while. No password is in any of it.
+//! Dynamic credential events. None contains a password.
 
 use super::lease::LeaseSpec;
 use super::role::CredsRole;
@@ -9,7 +9,7 @@ use crate::operation::Operation;
 use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened. New kinds are added at the end.
+/// A lease or role event. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum LeasesEvent {
@@ -17,18 +17,18 @@ pub enum LeasesEvent {
         environment: EnvironmentName,
         role: Box<CredsRole>,
     },
-    /// Leases that came of it go on.
+    /// The role's existing leases stay valid.
     RoleDeleted {
         environment: EnvironmentName,
         name: CredsRoleName,
     },
-    /// The outside system may have the user from here on.
+    /// The lease was started. From now on, the user may exist in the external system.
     Begun {
         environment: EnvironmentName,
         lease: LeaseName,
         beginning: Box<LeaseSpec>,
     },
-    /// It has it, and the holder is told the password.
+    /// The user was created, and the caller gets the password.
     Made {
         environment: EnvironmentName,
         lease: LeaseName,
@@ -38,30 +38,30 @@ pub enum LeasesEvent {
         lease: LeaseName,
         expires: Stamp,
     },
-    /// Somebody ended these. `about` is what he named.
+    /// A caller revoked these leases. `about` is the selector that they gave.
     Revoked {
         environment: EnvironmentName,
         about: String,
         leases: Vec<LeaseName>,
     },
-    /// It ended by itself.
+    /// The lease expired or was abandoned.
     Expired {
         environment: EnvironmentName,
         lease: LeaseName,
         why: String,
     },
-    /// The outside system still has the user.
+    /// Removing the user from the external system failed.
     Failed {
         environment: EnvironmentName,
         lease: LeaseName,
         why: String,
     },
-    /// The user is gone.
+    /// The user was removed.
     Ended {
         environment: EnvironmentName,
         lease: LeaseName,
     },
-    /// Nothing is known of these any more, and their users may still be there.
+    /// These leases are no longer tracked, although their users may still exist.
     Forgotten {
         environment: EnvironmentName,
         about: String,

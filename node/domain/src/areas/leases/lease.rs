@@ -1,38 +1,38 @@
-//! One lease, from its first record to its last.
+//! A lease and its life cycle.
 
 use crate::ids::{Accessor, ConnectionName, EnvironmentName, LeaseName, PrincipalName, RequestId, Stamp};
 use crate::limits;
 use proto_time::Backoff;
 use serde::{Deserialize, Serialize};
 
-/// An outside system: its environment, and the name of its connection there.
+/// Identifies an external system by environment and connection name.
 pub type ExternalSystem = (EnvironmentName, ConnectionName);
 
-/// What a lease begins with.
+/// The parameters with which a lease is created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseSpec {
-    /// The outside system.
+    /// The connection to the external system.
     pub connection: ConnectionName,
-    /// The user there, whom the node that took the request has named.
+    /// The username in that system, chosen by the receiving node.
     pub user: String,
-    /// Whose rights the user gets there.
+    /// The source of the user's privileges: see [`CredsRole::rights_of`](super::CredsRole::rights_of).
     pub rights_of: String,
-    /// The token that asked: the lease ends with it.
+    /// The requesting token. The lease does not outlive it.
     pub token: Accessor,
-    /// The request: asked again, it is found by this.
+    /// The request id, by which a retry finds this lease.
     pub request: RequestId,
-    /// How long a renewal lasts where nothing else is said, in milliseconds.
+    /// The default renewal increment, in milliseconds.
     pub ttl_ms: u64,
-    /// When it ends.
+    /// When the lease expires.
     pub expires: Stamp,
-    /// No renewal goes beyond this.
+    /// The latest expiry that a renewal can set.
     pub latest: Stamp,
 }
 
-/// Where a lease stands.
+/// The life cycle phase of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
-    /// The user is being made. Nobody knows its password yet.
+    /// The user is being created. Its password has not been returned yet.
     Making,
     /// Its holder has the password.
     Active,
@@ -40,26 +40,26 @@ pub enum Phase {
     Ending,
 }
 
-/// A user of an outside system, for as long as it is there.
+/// Tracks a dynamic user of an external system until it is removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lease {
-    /// Where it was asked for.
+    /// The environment in which it was requested.
     pub environment: EnvironmentName,
     /// Its name in that environment.
     pub name: LeaseName,
-    /// What it began with; its end moves.
+    /// Its creation parameters. Renewals update their expiry.
     pub beginning: LeaseSpec,
-    /// Whose it is.
+    /// The lease's owner.
     pub principal: PrincipalName,
-    /// Since when.
+    /// When it was created.
     pub begun: Stamp,
-    /// Where it stands.
+    /// Its current phase.
     pub phase: Phase,
-    /// Removals that failed, …
+    /// The number of failed attempts to remove the user.
     pub failures: u32,
-    /// … what the last one said, …
+    /// The error of the last failed removal.
     pub last_failure: String,
-    /// … and when the next one is.
+    /// When the next removal attempt is due.
     pub next_try: Stamp,
 }
 
@@ -75,25 +75,25 @@ impl Lease {
         Lease { environment, name, beginning: spec, principal, begun: now, phase, failures, last_failure, next_try: now }
     }
 
-    /// The outside system that has its user.
+    /// The external system that contains its user.
     #[must_use]
     pub fn system(&self) -> ExternalSystem {
         (self.environment.clone(), self.beginning.connection.clone())
     }
 
-    /// When it is clear whether the user was made.
+    /// The time by which the creation of the user has either succeeded or failed.
     #[must_use]
     pub fn creation_deadline(&self) -> Stamp {
         self.begun.plus_ms(limits::LEASE_CREATION_MS)
     }
 
-    /// Whether its user could not be removed so often that people have to look.
+    /// Whether removing its user has failed so often that an operator must intervene.
     #[must_use]
     pub fn is_irrevocable(&self) -> bool {
         self.failures >= limits::LEASE_TRIES_MAX
     }
 
-    /// When something is to be done about it, as far as time says.
+    /// When its next timed step is due: the creation timeout, the expiry or a removal attempt.
     #[must_use]
     pub fn due(&self) -> Stamp {
         match self.phase {
@@ -103,7 +103,7 @@ impl Lease {
         }
     }
 
-    /// Its user goes. What makes it may still be on the way to the outside system: then the removal waits until that has arrived.
+    /// Schedules the removal of the user. If its creation may still be in flight, the removal waits for the creation deadline.
     pub(super) fn schedule_removal(&mut self, now: Stamp) {
         self.next_try = match self.phase {
             Phase::Making => self.creation_deadline().max(now),

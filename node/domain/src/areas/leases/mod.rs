@@ -1,8 +1,9 @@
-//! Credentials for a while: users of outside systems that are made when somebody asks, and are gone when their lease ends.
+//! Dynamic credentials: users that are created in an external system on request, and removed when their lease expires or is
+//! revoked.
 //!
-//! A lease is a saga on the log. Its first record comes before the user is made outside, a second one says that it was, and only then its
-//! holder is told the password, which no record holds. The end of a lease is recorded before the user is removed, and again after it: so
-//! there is never a user that no lease knows, whoever leads.
+//! A lease is a saga on the log. One record precedes the creation of the user, and a second confirms it. Only then does the
+//! caller get the password, which no record contains. The removal is likewise recorded before and after, so a leader change never
+//! leaves an untracked user.
 
 mod command;
 mod event;

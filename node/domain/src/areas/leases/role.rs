@@ -1,28 +1,28 @@
-//! Which credentials can be asked for.
+//! Roles for dynamic credentials.
 
 use crate::ids::{ConnectionName, CredsRoleName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// Where rules find credentials among the paths of their environment.
+/// The path prefix by which policies refer to dynamic credentials.
 const FOLDER: &str = "creds/";
 
-/// Credentials that can be asked for: where, with which rights, and for how long.
+/// A dynamic credentials role: the target system, the users' privileges and the lease TTLs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CredsRole {
     /// Its name in its environment.
     pub name: CredsRoleName,
-    /// The outside system in which users are made.
+    /// The connection to the external system in which users are created.
     pub connection: ConnectionName,
-    /// Where the users get their rights from: a role of the outside system, or in Redis, which has no roles, another user. A text that begins
-    /// with `GRANT` is SQL, and gives each user its rights.
+    /// The source of the users' privileges: a role of the external system or, in Redis, which has no roles, a template user. Text
+    /// that begins with `GRANT` is SQL that is run for each user.
     pub rights_of: String,
-    /// How long a lease lasts where nothing else is said, and how long a renewal does, in milliseconds.
+    /// The default lease TTL and renewal increment, in milliseconds.
     pub ttl_ms: u64,
-    /// How long it lasts at most, renewals included, in milliseconds.
+    /// The maximum lease TTL, including renewals, in milliseconds.
     pub ttl_ms_max: u64,
-    /// Counts changes, from 1.
+    /// Starts at 1 and increases with each change.
     pub version: u64,
     /// When it last changed.
     pub updated: Stamp,
@@ -31,10 +31,10 @@ pub struct CredsRole {
 }
 
 impl CredsRole {
-    /// Whether it can be kept as it is.
+    /// Validates the role.
     ///
     /// # Errors
-    /// When its times are out of bounds, or it names no rights.
+    /// If a TTL is out of range, or the privileges are missing or invalid.
     pub fn check(&self) -> Result<(), Rejection> {
         let (name, privileges) = (&self.name, &self.rights_of);
         let max = if self.uses_statements() { limits::STATEMENTS_BYTES_MAX } else { limits::USER_BYTES_MAX };
@@ -60,12 +60,12 @@ impl CredsRole {
         Ok(())
     }
 
-    /// Whether users get their rights by SQL statements, and not from a role.
+    /// Whether users get their privileges from SQL statements rather than from a role.
     pub(crate) fn uses_statements(&self) -> bool {
         self.rights_of == "GRANT" || self.rights_of.starts_with("GRANT ")
     }
 
-    /// Whether it has something that builds below level 8 reject.
+    /// Whether it uses a feature that releases below feature level 8 reject.
     #[must_use]
     pub fn needs_acl_level(&self) -> bool {
         self.name.as_str().len() > limits::IDENTITY_NAME_BYTES_MAX
@@ -95,15 +95,15 @@ pub fn sets_default(statement: &str) -> bool {
     }
 }
 
-/// The path at which a rule allows credentials of a role.
+/// Returns the policy path for a role's credentials.
 ///
 /// # Errors
-/// Never for the name of a role: it fits a path.
+/// If the result is not a valid path, which cannot happen for a valid role name.
 pub fn creds_path(role: &str) -> Result<SecretPath, Rejection> {
     Ok(SecretPath::parse(&creds_prefix(role))?)
 }
 
-/// The path under which a rule allows credentials of roles, or leases, whose names begin so.
+/// Returns the policy path prefix for the roles or leases whose names start with `prefix`.
 #[must_use]
 pub fn creds_prefix(prefix: &str) -> String {
     format!("{FOLDER}{prefix}")

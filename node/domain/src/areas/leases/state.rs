@@ -1,4 +1,4 @@
-//! What all records so far amount to, as far as credentials for a while go.
+//! The state of dynamic credentials: roles, leases and their indexes.
 
 use super::command::LeaseSelector;
 use super::event::LeasesEvent;
@@ -12,27 +12,27 @@ use serde::{Deserialize, Serialize};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
-/// A lease, wherever it is. Environments are apart.
+/// Identifies a lease across environments.
 type Key = (EnvironmentName, LeaseName);
 
-/// The part of the state that is about credentials for a while. A persistent structure: a clone costs nothing.
+/// All dynamic credential roles and leases. A persistent data structure, so clones are cheap.
 #[derive(Clone, Debug, Default)]
 pub struct Leases {
     environments: OrdMap<EnvironmentName, EnvironmentLeases>,
-    /// Invariant: leases that end, by outside system, each with the time at which its user is to be removed; follows from the leases.
+    /// The leases whose users await removal, by external system and due time. Invariant: derived from the leases.
     removals: OrdMap<ExternalSystem, OrdSet<(Stamp, LeaseName)>>,
-    /// Invariant: whose each lease is; follows from the leases.
+    /// The leases of each principal. Invariant: derived from the leases.
     owners: OrdMap<PrincipalName, OrdSet<Key>>,
 }
 
-/// What there is of it in one environment.
+/// The roles and leases of one environment.
 #[derive(Clone, Debug, Default)]
 struct EnvironmentLeases {
     roles: OrdMap<CredsRoleName, Arc<CredsRole>>,
     leases: OrdMap<LeaseName, Arc<Lease>>,
 }
 
-/// One row of it in a snapshot.
+/// One snapshot row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum LeaseRow {
@@ -41,7 +41,7 @@ pub enum LeaseRow {
 }
 
 impl Leases {
-    /// The role for credentials with this name.
+    /// The role with this name.
     #[must_use]
     pub fn role(&self, environment: &EnvironmentName, name: &CredsRoleName) -> Option<&Arc<CredsRole>> {
         self.environments.get(environment)?.roles.get(name)
@@ -69,7 +69,7 @@ impl Leases {
         self.environments.values().map(|env| env.leases.len()).sum()
     }
 
-    /// Leases whose names begin so, by name, and after `cursor` where there is one.
+    /// The leases whose names start with `prefix`, in name order, after `cursor` unless it is empty.
     pub fn with_prefix<'a>(
         &'a self,
         environment: &EnvironmentName,
@@ -82,12 +82,12 @@ impl Leases {
         range.into_iter().flatten().map(|(_, lease)| lease).take_while(move |lease| lease.name.as_str().starts_with(prefix))
     }
 
-    /// Outside systems with users whose leases end.
+    /// The external systems that have users awaiting removal.
     pub fn systems_with_removals(&self) -> impl Iterator<Item = &ExternalSystem> {
         self.removals.keys()
     }
 
-    /// Leases whose users are to be removed from a system at `now`: what is due first comes first.
+    /// The leases whose users are due for removal from a system at `now`, earliest first.
     pub fn due_removals(&self, system: &ExternalSystem, now: Stamp) -> impl Iterator<Item = &Arc<Lease>> {
         let queue = self.removals.get(system).into_iter().flatten();
         let due = queue.take_while(move |(at, _)| *at <= now);
@@ -100,19 +100,19 @@ impl Leases {
         keys.filter_map(|(environment, name)| self.lease(environment, name))
     }
 
-    /// How many those are.
+    /// The number of leases that a principal has.
     #[must_use]
     pub fn owned_count(&self, principal: &PrincipalName) -> usize {
         self.owners.get(principal).map_or(0, OrdSet::len)
     }
 
-    /// The lease that this request of a principal led to.
+    /// The lease that this request of a principal created.
     #[must_use]
     pub fn find_by_request(&self, principal: &PrincipalName, request: &RequestId) -> Option<&Arc<Lease>> {
         self.owned_by(principal).find(|lease| lease.beginning.request == *request)
     }
 
-    /// Leases that somebody means.
+    /// The leases that match a selector.
     pub fn select<'a>(
         &'a self,
         environment: &'a EnvironmentName,
@@ -127,7 +127,7 @@ impl Leases {
         }
     }
 
-    /// What needs a connection: a role or a lease.
+    /// Describes a role or lease that depends on this connection, if any.
     #[must_use]
     pub fn dependent_of(&self, environment: &EnvironmentName, connection: &ConnectionName) -> Option<String> {
         let role = self.roles(environment).find(|role| role.connection == *connection);
@@ -145,7 +145,7 @@ impl Leases {
         self.environments.entry(environment.clone()).or_default()
     }
 
-    /// Changes a lease in its place.
+    /// Modifies a lease, and updates the indexes and the digest.
     fn update(
         &mut self,
         key: Key,

@@ -8,7 +8,7 @@ use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum OffboardingCommand {
@@ -41,15 +41,15 @@ impl Action {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OffboardingSystemCommand {}
 
-/// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
+/// An offboarding event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum OffboardingEvent {
-    /// All tokens in this name. A record for each might not fit into one decision.
+    /// All tokens of this principal were revoked. It is one event, because a record per token might not fit into one decision.
     TokensRevoked {
         principal: PrincipalName,
     },
-    /// Only the tokens of its logins.
+    /// Only the tokens from this principal's logins were revoked.
     LoginsRevoked {
         principal: PrincipalName,
     },

@@ -133,18 +133,19 @@ impl fmt::Display for ItemId {
 /// One entry of a person's inventory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// Which one.
+    /// Its id.
     pub id: ItemId,
-    /// The path by which policies know it.
+    /// The path by which policies refer to it.
     pub subject: String,
     /// False if it is disabled or paused.
     pub is_active: bool,
-    /// A description for people.
+    /// A human-readable description.
     pub detail: String,
 }
 
 impl Item {
-    /// The actions that would change something now. The tokens of a disabled entity would come back with it, so they can still be revoked.
+    /// The actions that would have an effect now. A disabled entity's tokens can still be revoked, because enabling the entity
+    /// would make them valid again.
     pub fn actions(&self) -> impl Iterator<Item = &'static str> {
         let is_open = self.is_active || self.id.kind == ItemKind::Tokens;
         self.id.kind.actions().iter().copied().filter(move |action| is_open || *action == "transfer")

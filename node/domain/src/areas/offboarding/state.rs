@@ -42,7 +42,8 @@ words! {
     }
 }
 
-/// Invariant: each row but `Readmitted` refers to an object or alias that exists, so their limits bound these too.
+/// The offboarding state. Invariant: each row except `Readmitted` refers to an existing object or alias, so the limits on those
+/// also bound the number of rows.
 #[derive(Clone, Debug, Default)]
 pub struct Offboarding {
     owners: OrdMap<ItemId, Ownership>,
@@ -60,7 +61,8 @@ pub enum OffboardingRow {
     PausedPipeline(String),
     /// The alias of a deleted user, which nobody has written since.
     StaleAlias(EntityId),
-    /// A login that has lost the disabled entity which kept it out. At most `limits::IDENTITIES_MAX` are stored.
+    /// A login that is no longer blocked, because its disabled entity was deleted or unlinked. At most `limits::IDENTITIES_MAX`
+    /// are stored.
     Readmitted(PrincipalName),
 }
 
@@ -140,7 +142,8 @@ impl Area for Offboarding {
     fn fold(&mut self, event: &OffboardingEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             OffboardingEvent::Transferred { item, owner, .. } => {
-                // Otherwise a leaver could take an object out of their own inventory.
+                // Record the actor as the editor. Otherwise a person who is leaving could transfer an object to hide it from
+                // their offboarding inventory.
                 let editor = ctx.actor.unwrap_or(owner).clone();
                 self.set_ownership(item, Some(Ownership { editor, ..Ownership::new(owner) }), digest);
             }

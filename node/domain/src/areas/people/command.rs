@@ -11,7 +11,7 @@ use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PeopleCommand {
@@ -22,12 +22,12 @@ pub enum PeopleCommand {
     },
 }
 
-/// What happens. New kinds are added at the end.
+/// Login profile, duplicate and provider events. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PeopleEvent {
     ProfileSet(Arc<LoginProfile>),
-    /// There is no room for this one any more.
+    /// The profile was evicted because the limit is reached.
     ProfileForgotten(PrincipalName),
     LoginRefused {
         subject: String,

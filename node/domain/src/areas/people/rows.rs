@@ -1,4 +1,4 @@
-//! The rows of the area.
+//! Stored rows about people: login profiles, confirmed non-duplicates, and the identity providers of login roles.
 
 use crate::areas::administration::Grantee;
 use crate::identity::Attributes;
@@ -42,25 +42,25 @@ pub struct DistinctPair {
     pub created: Stamp,
 }
 
-/// Since when a role has its provider, and what its logins prove.
+/// When a login role's identity provider last changed, and whether its logins prove a second factor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoleHistory {
     /// The role.
     pub issuer: IdentityName,
     /// Who chose its provider; `None` if unknown. Unused from `APPROVALS_LEVEL` on, where [`ProviderChange`] replaces it.
     pub authors: Option<Vec<PrincipalName>>,
-    /// When it was created, or last got another provider or other keys. Zero if that is older than this record.
+    /// When the role was created, or its provider or keys last changed. Zero if that happened before its history was tracked.
     pub updated: Stamp,
     /// Whether it names claims that prove a second factor.
     pub proves_mfa: bool,
 }
 
-/// An unconfirmed change of who can log in through a role. Its authors may be behind any login since.
+/// An unconfirmed change to who can log in through a role. Its authors could have impersonated any later login through that role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderChange {
     /// The issuer or certificate role.
     pub role: Grantee,
-    /// Who made it, and who controlled their logins.
+    /// The principals who made the change, and those who controlled their logins.
     pub authors: Vec<PrincipalName>,
     /// Whether it was made only with tokens that have every permission.
     pub is_by_unrestricted: bool,
@@ -68,7 +68,7 @@ pub struct ProviderChange {
     pub before: Option<[u8; 32]>,
     /// When it was made.
     pub since: Stamp,
-    /// When the role got a trusted provider again. Logins from the time between stay tied.
+    /// When the role got a trusted provider again. Logins from the time between are still attributed to the authors.
     pub undone: Option<Stamp>,
 }
 

@@ -1,4 +1,4 @@
-//! What callers, jobs and the leader ask of pipelines.
+//! Client and system commands for pipelines.
 
 use super::{Deployment, Outcome, PIPELINES_FOLDER, Pipeline, RUNS_FOLDER, pipeline_path, run_path};
 use crate::areas::Described;
@@ -6,7 +6,7 @@ use crate::ids::IdentityName;
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 
-/// What callers with a token ask.
+/// Commands from authenticated clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PipelinesCommand {
@@ -17,7 +17,7 @@ pub enum PipelinesCommand {
     Delete {
         name: IdentityName,
     },
-    /// `may_hold` is false if a failed run is to lose its access at once.
+    /// Finishes a run. If `may_hold` is false, a failed run loses its access at once instead of keeping read access for a while.
     End {
         id: u64,
         outcome: Outcome,
@@ -36,7 +36,7 @@ pub enum PipelinesCommand {
     },
 }
 
-/// What the leader asks by itself.
+/// Commands that the leader issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PipelinesSystemCommand {

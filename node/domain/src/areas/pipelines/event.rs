@@ -1,4 +1,4 @@
-//! What happens to pipelines and runs.
+//! Pipeline and run events.
 
 use super::{Deployment, Outcome, Pipeline, Run};
 use crate::areas::Recorded;
@@ -9,7 +9,7 @@ use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
+/// A pipeline event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PipelinesEvent {
@@ -21,7 +21,7 @@ pub enum PipelinesEvent {
         subject: String,
         name: IdentityName,
     },
-    /// `replaces` is a finished run that is dropped to make room.
+    /// `replaces` is a finished run that is evicted to stay within the limit.
     Began {
         subject: String,
         run: Arc<Run>,
@@ -39,12 +39,12 @@ pub enum PipelinesEvent {
 #[allow(missing_docs)]
 pub enum RunStep {
     Deployed(Deployment),
-    /// Without `expires`, its access ends now. With it, it is held until then.
+    /// The run finished. It is held (keeps read access) until `expires`; if that is `None`, its access is revoked now.
     Ended {
         outcome: Outcome,
         expires: Option<Stamp>,
     },
-    /// Someone ended its hold.
+    /// A caller revoked the read access of a held run early.
     Released,
     /// Its token has expired or was revoked. If it was still running, it is abandoned.
     Expired,

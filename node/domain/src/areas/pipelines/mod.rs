@@ -1,4 +1,5 @@
-//! CI pipelines: a job exchanges its identity token for one run, whose access ends with the job.
+//! CI pipelines: a job exchanges its identity token for one *run*, whose access is revoked when the job finishes. A failed run
+//! can be *held*: it keeps read access for a limited time.
 
 mod command;
 mod event;

@@ -11,7 +11,7 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The principal of a run is this and the name of its pipeline.
+/// Precedes the pipeline's name in the principal of a run.
 pub const PRINCIPAL_PREFIX: &str = "pipeline/";
 const POLICY_PREFIX: &str = "pipeline-";
 const READ: [&str; 2] = ["read", "list"];
@@ -45,13 +45,13 @@ pub struct Pipeline {
     pub policies: Vec<PolicyName>,
     /// Networks from which a run may be opened and used; empty for any.
     pub networks: Vec<IpNet>,
-    /// The longest run.
+    /// The maximum duration of a run.
     pub ttl_ms: u64,
     /// How long a failed run keeps read access.
     pub hold_ms: u64,
     /// The record that wrote it.
     pub version: u64,
-    /// When.
+    /// When it was written.
     pub updated: Stamp,
 }
 
@@ -89,10 +89,10 @@ impl Pipeline {
         rules.collect()
     }
 
-    /// The job that has these verified claims.
+    /// Checks verified claims against the pipeline's bindings, and returns the job that they describe.
     ///
     /// # Errors
-    /// Why the job may not open a run. It names the claim, but never the value that is expected.
+    /// If the job may not open a run. The message names the claim, but never the expected value.
     pub fn admit(&self, claims: Claims<'_>) -> Result<Job, String> {
         for (name, patterns) in &self.bound_claims {
             let values = claims(name);

@@ -25,7 +25,7 @@ words! {
     }
 }
 
-/// Claims that can have the same value in anyone's repository. Each name covers those that begin with it.
+/// Prefixes of the claims that can have the same value in anyone's repository.
 const SHARED_CLAIMS: [&str; 16] = [
     "ref",
     "environment",
@@ -54,7 +54,8 @@ const GITHUB_EVENTS: &str = "branch_protection_rule create delete discussion dis
     label merge_group milestone page_build project project_card project_column public push release repository_dispatch schedule \
     watch workflow_call workflow_dispatch";
 
-/// The same for GitLab's `pipeline_source`. `parent_pipeline` also needs a protected ref.
+/// The values of GitLab's `pipeline_source` that run no unreviewed code of a merge request. `parent_pipeline` also needs a
+/// protected ref.
 const GITLAB_SOURCES: &str = "api chat container_registry_push external ondemand_dast_scan ondemand_dast_validation parent_pipeline \
     pipeline pipeline_execution_policy_schedule push schedule security_orchestration_policy trigger web webide";
 
@@ -126,7 +127,8 @@ impl Provider {
             ("oidc.circleci.com/vcs-ref", &["refs/pull/*", "refs/heads/pull/*"]),
         ];
         let matches = |value: &String, patterns: &[&str]| patterns.iter().any(|pattern| crate::glob::is_match(pattern, value));
-        // GitLab's child pipelines do not say what started their parent. That of a merge request has the source branch as its ref.
+        // GitLab's child pipelines do not say what started their parent. A merge request's child pipeline has the source branch
+        // as its ref, so only protected refs are trusted.
         if claims("pipeline_source") == ["parent_pipeline"] && claims("ref_protected") != ["true"] {
             return Some("pipeline_source");
         }

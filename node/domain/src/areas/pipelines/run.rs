@@ -6,7 +6,7 @@ use crate::rejection::Rejection;
 use crate::words::words;
 use serde::{Deserialize, Serialize};
 
-/// The system path of a run is this and its id.
+/// Precedes the id in the system path of a run.
 pub const RUNS_FOLDER: &str = "pipeline-runs/";
 
 /// The path by which policies and audit records refer to a run.
@@ -80,13 +80,13 @@ pub struct Run {
     pub token: Accessor,
     /// When it was opened.
     pub begins: Stamp,
-    /// When it ends at the latest, without a hold.
+    /// Its latest expiry, not including the time for which a failed run is held.
     pub expires_latest: Stamp,
     /// Its deployments, in order.
     pub deployments: Vec<Deployment>,
     /// Its end, once that is recorded.
     pub end: Option<RunEnd>,
-    /// When the end of its access was recorded.
+    /// When the revocation of its access was recorded.
     pub revoked: Option<Stamp>,
 }
 

@@ -13,9 +13,9 @@ use std::sync::Arc;
 pub struct Pipelines {
     definitions: OrdMap<IdentityName, Arc<Pipeline>>,
     runs: OrdMap<u64, Arc<Run>>,
-    /// Invariant: the digest of the identity token of each of `runs`, with its id.
+    /// Run ids by the digest of the identity token that opened them. Invariant: derived from `runs`.
     spent: OrdMap<[u8; 16], u64>,
-    /// Invariant: the token of each of `runs` that is not revoked, with its id.
+    /// The ids of unrevoked runs, by token. Invariant: derived from `runs`.
     open: OrdMap<Accessor, u64>,
 }
 

@@ -1,4 +1,4 @@
-//! A certificate authority, with what it has issued.
+//! A certificate authority: its settings, keys, issuers and issued certificates.
 
 use super::event::{PkiItem, PkiItemId};
 use super::key_kind::PkiKeyKind;
@@ -10,24 +10,24 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Settings of an authority, and its list of revoked certificates.
+/// A CA's settings, and the number and date of its CRL.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PkiSettings {
-    /// The id of the certificate that signs where none is named; empty where there is none.
+    /// The id of the default issuer; empty if there is none.
     pub issuer: String,
-    /// Where others find the certificate of who has signed.
+    /// The issuing certificate URLs (Authority Information Access).
     pub issuing_urls: Vec<String>,
-    /// Where others find the list of revoked certificates.
+    /// The CRL distribution points.
     pub crl_urls: Vec<String>,
-    /// Where others can ask about one certificate. Nothing of Holdfast answers there.
+    /// The OCSP responder URLs. Holdfast has no responder of its own.
     pub ocsp_urls: Vec<String>,
-    /// How long a list of revoked certificates is good, in milliseconds.
+    /// How long a CRL is valid, in milliseconds.
     pub crl_ttl_ms: u64,
-    /// Whether the list stays empty.
+    /// Whether the CRL is disabled, and so stays empty.
     pub crl_off: bool,
-    /// The number of the newest list.
+    /// The number of the current CRL.
     pub crl_number: u64,
-    /// When it begins.
+    /// The start of the current CRL's validity (`thisUpdate`).
     pub crl_begins: Stamp,
 }
 
@@ -50,7 +50,7 @@ impl Default for PkiSettings {
 const CLOCK_SKEW_MS: u64 = 5000;
 
 impl PkiSettings {
-    /// The same, with a new list of revoked certificates.
+    /// Returns the settings with the next CRL number, dated `now`.
     pub(crate) fn with_next_crl(self, now: ClockTime) -> PkiSettings {
         PkiSettings { crl_number: self.crl_number + 1, crl_begins: now.as_stamp(), ..self }
     }
@@ -63,76 +63,76 @@ impl PkiSettings {
     }
 }
 
-/// A key of an authority.
+/// A CA's signing key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaKey {
-    /// Follows from its public half.
+    /// Its id, derived from the public key.
     pub id: PkiName,
-    /// What people call it; may be empty.
+    /// Its name; may be empty.
     pub name: String,
-    /// What it signs by.
+    /// Its algorithm and size.
     pub kind: PkiKeyKind,
-    /// Its secret half as PKCS #8, sealed by the key of its environment.
+    /// The private key as PKCS #8, encrypted with the environment key.
     pub sealed: Sealed,
 }
 
-/// A certificate of the authority itself, by which it signs where it has the key.
+/// One of a CA's own certificates. It can sign if the CA has its key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issuer {
-    /// Follows from the certificate.
+    /// Its id, derived from the certificate.
     pub id: PkiName,
-    /// What people call it; may be empty.
+    /// Its name; may be empty.
     pub name: String,
     /// The certificate, as DER.
     pub certificate: Bytes,
     /// Its serial number.
     pub serial: SerialNumber,
-    /// Its common name, or what else says whom it is about; may be empty.
+    /// Its common name, or another description of its subject; may be empty.
     pub subject: String,
-    /// When it begins.
+    /// The start of its validity (`notBefore`).
     pub begins: Stamp,
-    /// When it ends.
+    /// Its expiry (`notAfter`).
     pub ends: Stamp,
-    /// The id of its key, whether the authority has that or not.
+    /// The id of its key, which the CA may not have.
     pub key: PkiName,
-    /// Since when it signs no more.
+    /// When it was revoked. A revoked issuer cannot sign.
     pub revoked: Option<Stamp>,
 }
 
-/// A certificate that an authority has signed.
+/// A certificate that a CA has issued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
     /// Its serial number.
     pub serial: SerialNumber,
-    /// The certificate of the authority that signed it.
+    /// The id of the issuer that signed it.
     pub issuer: PkiName,
-    /// The role that allowed it, where one did.
+    /// The role under which it was issued, if any.
     pub role: Option<PkiName>,
     /// Its common name; may be empty.
     pub name: String,
     /// The certificate, as DER.
     pub der: Bytes,
-    /// When it begins.
+    /// The start of its validity (`notBefore`).
     pub begins: Stamp,
-    /// When it ends.
+    /// Its expiry (`notAfter`).
     pub ends: Stamp,
     /// When it was revoked.
     pub revoked: Option<Stamp>,
-    /// The request that led to it.
+    /// The id of the request that created it.
     pub request: RequestId,
 }
 
-/// An authority. A persistent structure: a clone costs nothing.
+/// A certificate authority. A persistent data structure, so clones are cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authority {
     pub(super) settings: Option<Arc<PkiSettings>>,
-    /// By id.
+    /// Its keys, by id.
     pub keys: OrdMap<PkiName, Arc<CaKey>>,
-    /// Certificates of its own, by id.
+    /// Its issuers, by id.
     pub issuers: OrdMap<PkiName, Arc<Issuer>>,
-    /// By name.
+    /// Its roles, by name.
     pub roles: OrdMap<PkiName, Arc<PkiRole>>,
-    /// What it has signed.
+    /// The stored certificates that it has issued, by serial number.
     pub certificates: OrdMap<SerialNumber, Arc<Certificate>>,
 }
 
@@ -143,8 +143,7 @@ impl Authority {
         self.settings.as_deref().cloned().unwrap_or_default()
     }
 
-    /// The certificate of its own that somebody means: by id or name, or the one that signs where none is named for `default` and an empty
-    /// text.
+    /// Finds an issuer by id or name. `default` and the empty string select the default issuer.
     #[must_use]
     pub fn issuer(&self, reference: &str) -> Option<&Arc<Issuer>> {
         match reference {
@@ -153,23 +152,24 @@ impl Authority {
         }
     }
 
-    /// The id of the certificate that somebody means, as [`Authority::issuer`] finds it; what he calls it where there is none.
+    /// Returns the id of the issuer that [`Authority::issuer`] finds, or else the reference itself (`default` if it is empty).
     pub(super) fn issuer_id<'a>(&'a self, reference: &'a str) -> &'a str {
         let fallback = if reference.is_empty() { "default" } else { reference };
         self.issuer(reference).map_or(fallback, |issuer| issuer.id.as_str())
     }
 
-    /// How rules name the certificate that `reference` means: by its name, or by its id if it has none.
+    /// Returns how policies refer to an issuer: by its name, or by its id if it has none.
     pub(crate) fn issuer_label<'a>(&'a self, reference: &'a str) -> &'a str {
         self.issuer(reference).map_or_else(|| self.issuer_id(reference), |issuer| name_or_id(&issuer.id, &issuer.name))
     }
 
-    /// As `issuer_title`, of a key.
+    /// Like `issuer_label`, for a key.
     fn key_label<'a>(&'a self, reference: &'a str) -> &'a str {
         self.key(reference).map_or(reference, |key| name_or_id(&key.id, &key.name))
     }
 
-    /// A path of the authority as rules know it. A caller names the certificate or key in it by id or by name, and rules by its name.
+    /// Normalizes a path below the CA for policy checks. Callers may refer to an issuer or key by id or name, but policies use
+    /// the name.
     pub(crate) fn canonical_path(&self, path: &str) -> String {
         let mut parts = path.splitn(3, '/');
         let (kind, reference, rest) = (parts.next(), parts.next(), parts.next());
@@ -181,18 +181,18 @@ impl Authority {
         [kind, Some(label), rest].into_iter().flatten().collect::<Vec<_>>().join("/")
     }
 
-    /// The key that somebody means, by id or name.
+    /// Finds a key by id or name.
     #[must_use]
     pub fn key(&self, reference: &str) -> Option<&Arc<CaKey>> {
         self.keys.get(reference).or_else(|| self.keys.values().find(|key| !key.name.is_empty() && key.name == reference))
     }
 
-    /// Whether a role, a key or a certificate of its own has this name or id.
+    /// Whether a role, key or issuer has this name or id.
     pub(super) fn has_name(&self, name: &str) -> bool {
         self.roles.contains_key(name) || self.issuer(name).is_some() || self.key(name).is_some()
     }
 
-    /// What a request led to before.
+    /// Finds the certificate that this request has already created.
     #[must_use]
     pub fn find_by_request(&self, request: &RequestId) -> Option<&Arc<Certificate>> {
         self.certificates.values().find(|certificate| certificate.request == *request)
@@ -203,7 +203,7 @@ impl Authority {
         settings.is_none() && keys.is_empty() && issuers.is_empty() && roles.is_empty() && certificates.is_empty()
     }
 
-    /// Puts something in, and hands over what it takes the place of.
+    /// Inserts an item, and returns the one that it replaces.
     pub(super) fn insert(&mut self, item: PkiItem) -> Option<PkiItem> {
         match item {
             PkiItem::Terms(settings) => self.settings.replace(settings).map(PkiItem::Terms),
@@ -233,7 +233,6 @@ impl Authority {
     }
 }
 
-/// What people call something, or its id where it has no name.
 fn name_or_id<'a>(id: &'a PkiName, name: &'a str) -> &'a str {
     if name.is_empty() { id.as_str() } else { name }
 }

@@ -1,4 +1,4 @@
-//! What somebody wants in a certificate, and what gets in.
+//! Checks requested certificate attributes against a role, and computes the contents to sign.
 
 use super::key_kind::PkiKeyKind;
 use super::role::PkiRole;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// A part of the name of whom a certificate is about, in the order in which certificates have them. New ones are added at the end.
+/// An attribute of a certificate's subject name, in encoding order. New ones are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum SubjectPart {
@@ -26,7 +26,7 @@ pub enum SubjectPart {
 }
 
 impl SubjectPart {
-    /// Each part with its word in requests, and its last number below 2.5.4 among the identifiers of X.520.
+    /// Each attribute with its API name and the last arc of its X.520 OID (`2.5.4.N`).
     pub const ALL: [(SubjectPart, &'static str, u64); 9] = [
         (SubjectPart::Country, "country", 6),
         (SubjectPart::Organization, "organization", 10),
@@ -39,10 +39,10 @@ impl SubjectPart {
         (SubjectPart::SerialNumber, "serial_number", 5),
     ];
 
-    /// The part with this word.
+    /// Parses an attribute's API name.
     ///
     /// # Errors
-    /// When there is none; the error lists them.
+    /// If the name is unknown; the error lists the valid ones.
     pub fn parse(word: &str) -> Result<SubjectPart, Rejection> {
         SubjectPart::ALL.iter().find(|(_, known, _)| *known == word).map(|(part, ..)| *part).ok_or_else(|| {
             let known: Vec<_> = SubjectPart::ALL.iter().map(|(_, word, _)| *word).collect();
@@ -50,61 +50,61 @@ impl SubjectPart {
         })
     }
 
-    /// Its word.
+    /// Its name in the API.
     #[must_use]
     pub fn word(self) -> &'static str {
         SubjectPart::ALL.iter().find(|(part, ..)| *part == self).map_or("", |(_, word, _)| word)
     }
 }
 
-/// Whom a certificate is about: one text for each part that there is.
+/// A certificate's subject name, with one value per attribute.
 pub type Subject = BTreeMap<SubjectPart, String>;
 
-/// Whether a certificate signs others.
+/// Whether a certificate is a leaf or a CA certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CertificateKind {
-    /// It is for a service or a person.
+    /// An end-entity certificate, for a service or a person.
     #[default]
     Leaf,
-    /// It is an authority's.
+    /// A CA certificate.
     Authority {
-        /// How many authorities there may be below it; any number where nothing is said.
+        /// The maximum number of CAs below it; `None` for no limit.
         path_length: Option<u8>,
-        /// The domains that it is limited to; none is any.
+        /// Its permitted DNS domains; empty for any.
         domains: Vec<String>,
     },
 }
 
-/// What somebody wants in a certificate.
+/// The requested attributes of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateSpec {
-    /// Whom it is about. A role has its own words for all but the common name.
+    /// The subject. A role overrides everything but the common name.
     pub subject: Subject,
-    /// DNS names and mail addresses.
+    /// DNS and email subject alternative names (SANs).
     pub names: Vec<String>,
-    /// Addresses.
+    /// IP address SANs.
     pub ips: Vec<IpAddr>,
-    /// URIs.
+    /// URI SANs.
     pub uris: Vec<String>,
-    /// Whether the common name is no name that it is for.
+    /// Whether to leave the common name out of the SANs.
     pub excludes_common_name: bool,
-    /// The key that it is about.
+    /// The algorithm and size of the subject's key.
     pub key: PkiKeyKind,
-    /// Whether it signs others.
+    /// Whether it is a leaf or a CA certificate.
     pub rank: CertificateKind,
-    /// What it is used for, where no role says that.
+    /// The key usages of a leaf that no role constrains.
     pub usages: Usages,
-    /// How long it is valid, in milliseconds; 0: as the role says.
+    /// The TTL in milliseconds; 0 for the role's default.
     pub ttl_ms: u64,
-    /// No longer than so long, whatever the role says; 0: no such bound.
+    /// An upper bound on the TTL in addition to the role's; 0 for none.
     pub ttl_ms_max: u64,
-    /// When it ends, instead of how long it is valid.
+    /// An explicit `notAfter`, which overrides `ttl_ms`.
     pub ends: Option<Stamp>,
-    /// When it begins: only for a certificate that exists and is signed anew.
+    /// An explicit `notBefore`, only for re-signing an existing certificate.
     pub begins: Option<Stamp>,
 }
 
-/// What gets into a certificate.
+/// The validated contents of a certificate, ready to sign.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct CertificateDraft {
@@ -118,14 +118,15 @@ pub struct CertificateDraft {
     pub not_after: Stamp,
 }
 
-/// How long a certificate is valid where nobody says it, in milliseconds: 32 days.
+/// The default certificate TTL: 32 days.
 const TTL_MS_DEFAULT: u64 = 32 * 24 * 60 * 60 * 1000;
 
 impl PkiRole {
-    /// What a certificate has that this role allows, made at `now`. `latest` is the end of who signs it, where it must not outlast that.
+    /// Computes the contents of a certificate issued under this role at `now`. `issuer_expiry` is set if it must not outlive its
+    /// issuer.
     ///
     /// # Errors
-    /// When the role does not allow what is wished for; the refusal says what.
+    /// If the role does not allow the request; the error says why.
     pub fn draft(&self, spec: &CertificateSpec, now: Stamp, issuer_expiry: Option<Stamp>) -> Result<CertificateDraft, Rejection> {
         spec.check()?;
         if spec.rank != CertificateKind::Leaf && !self.is_boundless {
@@ -209,13 +210,13 @@ impl PkiRole {
     }
 }
 
-/// Certificates have no finer times.
+/// Rounds down, because X.509 times have a resolution of one second.
 fn whole_seconds(stamp: Stamp) -> Stamp {
     Stamp(stamp.0 / 1_000_000 * 1_000_000)
 }
 
 impl CertificateSpec {
-    /// A certificate for this key, and nothing else yet.
+    /// Creates an empty request for a leaf certificate with this kind of key.
     #[must_use]
     pub fn new(key: PkiKeyKind) -> CertificateSpec {
         CertificateSpec {
@@ -249,7 +250,7 @@ impl CertificateSpec {
     }
 }
 
-/// Whether certificates can have a name like this.
+/// Whether the name is non-empty, printable ASCII without spaces.
 fn is_printable(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic())
 }
@@ -265,7 +266,7 @@ pub(super) fn check_texts<'a>(mut texts: impl Iterator<Item = &'a String>) -> Re
     Ok(())
 }
 
-/// Whether it is a name of hosts, `*.example.org` included.
+/// Whether it is a valid hostname, or a wildcard such as `*.example.org`.
 pub(super) fn is_hostname(name: &str) -> bool {
     let name = name.strip_prefix("*.").unwrap_or(name);
     let is_label = |label: &str| {

@@ -1,4 +1,4 @@
-//! What is asked of certificate authorities.
+//! Client and system commands for certificate authorities.
 
 use super::authority::{Authority, CaKey, Certificate, Issuer};
 use super::certificate_spec::{CertificateDraft, CertificateSpec, SubjectPart};
@@ -11,33 +11,33 @@ use crate::sealed::Sealed;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiCommand {
-    /// Which authorities there are.
+    /// Lists the CAs.
     List { environment: EnvironmentName },
-    /// Something of one authority. There is one as soon as it has something.
+    /// Performs the action `ask` on one CA. A CA is created implicitly with its first item.
     Of { environment: EnvironmentName, authority: PkiName, ask: Box<PkiAction> },
 }
 
-/// What is asked of one authority. New kinds are added at the end.
+/// An action on one CA. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiAction {
-    /// At this path below it: `certs`, `roles/web`.
+    /// Reads or lists a path below the CA, such as `certs` or `roles/web`.
     Look {
         path: String,
         lists: bool,
     },
-    /// Keys and certificates of its own.
+    /// Adds keys and issuers.
     Add {
         how: CaSource,
         keys: Vec<CaKey>,
         issuers: Vec<Issuer>,
     },
     Configure(PkiSettingsChange),
-    /// A certificate of its own gets this name, or signs no more.
+    /// Renames or revokes an issuer.
     ChangeIssuer {
         issuer: String,
         name: Option<String>,
@@ -49,50 +49,50 @@ pub enum PkiAction {
     Revoke {
         serial: SerialNumber,
     },
-    /// Forgets certificates that ended at least this long ago, in milliseconds.
+    /// Removes certificates that expired at least this many milliseconds ago.
     Tidy {
         older_than_ms: u64,
     },
     NextCrl,
-    /// A key, by id or name, gets this name. An empty name removes it.
+    /// Renames a key, given by id or name. An empty name removes its name.
     RenameKey {
         key: String,
         name: String,
     },
 }
 
-/// How keys and certificates of an authority come to be.
+/// The origin of keys and issuers that are added to a CA.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum CaSource {
-    /// With a certificate that the key has signed itself.
+    /// A generated, self-signed root.
     Root { is_exported: bool },
-    /// With a request that another authority signs.
+    /// A key for an intermediate, with a CSR for another CA to sign.
     Request { is_exported: bool },
-    /// From elsewhere.
+    /// An imported bundle.
     Bundle,
-    /// It was signed elsewhere, for a key that is here.
+    /// An externally signed certificate for a key that the CA already has.
     Signed,
     /// A new key without a certificate.
     Key { is_exported: bool },
-    /// A key from elsewhere, without a certificate.
+    /// An imported key without a certificate.
     ForeignKey,
 }
 
-/// Something to be deleted.
+/// What to delete from a CA.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiDeletion {
-    /// The authority with all that it has.
+    /// The whole CA.
     Everything,
-    /// All its keys and certificates of its own.
+    /// All its keys and issuers.
     Issuers,
     Issuer(String),
     Key(String),
     Role(PkiName),
 }
 
-/// A change of settings: what is `None` stays.
+/// A partial update of a CA's settings. `None` leaves a setting unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct PkiSettingsChange {
@@ -104,32 +104,32 @@ pub struct PkiSettingsChange {
     pub crl_off: Option<bool>,
 }
 
-/// By which right something is signed.
+/// How a certificate is signed. Each mode has its own policy path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum SignMode {
-    /// By a role, for a key that the node has made.
+    /// Under a role, for a key that the node has generated (`issue`).
     Issued,
-    /// By a role, for a key that somebody has.
+    /// Under a role, for the caller's CSR (`sign`).
     Requested,
-    /// As a request says it.
+    /// With the CSR's own attributes (`sign-verbatim`).
     Verbatim,
-    /// For another authority.
+    /// For an intermediate CA (`sign-intermediate`).
     Authority,
-    /// For an authority that has signed itself.
+    /// For a self-issued CA certificate (`sign-self-issued`).
     SelfIssued,
 }
 
-/// A certificate that a node has signed, with what it was made from.
+/// A certificate that a node has signed, with the inputs that it used.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issuance {
-    /// By which right.
+    /// How it was signed.
     pub signing: SignMode,
-    /// The role, and its version as the node knew it.
+    /// The role, and the version of it that the node used.
     pub role: Option<(PkiName, u64)>,
-    /// The id of the certificate of the authority that signed it.
+    /// The id of the issuer that signed it.
     pub issuer: PkiName,
-    /// What was wished for.
+    /// The requested attributes.
     pub spec: CertificateSpec,
     /// The clock time at which it was signed. It is never later than log time.
     pub now: Stamp,
@@ -139,20 +139,20 @@ pub struct Issuance {
     pub der: Bytes,
 }
 
-/// What the node that leads asks. It has seen an older state: what it decided on has to hold still.
+/// Commands that the leader issues. They may be based on stale state, so their preconditions are checked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiSystemCommand {
-    /// Keys under a newer key of their environment, by id.
+    /// Stores keys, by id, that were rewrapped with a newer environment key.
     Keep { environment: EnvironmentName, authority: PkiName, keys: Vec<(PkiName, Sealed)> },
-    /// The list of revoked certificates is half as old as it gets.
+    /// Renews a CRL that is due.
     NextCrl { environment: EnvironmentName, authority: PkiName },
-    /// Certificates have ended long ago.
+    /// Removes certificates that expired long ago.
     Tidy { environment: EnvironmentName, authority: PkiName },
 }
 
 impl PkiAction {
-    /// What is done, and the path of that below the authority.
+    /// Returns the operation and its path below the CA.
     pub(crate) fn endpoint(&self) -> (Operation, String) {
         match self {
             PkiAction::Look { path, lists: true } => (Operation::PkiList, path.clone()),
@@ -177,7 +177,7 @@ impl PkiAction {
         }
     }
 
-    /// Paths of what else the same request changes: each takes a right of its own.
+    /// The paths of everything else that the request changes. Each needs its own permission.
     pub(crate) fn extra_paths(&self) -> Vec<String> {
         match self {
             PkiAction::Configure(change) => change.paths().skip(1).map(str::to_owned).collect(),
@@ -186,8 +186,8 @@ impl PkiAction {
         }
     }
 
-    /// As `place`, for an authority that is known. The path then says which certificate signs. It has the names of certificates and keys, even
-    /// if the caller gave an id: otherwise he could get around a rule that denies him a name.
+    /// Like `endpoint`, but resolved against the CA, so the path reflects which issuer signs. Ids of issuers and keys become
+    /// names: otherwise a caller could bypass a deny rule on the name.
     pub(crate) fn endpoint_in(&self, ca: &Authority) -> (Operation, String) {
         if let PkiAction::Issue(issuance) = self {
             return issuance.signing.endpoint_in(ca, issuance.role.as_ref().map(|(role, _)| role), issuance.issuer.as_str());
@@ -198,7 +198,7 @@ impl PkiAction {
 }
 
 impl CaSource {
-    /// What is done, and the path of that below the authority.
+    /// Returns the operation and its path below the CA.
     #[must_use]
     pub fn endpoint(self) -> (Operation, String) {
         let mode = |is_exported| if is_exported { "exported" } else { "internal" };
@@ -227,7 +227,7 @@ impl PkiSettingsChange {
 }
 
 impl SignMode {
-    /// What is done, and the path of that below the authority.
+    /// Returns the operation and its path below the CA.
     #[must_use]
     pub fn endpoint(self, role: Option<&PkiName>) -> (Operation, String) {
         let with_role = |prefix: &str| role.map_or_else(|| prefix.to_owned(), |role| format!("{prefix}/{role}"));
@@ -240,12 +240,12 @@ impl SignMode {
         }
     }
 
-    /// The same, where this certificate of the authority is to sign; if `issuer` is empty, that of the role. Another one than usual has paths of
-    /// its own, as in Vault: `issuer/old/issue/server`. Nobody gets there by a right to the role alone.
+    /// Like `endpoint`, for a given issuer, or the role's if `issuer` is empty. As in Vault, a non-default issuer has its own
+    /// paths (`issuer/old/issue/server`), so permission for the role alone is not enough.
     #[must_use]
     pub fn endpoint_in(self, ca: &Authority, role: Option<&PkiName>, issuer: &str) -> (Operation, String) {
         let role_issuer = role.and_then(|role| ca.roles.get(role)).map_or("", |role| role.issuer.as_str());
-        // The issuer of a role is usual only for what the role limits.
+        // The role's issuer is the default only if the role constrains the certificate.
         let default_issuer = if self.is_role_bound() { role_issuer } else { "" };
         let signer = if issuer.is_empty() { role_issuer } else { issuer };
         let (operation, path) = self.endpoint(role);
@@ -253,19 +253,19 @@ impl SignMode {
         (operation, if is_default { path } else { self.issuer_path(ca, role, signer) })
     }
 
-    /// The path that says by name which certificate signs.
+    /// Returns the path that names the signing issuer explicitly.
     pub(crate) fn issuer_path(self, ca: &Authority, role: Option<&PkiName>, issuer: &str) -> String {
         let (_, path) = self.endpoint(role);
         format!("issuer/{}/{}", ca.issuer_label(issuer), path.strip_prefix("root/").unwrap_or(&path))
     }
 
-    /// Whether a role says what may be in the certificate.
+    /// Whether a role constrains the certificate's contents.
     #[must_use]
     pub fn is_role_bound(self) -> bool {
         matches!(self, SignMode::Issued | SignMode::Requested)
     }
 
-    /// Whether the certificate may outlast who signs it.
+    /// Whether the certificate may expire after its issuer.
     #[must_use]
     pub fn may_outlive_issuer(self) -> bool {
         matches!(self, SignMode::Authority | SignMode::SelfIssued)
@@ -273,7 +273,7 @@ impl SignMode {
 }
 
 impl Issuance {
-    /// The certificate as the authority keeps it. `draft` is what was signed, `issuer` the id of the certificate that signed it.
+    /// Builds the stored certificate. `draft` is what was signed, and `issuer` is the id of the signing issuer.
     #[must_use]
     pub fn certificate(&self, draft: &CertificateDraft, issuer: &PkiName, request: RequestId) -> Certificate {
         Certificate {
@@ -291,7 +291,7 @@ impl Issuance {
 }
 
 impl PkiSystemCommand {
-    /// Where, and what is done there.
+    /// Returns the environment, the CA, and the operation with its path.
     pub(crate) fn target(&self) -> (&EnvironmentName, &PkiName, (Operation, String)) {
         match self {
             PkiSystemCommand::Keep { environment, authority, .. } => {

@@ -1,4 +1,4 @@
-//! What happened to certificate authorities, and what they have signed.
+//! Certificate authority events, including issued certificates.
 
 use super::authority::{CaKey, Certificate, Issuer, PkiSettings};
 use super::role::PkiRole;
@@ -11,28 +11,28 @@ use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Where rules find authorities among the paths of their environment. What is done with `web` stands below `pki/web/`, by the paths that
-/// clients of Vault know: `update` on `pki/web/issue/server` issues a certificate by the role `server`.
+/// The path prefix by which policies refer to CAs. Below `pki/web/`, the paths of the CA `web` are Vault's: `update` on
+/// `pki/web/issue/server` issues a certificate under the role `server`.
 pub const FOLDER: &str = "pki/";
 
-/// An authority, and what is done there.
+/// A CA and an operation on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PkiTarget {
-    /// Where it is.
+    /// The CA's environment.
     pub environment: EnvironmentName,
-    /// Its name.
+    /// The CA's name.
     pub authority: PkiName,
-    /// What is done.
+    /// The operation.
     pub operation: Operation,
-    /// The path that rules are asked about, as the record shows it.
+    /// The path that is checked against policies and shown in the audit record.
     pub subject: SecretPath,
 }
 
 impl PkiTarget {
-    /// What is done at `path` of an authority.
+    /// Creates the target for an operation at `path` below a CA.
     ///
     /// # Errors
-    /// When that is no path.
+    /// If the resulting path is invalid.
     pub(crate) fn new(
         environment: &EnvironmentName,
         authority: &PkiName,
@@ -43,7 +43,7 @@ impl PkiTarget {
     }
 }
 
-/// Something that an authority has. New kinds are added at the end.
+/// An item stored in a CA. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiItem {
@@ -54,7 +54,7 @@ pub enum PkiItem {
     Certificate(Arc<Certificate>),
 }
 
-/// Something that an authority has no more. New kinds are added at the end.
+/// Identifies an item to remove from a CA. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiItemId {
@@ -64,17 +64,17 @@ pub enum PkiItemId {
     Certificate(SerialNumber),
 }
 
-/// One thing that happened. New kinds are added at the end.
+/// A PKI event. `on` is the CA and operation that it concerns. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiEvent {
-    /// The authority has these items from now on, and those no more.
+    /// The items in `put` were written, and those in `gone` were removed.
     Changed { on: PkiTarget, put: Vec<PkiItem>, gone: Vec<PkiItemId> },
-    /// It has signed this certificate. One that is not kept stands in this record alone.
+    /// The CA signed this certificate. Unless `is_kept`, only this record contains it.
     Issued { on: PkiTarget, certificate: Arc<Certificate>, is_kept: bool },
-    /// The authority is gone with all that it had.
+    /// The CA was deleted with all its items.
     Deleted { on: PkiTarget },
-    /// A caller read it.
+    /// A caller read or listed part of the CA.
     Looked { on: PkiTarget },
 }
 

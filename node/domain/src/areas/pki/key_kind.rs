@@ -1,9 +1,9 @@
-//! Keys of certificates.
+//! Key algorithms and sizes for certificates.
 
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// What a key signs by. New kinds are added at the end.
+/// A key's algorithm. New kinds are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum KeyFamily {
@@ -12,17 +12,17 @@ pub enum KeyFamily {
     Ed25519,
 }
 
-/// A family of keys, and their size.
+/// A key's algorithm and size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PkiKeyKind {
-    /// What the key signs by.
+    /// The algorithm.
     pub family: KeyFamily,
-    /// Its size; 0 for Ed25519, which has one.
+    /// The size in bits; 0 for Ed25519, whose size is fixed.
     pub bits: u32,
 }
 
 impl KeyFamily {
-    /// The word people use.
+    /// Its name in the API.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -32,7 +32,7 @@ impl KeyFamily {
         }
     }
 
-    /// Sizes in which keys are made, the usual one first.
+    /// The supported key sizes in bits, the default first.
     #[must_use]
     pub fn sizes(self) -> &'static [u32] {
         match self {
@@ -44,10 +44,10 @@ impl KeyFamily {
 }
 
 impl PkiKeyKind {
-    /// The kind with this word and size; 0 is the usual one.
+    /// Parses an algorithm name and a size; 0 selects the default size.
     ///
     /// # Errors
-    /// When no such key is made.
+    /// If the algorithm or size is not supported.
     pub fn parse(name: &str, bits: u32) -> Result<PkiKeyKind, Rejection> {
         let all = [KeyFamily::Rsa, KeyFamily::Ec, KeyFamily::Ed25519];
         let family = all.into_iter().find(|family| family.word() == name);
@@ -61,7 +61,8 @@ impl PkiKeyKind {
         Ok(PkiKeyKind { family, bits })
     }
 
-    /// Whether a key of this kind will do where `wanted` is asked for, or any that is strong enough.
+    /// Whether the key has the algorithm and at least the size of `wanted`. With `None`, it needs at least its own algorithm's
+    /// default size.
     #[must_use]
     pub fn satisfies(self, wanted: Option<PkiKeyKind>) -> bool {
         let minimum = wanted.unwrap_or(PkiKeyKind { family: self.family, bits: self.family.sizes()[0] });

@@ -1,10 +1,11 @@
-//! Certificate authorities of an environment: their keys never leave the cluster, and each certificate that they sign is a record.
+//! Certificate authorities (CAs) of an environment. Stored keys never leave the cluster, and every signed certificate is an audit
+//! record.
 //!
-//! An authority has keys and certificates of its own, so that it can go over from one to the next, roles that say which certificates can be
-//! asked for, and the certificates that it has issued. Each key is sealed by the key of its environment, as values are.
+//! A CA has keys and issuer certificates (several, to allow rotation), roles that constrain what can be requested, and the
+//! certificates that it has issued. Like secret values, its keys are encrypted with the environment key.
 //!
-//! The node that takes a request signs, by times of the log, and the record has to commit before anybody sees the certificate. What a list
-//! of revoked certificates says stands in the state; any node signs it.
+//! The receiving node signs, and returns the certificate only after its record has committed. The contents of the CRL are part of
+//! the state, so any node can sign it.
 
 mod authority;
 mod certificate_spec;

@@ -1,4 +1,4 @@
-//! Which certificates can be asked for.
+//! PKI roles, which constrain the certificates that can be requested.
 
 use super::certificate_spec::{Subject, check_texts, is_hostname};
 use super::key_kind::PkiKeyKind;
@@ -9,67 +9,67 @@ use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// Names that certificates of a role may be for.
+/// The names that a role allows in certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameRules {
-    /// What the others of this list speak of: `example.org`.
+    /// The allowed domains, such as `example.org`, to which the following flags refer.
     pub domains: Vec<String>,
-    /// The domains themselves.
+    /// Allows the domains themselves.
     pub bare: bool,
-    /// Names below them.
+    /// Allows their subdomains.
     pub subdomains: bool,
-    /// Domains with a `*` in them stand for any text there.
+    /// Treats `*` in a domain as a glob that matches any text.
     pub globs: bool,
-    /// `localhost`, besides the domains.
+    /// Also allows `localhost` and `localdomain`.
     pub localhost: bool,
-    /// Names such as `*.example.org`, where the name without the star would be allowed.
+    /// Allows wildcard names such as `*.example.org`, subject to the other rules.
     pub wildcards: bool,
-    /// Every name there is.
+    /// Allows any domain.
     pub any: bool,
-    /// Nothing but names that a host can have.
+    /// Requires valid hostnames.
     pub hosts_only: bool,
-    /// Addresses.
+    /// Allows IP address SANs.
     pub ips: bool,
-    /// URIs that fit one of these; a `*` stands for any text.
+    /// Patterns of the allowed URI SANs; `*` matches any text.
     pub uris: Vec<String>,
 }
 
-/// Certificates that can be asked for.
+/// The constraints and defaults for certificates issued under one role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PkiRole {
-    /// Its name in its authority.
+    /// The role's name within its CA.
     pub name: PkiName,
-    /// Names that certificates are for.
+    /// The allowed names.
     pub names: NameRules,
-    /// Whether each has a common name.
+    /// Whether a common name is required.
     pub requires_common_name: bool,
-    /// The kind of their keys, and the least size; any where nothing is said.
+    /// The required key algorithm and minimum size; `None` for any algorithm.
     pub key: Option<PkiKeyKind>,
-    /// What they are used for.
+    /// The key usages and extended key usages.
     pub usages: Usages,
-    /// What they say of whom they are about, besides the common name.
+    /// The subject attributes other than the common name.
     pub subject: Subject,
-    /// How long they are valid where nobody says it, in milliseconds; 0: 32 days.
+    /// The default TTL in milliseconds; 0 means 32 days.
     pub ttl_ms: u64,
-    /// How long at most; 0: as long as who signs them.
+    /// The maximum TTL in milliseconds; 0 if the role sets none.
     pub ttl_ms_max: u64,
-    /// How long before they are made they begin, for machines whose clocks are behind, in milliseconds.
+    /// How far `notBefore` is backdated to allow for clock skew, in milliseconds.
     pub backdated_ms: u64,
-    /// Which certificate of the authority signs them: its id or its name; empty for the one that signs where none is named.
+    /// The id or name of the signing issuer; empty for the default issuer.
     pub issuer: String,
-    /// A request may say the common name by itself.
+    /// Uses the common name from the CSR (Vault's `use_csr_common_name`).
     pub takes_common_name: bool,
-    /// A request may say the other names by itself.
+    /// Uses the SANs from the CSR (Vault's `use_csr_sans`).
     pub takes_names: bool,
-    /// Certificates stand in the journal alone: they cannot be listed, nor revoked.
+    /// Certificates are recorded only in the journal, so they cannot be listed or revoked (Vault's `no_store`).
     pub keeps_none: bool,
-    /// Clients of Vault are given a lease with each certificate: whoever ends it revokes the certificate.
+    /// Vault clients get a lease with each certificate. Revoking the lease revokes the certificate.
     pub leased: bool,
-    /// Counts changes, from 1.
+    /// Starts at 1 and increases with each change.
     pub version: u64,
     /// When it last changed.
     pub updated: Stamp,
-    /// Invariant: no stored role is. It allows everything: for whoever may sign without a role.
+    /// Marks the unrestricted role that is used for signing without role constraints. Invariant: false for stored roles.
     pub is_boundless: bool,
 }
 
@@ -98,7 +98,7 @@ impl PkiRole {
         }
     }
 
-    /// Everything that can be signed, with the times of a role where one is named.
+    /// Returns a role that allows any certificate, with the TTLs of `template` if it is given.
     #[must_use]
     pub fn unrestricted(template: Option<&PkiRole>) -> PkiRole {
         let names = NameRules { any: true, wildcards: true, ips: true, uris: vec!["*".to_owned()], ..NameRules::default() };
@@ -109,10 +109,10 @@ impl PkiRole {
         PkiRole { names, requires_common_name: false, key: None, is_boundless: true, ..base }
     }
 
-    /// Whether it can be kept as it is.
+    /// Validates the role.
     ///
     /// # Errors
-    /// When something in it is out of bounds.
+    /// If a name list, text or TTL is out of bounds.
     pub fn check(&self) -> Result<(), Rejection> {
         let NameRules { domains, uris, .. } = &self.names;
         if domains.len() + uris.len() > limits::PKI_NAMES_MAX {
@@ -139,7 +139,7 @@ impl PkiRole {
 }
 
 impl NameRules {
-    /// Whether certificates may be for this DNS name or mail address.
+    /// Whether this DNS name or email address is allowed.
     pub(super) fn allows(&self, name: &str) -> bool {
         let lowercase = name.to_ascii_lowercase();
         let (host, is_email) = match lowercase.split_once('@') {
@@ -150,7 +150,7 @@ impl NameRules {
         if self.hosts_only && !is_hostname(&host.replace('*', "x")) {
             return false;
         }
-        // What stands behind the label with the star, which is the first.
+        // Strip the wildcard label, which must be the first.
         let (host, is_wildcard) = match host.split_once('.') {
             _ if !host.contains('*') => (host, false),
             Some((label, rest)) if !rest.contains('*') && label.matches('*').count() == 1 => (rest, true),

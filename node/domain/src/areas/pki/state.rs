@@ -1,4 +1,4 @@
-//! All certificate authorities, as the records have made them.
+//! The state of certificate authorities, and how events change it.
 
 use super::authority::Authority;
 use super::command::{PkiCommand, PkiSystemCommand};
@@ -10,13 +10,13 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The part of the state that is about certificate authorities. A persistent structure: a clone costs nothing.
+/// All certificate authorities. A persistent data structure, so clones are cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pki {
     environments: OrdMap<EnvironmentName, OrdMap<PkiName, Arc<Authority>>>,
 }
 
-/// One row of it.
+/// One snapshot row: an environment, a CA and one of its items.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PkiRow(pub EnvironmentName, pub PkiName, pub PkiItem);
 
@@ -49,7 +49,7 @@ impl Pki {
     }
 }
 
-/// Adds and subtracts items of one authority.
+/// Keeps the state digest up to date as one CA's items change.
 struct RowWriter<'a>(&'a PkiTarget, &'a mut Digest);
 
 impl RowWriter<'_> {
@@ -131,7 +131,7 @@ impl Area for Pki {
             PkiItem::Issuer(issuer) => Some(issuer.name.as_str()),
             PkiItem::Terms(_) | PkiItem::Role(_) | PkiItem::Certificate(_) => None,
         });
-        // The path names the authority and the role. Callers may look at paths where nothing is, and that is recorded, too.
+        // The path contains the CA's and the role's names. Reads of nonexistent paths are recorded too.
         target.subject.as_str().split('/').chain(names).filter(is_new).collect()
     }
 

@@ -1,9 +1,9 @@
-//! What a certificate may be used for.
+//! X.509 key usages and extended key usages.
 
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// Uses of a key, in the order of RFC 5280.
+/// The key usages, in the order of RFC 5280.
 pub const KEY_USAGES: [&str; 9] = [
     "DigitalSignature",
     "ContentCommitment",
@@ -16,24 +16,24 @@ pub const KEY_USAGES: [&str; 9] = [
     "DecipherOnly",
 ];
 
-/// Purposes beyond those. Stored certificates and roles hold positions: new ones go to the end.
+/// The extended key usages. Stored certificates and roles refer to them by position, so add new ones at the end.
 pub const EXT_KEY_USAGES: [&str; 7] =
     ["ServerAuth", "ClientAuth", "CodeSigning", "EmailProtection", "TimeStamping", "OCSPSigning", "Any"];
 
-/// Both, each as a set: bit `n` is the `n`-th of its list.
+/// Key usages and extended key usages as bit sets: bit `n` is entry `n` of the list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usages {
-    /// Of [`KEY_USAGES`].
+    /// A bit set over [`KEY_USAGES`].
     pub key: u16,
-    /// Of [`PURPOSES`].
+    /// A bit set over [`EXT_KEY_USAGES`].
     pub purposes: u16,
 }
 
 impl Usages {
-    /// Those with these words, in any case.
+    /// Parses usage names, ignoring case.
     ///
     /// # Errors
-    /// When one is unknown; the error lists those that there are.
+    /// If a name is unknown; the error lists the valid ones.
     pub fn parse(key: &[String], purposes: &[String]) -> Result<Usages, Rejection> {
         Ok(Usages {
             key: parse_bits(key, "KeyUsage", &KEY_USAGES)?,
@@ -41,20 +41,20 @@ impl Usages {
         })
     }
 
-    /// The words of both.
+    /// Returns the names of the key usages and of the extended key usages.
     #[must_use]
     pub fn names(self) -> (Vec<String>, Vec<String>) {
         (bit_names(self.key, &KEY_USAGES), bit_names(self.purposes, &EXT_KEY_USAGES))
     }
 
-    /// What the certificate of an authority is for.
+    /// The usages of a CA certificate: `CertSign` and `CRLSign`.
     #[must_use]
     pub(super) fn for_ca() -> Usages {
         Usages { key: 1 << 5 | 1 << 6, purposes: 0 }
     }
 }
 
-/// Programs in Go write `KeyUsageDigitalSignature`, too.
+/// Parses names into a bit set. `prefix` is optional, because Go clients also write `KeyUsageDigitalSignature`.
 fn parse_bits(names: &[String], prefix: &str, known: &[&str]) -> Result<u16, Rejection> {
     names.iter().try_fold(0, |bits, name| {
         let name = name.strip_prefix(prefix).unwrap_or(name);

@@ -1,4 +1,4 @@
-//! What callers and the leader ask of this area.
+//! Client and system commands for posture, expiry, PDCA cycles and maintenance windows.
 
 use super::{
     Action, CYCLES_FOLDER, EXPIRY_PATH, ExpiryChange, MAINTENANCE_FOLDER, Measurement, PDCA_SETTINGS_PATH, PdcaChange, Stage,
@@ -10,7 +10,7 @@ use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// What callers with a token ask.
+/// Commands from authenticated clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PostureCommand {
@@ -34,7 +34,7 @@ pub enum PostureCommand {
     ListCycles,
     ReadPdcaSettings,
     SetPdca(PdcaChange),
-    /// `when` is the window in words, for the alert: the domain has no calendar.
+    /// `when` is the formatted time of the window, for the alert: this crate does not format dates.
     Announce {
         text: String,
         starts: Stamp,
@@ -47,7 +47,7 @@ pub enum PostureCommand {
     },
 }
 
-/// One phase of a cycle, with what the node has found out for it in the audit log and its own health.
+/// One phase of a PDCA cycle, with the inputs that the node gathered from the audit log and its own health checks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum CycleStep {
@@ -72,7 +72,7 @@ pub enum CycleStep {
     },
 }
 
-/// What the leader asks by itself.
+/// Commands that the leader issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PostureSystemCommand {

@@ -1,4 +1,5 @@
-//! One plan-do-check-act cycle.
+//! One plan-do-check-act (PDCA) cycle: it measures the security posture, runs tasks that fix findings, and measures again. An
+//! action that helped can become a *standing rule*: it stays allowed in later cycles until it fails.
 
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use crate::rejection::Rejection;
@@ -40,7 +41,7 @@ words! {
         Do "do",
         /// Measure again.
         Check "check",
-        /// Keep, undo and escalate.
+        /// Keep the actions that helped as standing rules, undo failed tasks, and raise an alert if needed.
         Act "act",
     }
 }
@@ -62,7 +63,7 @@ words! {
         Fixed "fixed",
         /// It did not work.
         Failed "failed",
-        /// It did not work, and was taken back.
+        /// It did not work, and was reverted.
         Undone "undone",
     }
 }

@@ -1,4 +1,4 @@
-//! What happens to expiry, cycles and maintenance windows.
+//! Expiry, PDCA cycle and maintenance window events.
 
 use super::{Cycle, EXPIRY_PATH, ExpirySettings, MaintenanceWindow, PDCA_SETTINGS_PATH, PdcaSettings, Phase, Stage};
 use crate::areas::Recorded;
@@ -9,7 +9,7 @@ use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
+/// A posture event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PostureEvent {
@@ -21,7 +21,7 @@ pub enum PostureEvent {
         versions: Vec<(SecretId, u64)>,
     },
     PdcaSet(Arc<PdcaSettings>),
-    /// `replaces` is an old cycle that is dropped to make room. The act phase also changes the standing rules.
+    /// `replaces` is an old cycle that is evicted to stay within the limit. The act phase also changes the standing rules.
     PhaseRecorded {
         subject: String,
         cycle: Arc<Cycle>,

@@ -1,4 +1,4 @@
-//! When a secret's type makes it due. Dates are computed when they are needed, so a changed period applies to existing secrets.
+//! Rotation due dates by secret type. They are computed on demand, so a changed period applies to existing secrets.
 
 use super::limits::{LEAD_MS_DEFAULT, PERIOD_MS_MAX, PERIOD_MS_MIN};
 use crate::ids::Stamp;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 /// The system path of the settings.
 pub const EXPIRY_PATH: &str = "expiry";
 
-/// What was set about expiry. What was not set has its default.
+/// The configured expiry settings. Unset values use their defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpirySettings {
     /// Whether generated values are rotated.
@@ -20,7 +20,7 @@ pub struct ExpirySettings {
     pub types: BTreeMap<SecretType, TypePeriods>,
 }
 
-/// What was set about one type.
+/// The configured periods of one secret type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TypePeriods {
     /// The age at which a value is due; 0 for never.
@@ -29,7 +29,7 @@ pub struct TypePeriods {
     pub lead_ms: Option<u64>,
 }
 
-/// A change of the settings. What is `None` stays.
+/// A partial update of the settings. `None` leaves a setting unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct ExpiryChange {
@@ -39,7 +39,7 @@ pub struct ExpiryChange {
 }
 
 words! {
-    /// How close a value is to its type's date.
+    /// How close a value is to its due date.
     Stage, "the stage of an expiry" {
         /// It is within the lead time.
         Expiring "expiring",
@@ -70,7 +70,7 @@ impl ExpirySettings {
         self.custom_period_ms(kind).or(kind.validity_ms()).filter(|ms| *ms > 0)
     }
 
-    /// How long before its date a value of this type is expiring.
+    /// How long before its due date a value of this type is considered expiring.
     #[must_use]
     pub fn lead_ms(&self, kind: SecretType) -> u64 {
         self.types.get(&kind).and_then(|periods| periods.lead_ms).unwrap_or(LEAD_MS_DEFAULT)
@@ -103,7 +103,7 @@ impl ExpirySettings {
         }
     }
 
-    /// The stage of a secret's current value, with its type's date. `None` before the lead time, or without a date.
+    /// The stage and due date of a secret's current value. `None` before the lead time, or without a due date.
     #[must_use]
     pub fn stage_of(&self, secret: &Secret, now: Stamp) -> Option<(Stage, Stamp)> {
         let version = secret.live()?;
@@ -117,7 +117,7 @@ impl ExpirySettings {
         if now >= date { Some(Stage::Overdue) } else { (now >= self.lead_start(date, kind, created)).then_some(Stage::Expiring) }
     }
 
-    /// When a secret's current value is rotated for its date, if Holdfast may do that.
+    /// The start of the current value's lead time, when Holdfast rotates it if it may.
     pub(crate) fn lead_start_of(&self, secret: &Secret) -> Option<Stamp> {
         let version = secret.live()?;
         let start = version.in_use_since();

@@ -9,29 +9,30 @@ pub const DAY_MS: u64 = 24 * HOUR_MS;
 pub const PERIOD_MS_MIN: u64 = 1000;
 /// The longest of any period: ten years.
 pub const PERIOD_MS_MAX: u64 = 3653 * DAY_MS;
-/// How long before its type's date a value is rotated or its owner is notified, unless that is set.
+/// The default lead time: how long before its due date a value is rotated or its owner is notified.
 pub const LEAD_MS_DEFAULT: u64 = 30 * DAY_MS;
-/// Rotations that expiry lets wait in one environment, so that it never crowds out scheduled ones.
+/// The most pending rotations that expiry may queue in one environment, so that it never starves scheduled ones.
 pub const EXPIRY_ROTATIONS_MAX: usize = 256;
-/// Secrets of one notice.
+/// The most secrets in one notice.
 pub const NOTICE_SECRETS_MAX: usize = 5_000;
-/// A cluster that reaches this release's feature level later than this after its initialization was upgraded.
+/// A cluster is considered new if it reaches this release's feature level within this time after its initialization, and upgraded
+/// otherwise.
 pub const NEW_CLUSTER_MS: u64 = HOUR_MS;
 
-/// How long a secret or token may go unused, unless that is set.
+/// The default for how long a secret or token may go unused.
 pub const UNUSED_AFTER_MS_DEFAULT: u64 = 90 * DAY_MS;
 /// The shortest time between scheduled cycles.
 pub const CYCLE_EVERY_MS_MIN: u64 = MINUTE_MS;
 /// Cycles that the cluster keeps. The audit log keeps older ones.
 pub const CYCLES_MAX: usize = 30;
-/// Tasks of one cycle.
+/// The most tasks in one cycle.
 pub const TASKS_MAX: usize = 1_000;
 /// The reason for a task's failure is cut to this length.
 pub const TASK_NOTE_BYTES_MAX: usize = 256;
 /// How long a plan can be carried out.
 pub const PLAN_VALID_MS: u64 = HOUR_MS;
 
-/// Maintenance windows that have not ended.
+/// The most current and future maintenance windows.
 pub const WINDOWS_MAX: usize = 32;
 /// The longest maintenance window.
 pub const WINDOW_MS_MAX: u64 = 7 * DAY_MS;

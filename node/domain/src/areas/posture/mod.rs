@@ -1,4 +1,4 @@
-//! Keeping the cluster in order: expiry that leads to rotation, the plan-do-check-act (PDCA) cycle, and maintenance announcements.
+//! Security posture: rotation on expiry, the plan-do-check-act (PDCA) cycle, and maintenance announcements.
 //!
 //! The posture report has no state. Nodes compute it from the state and the audit log.
 

@@ -18,26 +18,27 @@ pub struct PdcaSettings {
     pub apply: bool,
     /// Actions that an operator has allowed until further notice.
     pub allowed: BTreeSet<Action>,
-    /// Actions that have helped and are allowed until they fail, each with the cycle that kept it.
+    /// The standing rules: actions that have helped and stay allowed until they fail, each with the id of the cycle that added
+    /// it.
     pub standing: BTreeMap<Action, u64>,
     /// How long a secret or token may go unused, if that was set.
     pub unused_after_ms: Option<u64>,
 }
 
-/// A change of the settings. What is `None` stays.
+/// A partial update of the settings. `None` leaves a setting unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct PdcaChange {
     pub every_ms: Option<u64>,
     pub apply: Option<bool>,
     pub allow: BTreeSet<Action>,
-    /// These stop being standing rules too.
+    /// Actions to remove from both the allowed actions and the standing rules.
     pub disallow: BTreeSet<Action>,
     pub unused_after_ms: Option<u64>,
 }
 
 impl PdcaSettings {
-    /// Whether every cycle that is no dry run may take this action.
+    /// Whether every cycle other than a dry run may take this action.
     #[must_use]
     pub fn allows(&self, action: Action) -> bool {
         self.allowed.contains(&action) || self.standing.contains_key(&action)

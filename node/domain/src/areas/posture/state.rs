@@ -70,7 +70,7 @@ impl Posture {
         self.cycles.get(&id)
     }
 
-    /// The newest scheduled cycle. It is never dropped to make room.
+    /// The newest scheduled cycle. It is never evicted.
     #[must_use]
     pub fn last_scheduled_cycle(&self) -> Option<&Arc<Cycle>> {
         self.cycles.values().rev().find(|cycle| cycle.started_by.is_none())

@@ -1,4 +1,4 @@
-//! What callers and nodes ask.
+//! Client and system commands for checkpoints and proofs.
 
 use super::{Cosignature, Destination, Hash, NodeSignature, SUBJECT, WitnessRefusal};
 use crate::areas::Described;
@@ -6,7 +6,7 @@ use crate::operation::Operation;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 
-/// What callers ask. None of it changes the state: the node that answers requests a round if it needs one.
+/// Client commands. None changes the state: the receiving node requests a round if it needs one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProofsCommand {
     /// A checkpoint that covers this request.
@@ -22,7 +22,7 @@ pub enum ProofsCommand {
     },
     /// A consistency proof.
     ProveConsistency,
-    /// A page of counts.
+    /// One page of a summary of the audit log, as counts of records.
     Summarize,
     /// Record that a report exists.
     RecordReport {
@@ -50,7 +50,7 @@ impl Described for ProofsCommand {
     }
 }
 
-/// What nodes ask.
+/// Commands that nodes issue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProofsSystemCommand {
     /// Begin a round over all records so far.
@@ -80,10 +80,10 @@ pub enum ProofsSystemCommand {
     Cosign {
         /// The name of its key.
         witness: String,
-        /// Its answer.
+        /// The cosignature that it returned.
         cosignature: Cosignature,
     },
-    /// A witness does not vouch for a checkpoint.
+    /// A witness has refused to cosign a checkpoint.
     RecordRefusal {
         /// The name of its key.
         witness: String,

@@ -1,4 +1,4 @@
-//! What happens to checkpoints.
+//! Checkpoint events.
 
 use super::{Cosignature, Destination, Hash, NodeSignature, Round, SUBJECT, SignedCheckpoint, WitnessRefusal};
 use crate::areas::Recorded;
@@ -7,7 +7,7 @@ use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// New kinds are added at the end.
+/// A checkpoint event. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProofsEvent {
     /// A round began, and replaces the one before.
@@ -37,10 +37,10 @@ pub enum ProofsEvent {
     Cosigned {
         /// The name of its key.
         witness: String,
-        /// Its answer.
+        /// The cosignature that it returned.
         cosignature: Cosignature,
     },
-    /// A witness does not vouch for a checkpoint.
+    /// A witness has refused to cosign a checkpoint.
     WitnessRefused {
         /// The name of its key.
         witness: String,
@@ -87,7 +87,7 @@ impl Recorded for ProofsEvent {
         }
     }
 
-    /// The root hash commits to the tiles.
+    /// Omits the tile hashes from the journal leaf, because the root hash already commits to them.
     fn drop_payload(&mut self) -> bool {
         match self {
             ProofsEvent::Completed { tiles, .. } => !std::mem::take(tiles).is_empty(),

@@ -24,7 +24,7 @@ pub struct NodeSignature {
 /// The collection of signatures for one checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Round {
-    /// The newest record when it began.
+    /// The round's id: the number of the newest record when it began.
     pub id: u64,
     /// The cluster's epoch then.
     pub epoch: u32,
@@ -34,7 +34,7 @@ pub struct Round {
     pub size: u64,
     /// The number of tiles that earlier checkpoints have signed.
     pub base: u64,
-    /// The nodes whose signatures count.
+    /// The nodes whose signatures count towards the majority.
     pub voters: Vec<u64>,
     /// When it began.
     pub at: Stamp,
@@ -105,7 +105,7 @@ pub struct Voters {
     pub epoch: u32,
     /// The lowest record at which one of them ends.
     pub from: u64,
-    /// The highest.
+    /// The highest record at which one of them ends.
     pub to: u64,
     /// The nodes.
     pub nodes: Vec<u64>,

@@ -1,4 +1,4 @@
-//! What outside witnesses have answered.
+//! Responses from witnesses: external services that cosign a checkpoint only if it extends the last one that they cosigned.
 
 use super::SignedCheckpoint;
 use crate::ids::Stamp;
@@ -15,7 +15,7 @@ pub struct Cosignature {
     pub bytes: Vec<u8>,
 }
 
-/// Why a witness does not vouch for this cluster's history. New kinds are added at the end.
+/// Why a witness does not confirm this cluster's history. New kinds are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum WitnessRefusal {
@@ -33,7 +33,7 @@ pub enum WitnessRefusal {
     Forgotten { last: u64 },
     /// It had cosigned these records, which a restore has discarded.
     Discarded { first: u64, last: u64 },
-    /// A restore has replaced this epoch, and has no cosigned checkpoint with which to ask the witness about it.
+    /// A restore replaced this epoch, and the restored state has no cosigned checkpoint of it with which to query the witness.
     Unlinked { epoch: u32 },
     /// It answers with success, but without a valid cosignature.
     BadSignature,
@@ -57,7 +57,7 @@ impl WitnessRefusal {
     }
 }
 
-/// The text continues a sentence that begins with the witness.
+/// Formats the rest of a sentence whose subject is the witness's name.
 impl fmt::Display for WitnessRefusal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         const REWRITTEN: &str = "the audit log was rolled back or rewritten, or a node's key was misused";

@@ -1,4 +1,4 @@
-//! What operators and the leader ask of detection and protection.
+//! Client and system commands for detection and protection.
 
 use super::{Finding, RuleChange, RuleKind};
 use crate::areas::Described;
@@ -29,7 +29,7 @@ pub fn measure_path(id: u64) -> String {
     format!("{MEASURES_FOLDER}{id}")
 }
 
-/// What callers with a token ask.
+/// Commands from authenticated clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ProtectionCommand {
@@ -45,19 +45,20 @@ pub enum ProtectionCommand {
     Lift { id: u64, reason: String },
 }
 
-/// What the leader asks by itself.
+/// Commands that the leader issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ProtectionSystemCommand {
     Report(Box<Finding>),
-    /// Escalates the alert, or cancels that if it has been acknowledged.
+    /// Escalates the alert, or cancels the escalation if the alert has been acknowledged.
     Escalate {
         alert: u64,
     },
     End {
         id: u64,
     },
-    /// `secrets` are versions that the principal has read. The last batch says how many others cannot be rotated, and ends the measure.
+    /// Rotates one batch of the secret versions that the measure's principal has read. Only the last batch has `not_rotated`, the
+    /// number of secrets that cannot be rotated; that batch closes the measure.
     Rotate {
         id: u64,
         secrets: Vec<(EnvironmentName, SecretId, u64)>,

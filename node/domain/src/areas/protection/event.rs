@@ -1,4 +1,4 @@
-//! What happens in detection and protection.
+//! Detection and protection events.
 
 use super::{Finding, Measure, Rule, SILENCES_PATH, Silence};
 use crate::areas::Recorded;
@@ -9,7 +9,7 @@ use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
+/// A detection or protection event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum ProtectionEvent {
@@ -17,7 +17,7 @@ pub enum ProtectionEvent {
         subject: String,
         rule: Arc<Rule>,
     },
-    /// Silences that have ended are dropped with it.
+    /// Expired silences are dropped at the same time.
     Silenced {
         silence: Arc<Silence>,
     },
@@ -52,7 +52,7 @@ pub enum ProtectionEvent {
         subject: String,
         measure: Arc<Measure>,
     },
-    /// It also cancels the escalation of the measure's alert, and the principal's counts start again.
+    /// An operator lifted the measure. This also cancels the escalation of its alert, and resets the principal's read counts.
     Lifted {
         subject: String,
         id: u64,
@@ -75,7 +75,7 @@ pub enum ProtectionEvent {
         secrets: Vec<SecretId>,
         ends: Stamp,
     },
-    /// The reads under a rate limit, in the minute that `begins`.
+    /// The number of reads under a rate limit in the minute that starts at `begins`.
     ReadsCounted {
         subject: String,
         id: u64,
@@ -108,7 +108,7 @@ impl Recorded for ProtectionEvent {
         use ProtectionEvent as E;
         match self {
             E::Silenced { .. } | E::Unsilenced { .. } => AuditTarget::system(SILENCES_PATH),
-            // Without the secret's id, so that statistics and lists of a secret's records do not show a change of it.
+            // Omit the secret's id, so that statistics and the secret's audit history do not show this as a change to the secret.
             E::CanaryAdded { environment, path, .. } | E::CanaryRemoved { environment, path, .. } => {
                 AuditTarget { environment: environment.as_str(), ..AuditTarget::system(path.as_str()) }
             }

@@ -35,10 +35,11 @@ pub struct Escalation {
 }
 
 impl Finding {
-    /// How the text begins if a threshold is exceeded by all replicas together. The struct is stored, so it can get no field for that.
+    /// The prefix of `text` if a threshold is exceeded only by all of a client's replicas together. It serves as a flag, because
+    /// the stored format of `Finding` cannot gain a field.
     pub(crate) const WITH_REPLICAS: &str = "counting every replica, ";
 
-    /// Whether it only says that a secret has many readers, which needs nobody's action.
+    /// Whether the finding only reports that a secret has many readers, which requires no action.
     #[must_use]
     pub fn is_informational(&self) -> bool {
         self.rule == RuleKind::SecretReads && self.text.starts_with(Finding::WITH_REPLICAS)

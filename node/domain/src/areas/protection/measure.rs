@@ -5,7 +5,7 @@ use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// One action of a rule, applied to one principal or environment. It ends by the time alone, whether or not that is recorded yet.
+/// One action of a rule, applied to one principal or environment. It expires at `ends`, whether or not that is recorded yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Measure {
     /// The number of the record that imposed it.
@@ -14,7 +14,7 @@ pub struct Measure {
     pub action: Action,
     /// The rule that imposed it.
     pub rule: RuleKind,
-    /// Whose requests led to it.
+    /// The principal that triggered it.
     pub principal: PrincipalName,
     /// Invariant: set for [`Action::Seal`] alone.
     pub environment: Option<EnvironmentName>,
@@ -24,7 +24,7 @@ pub struct Measure {
     pub alert: u64,
     /// When it was imposed.
     pub begins: Stamp,
-    /// When it ends.
+    /// When it expires.
     pub ends: Stamp,
     /// The limit of [`Action::RateLimit`]; otherwise 0.
     pub reads_per_minute: u32,

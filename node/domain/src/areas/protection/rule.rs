@@ -56,11 +56,11 @@ pub struct Rule {
     pub enabled: bool,
     /// It matches above this count.
     pub threshold: u32,
-    /// The time over which it counts.
+    /// The window over which events are counted.
     pub window_ms: u64,
     /// How many times a principal's own peak is still normal.
     pub factor: u32,
-    /// How long a principal is observed before its habits apply.
+    /// How long a principal is observed before its baseline applies.
     pub learning_ms: u64,
     /// Sorted, without repetitions.
     pub actions: Vec<Action>,
@@ -122,7 +122,8 @@ impl RuleKind {
         self.is_decided_with_read() || matches!(self, RuleKind::SecretFailures | RuleKind::SecretReads)
     }
 
-    /// Only rules that count permitted reads can seal. Otherwise any token could close an environment by being denied in it.
+    /// The actions that a rule of this kind may take. Only rules that count permitted reads can seal: otherwise any token could
+    /// seal an environment by provoking denials in it.
     #[must_use]
     pub fn allowed_actions(self) -> &'static [Action] {
         use RuleKind as K;

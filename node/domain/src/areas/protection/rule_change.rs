@@ -7,7 +7,7 @@ use proto_time::duration::single_unit;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 
-/// What is `None` stays as it is. The fields are those of [`Rule`].
+/// A partial update of a [`Rule`]. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct RuleChange {

@@ -5,7 +5,7 @@ use crate::glob;
 use crate::ids::{EnvironmentName, PrincipalName, SecretId, Stamp};
 use serde::{Deserialize, Serialize};
 
-/// Until it ends, its rule neither alerts nor acts on what it covers.
+/// Suppresses one rule's alerts and actions for matching principals and secrets, until it expires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Silence {
     /// The number of the record that created it.
@@ -20,7 +20,7 @@ pub struct Silence {
     pub reason: String,
     /// Its author.
     pub created_by: PrincipalName,
-    /// When it ends.
+    /// When it expires.
     pub ends: Stamp,
 }
 

@@ -20,16 +20,16 @@ pub struct Protection {
     silences: OrdMap<u64, Arc<Silence>>,
     canaries: OrdMap<SecretId, Arc<Canary>>,
     measures: OrdMap<u64, Arc<Measure>>,
-    /// Invariant: those of `measures` without a closure, by principal.
+    /// The principal and id of each measure that is not closed. Invariant: derived from `measures`.
     open: OrdSet<(PrincipalName, u64)>,
-    /// Invariant: those of `open` that seal.
+    /// The ids of the open measures that seal an environment. Invariant: derived from `measures`.
     seals: OrdSet<u64>,
     escalations: OrdMap<u64, Arc<Escalation>>,
     counts: ReadCounts,
     progress: Option<Progress>,
 }
 
-/// What tells a new leader which findings on the journal it has yet to report.
+/// Lets a new leader determine which findings on the journal it has yet to report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// The position of the newest finding that was reported.
@@ -58,7 +58,7 @@ impl Protection {
         self.rules.get(&kind).map_or_else(|| &DEFAULTS[kind as usize], |rule| &**rule)
     }
 
-    /// The silences that have not ended at `now`.
+    /// The silences that have not expired at `now`.
     pub fn silences(&self, now: Stamp) -> impl Iterator<Item = &Arc<Silence>> {
         self.silences.values().filter(move |silence| now < silence.ends)
     }

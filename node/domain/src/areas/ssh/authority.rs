@@ -1,14 +1,14 @@
-//! What signs keys.
+//! An SSH certificate authority.
 
 use crate::areas::transit::{KeyKind, KeyVersion};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// A pair of keys that hosts and people trust. Its private key is never shown.
+/// A CA key pair that hosts and users trust. Its private key is never returned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Authority {
-    /// By which cipher it signs.
+    /// The key's algorithm.
     pub kind: KeyKind,
-    /// Both halves; the secret one is sealed by the key of its environment.
+    /// The key pair. The private key is encrypted with the environment key.
     pub key: Arc<KeyVersion>,
 }

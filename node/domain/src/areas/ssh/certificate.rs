@@ -1,4 +1,4 @@
-//! What is signed: the wish of a caller, as far as a role allows it.
+//! Checks an SSH certificate request against its role, and computes the contents to sign.
 
 use super::role::{CertificateSettings, KeySize, OptionRules, SshRole, SshRoleKind, allows, allows_all};
 use crate::limits;
@@ -7,10 +7,10 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The id of a certificate where its role says nothing of ids.
+/// The key id template for roles that set none.
 const DEFAULT_KEY_ID: &str = "vault-{{token_display_name}}-{{public_key_hash}}";
 
-/// Whose key it is.
+/// Whether a certificate is for a user or a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum CertificateType {
@@ -18,59 +18,59 @@ pub enum CertificateType {
     Host,
 }
 
-/// What a caller wants to have signed.
+/// A request for an SSH certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateSpec {
-    /// Whose key it is.
+    /// The certificate type: user or host.
     pub whose: CertificateType,
-    /// Users, or names of hosts; none: as the role says.
+    /// Usernames or hostnames; empty for the role's default.
     pub principals: Vec<String>,
-    /// In milliseconds; 0: as the role says.
+    /// The TTL in milliseconds; 0 for the role's default.
     pub ttl_ms: u64,
-    /// Empty: as the role says.
+    /// The key id; empty for the role's default.
     pub key_id: String,
-    /// None: as the role says.
+    /// The critical options; empty for the role's defaults.
     pub critical_options: BTreeMap<String, String>,
-    /// None: as the role says.
+    /// The extensions; empty for the role's defaults.
     pub extensions: BTreeMap<String, String>,
-    /// The key.
+    /// The public key to sign.
     pub key: SignedKey,
 }
 
-/// A key, by what rules and records say of it.
+/// The properties of a public key that are validated and recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedKey {
-    /// As SSH writes it: `ssh-ed25519`.
+    /// The SSH algorithm name, such as `ssh-ed25519`.
     pub algorithm: String,
-    /// Its length.
+    /// The key size in bits.
     pub bits: u32,
-    /// SHA-256 of it, which SSH calls its fingerprint.
+    /// The SHA-256 fingerprint.
     pub digest: [u8; 32],
 }
 
-/// What is signed.
+/// The validated contents of an SSH certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
-    /// Whose key it is.
+    /// The certificate type: user or host.
     pub whose: CertificateType,
-    /// Users, or names of hosts; none: all there are.
+    /// Usernames or hostnames; empty means any.
     pub principals: Vec<String>,
-    /// What a host writes to its log when somebody logs in by it.
+    /// The id that a host logs when the certificate is used.
     pub key_id: String,
-    /// In milliseconds.
+    /// The TTL in milliseconds.
     pub ttl_ms: u64,
-    /// See [`CertificateTerms::backdate_ms`].
+    /// See [`CertificateSettings::backdate_ms`].
     pub backdate_ms: u64,
     /// Options that a host must understand.
     pub critical_options: BTreeMap<String, String>,
-    /// Options that it may leave out.
+    /// Options that a host may ignore.
     pub extensions: BTreeMap<String, String>,
-    /// The key.
+    /// The certified public key.
     pub key: SignedKey,
 }
 
 impl Certificate {
-    /// About how many bytes it takes.
+    /// Estimates its size in bytes.
     pub(super) fn size(&self) -> usize {
         let options = self.critical_options.iter().chain(&self.extensions).map(|(name, value)| name.len() + value.len() + 8);
         options.sum::<usize>() + self.principals.iter().map(|name| name.len() + 4).sum::<usize>() + self.key_id.len()
@@ -93,10 +93,10 @@ impl Certificate {
 }
 
 impl SshRole {
-    /// What is signed when `who` wants this of the role with this name. The same wish leads to the same certificate at every node.
+    /// Computes the certificate that `caller` gets from the role `name`. The result is the same on every node.
     ///
     /// # Errors
-    /// When the role does not allow it, in the words that clients of Vault know.
+    /// If the role does not allow the request. The messages follow Vault's.
     pub fn certificate(&self, name: &str, caller: &str, spec: &CertificateSpec) -> Result<Certificate, Rejection> {
         let SshRoleKind::Certificates(settings) = &self.gives else {
             return Err(Rejection::invalid("this SSH role issues one-time passwords and cannot sign keys"));
@@ -130,7 +130,7 @@ impl SshRole {
             if !principals.contains(name) {
                 principals.push(name.clone());
             }
-            // Checked here, because each name is compared with all before it while the leader decides nothing else.
+            // Checked inside the loop, because deduplication is quadratic and blocks the leader.
             check_principal_count(principals.len())?;
         }
         if principals.is_empty() && is_user {
@@ -180,7 +180,7 @@ impl CertificateSettings {
             _ => (&[], false),
         };
         let candidates = self.key_sizes.iter().filter(|size| size.kind == algorithm || family.contains(&size.kind.as_str()));
-        // The whole name of a type says its length, but for RSA.
+        // Except for RSA, the full algorithm name implies the key size.
         let is_match =
             |size: &KeySize| size.bits == key.bits || !has_lengths || (size.kind == algorithm && algorithm != "ssh-rsa");
         let refused = |why: String| Err(Rejection::invalid(format!("public_key failed to meet the key requirements: {why}")));
@@ -214,8 +214,8 @@ impl CertificateSettings {
         }
     }
 
-    /// Where no list says which, callers may name any. A usual one that no list names stays as it is, though: it holds whoever asks, as
-    /// `force-command` does.
+    /// Without an allow list, callers may set any option. But a default option that is not on the list cannot be changed or
+    /// dropped, because it restricts the caller, as `force-command` does.
     fn critical_options(&self, requested: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>, Rejection> {
         let settings = &self.critical_options;
         let is_free = |name: &str| settings.allowed.is_empty() && !settings.usual.contains_key(name);
@@ -236,7 +236,7 @@ impl CertificateSettings {
 }
 
 impl OptionRules {
-    /// What the certificate has; the error names what is not allowed.
+    /// Returns the requested options, or the defaults if none are requested. The error lists the disallowed ones.
     fn resolve(
         &self,
         requested: &BTreeMap<String, String>,

@@ -1,4 +1,4 @@
-//! What is asked about SSH.
+//! Client and system commands of the SSH engine.
 
 use super::authority::Authority;
 use super::certificate::CertificateSpec;
@@ -11,7 +11,7 @@ use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum SshCommand {
@@ -24,7 +24,7 @@ pub enum SshCommand {
         environment: EnvironmentName,
         name: SecretPath,
     },
-    /// The authority signs nothing more. Certificates that it has signed stay valid.
+    /// Deletes the CA. Certificates that it has signed stay valid.
     DeleteAuthority {
         environment: EnvironmentName,
         name: SecretPath,
@@ -46,7 +46,8 @@ pub enum SshCommand {
         environment: EnvironmentName,
         prefix: String,
     },
-    /// `version` is that of the role as the node knows it which will sign. `issued`: the key was made for this.
+    /// Signs the certificate request `spec`. `version` is the role version that the signing node uses. `issued` is true if the
+    /// node generated the key pair.
     Sign {
         environment: EnvironmentName,
         role: SecretPath,
@@ -59,12 +60,12 @@ pub enum SshCommand {
         role: SecretPath,
         spec: Box<PasswordSpec>,
     },
-    /// Of the roles that [`is_meant`](super::is_meant) finds.
+    /// Lists the OTPs of the roles selected by [`matches_role`](super::matches_role).
     ListPasswords {
         environment: EnvironmentName,
         roles: String,
     },
-    /// Ends those of such roles: all of them, or this one.
+    /// Revokes the OTPs of the selected roles: all of them, or only `accessor`.
     RevokePasswords {
         environment: EnvironmentName,
         roles: String,
@@ -72,24 +73,24 @@ pub enum SshCommand {
     },
 }
 
-/// A password that somebody wants.
+/// A request for a one-time password.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordSpec {
-    /// Who logs in; empty: as the role says.
+    /// The username; empty for the role's default.
     pub user: String,
-    /// At which host.
+    /// The address of the target host.
     pub address: IpAddr,
-    /// Keyed hash of the text that the node has drawn.
+    /// The keyed hash of the password that the node has generated.
     pub hash: TokenHash,
-    /// How long it waits, in milliseconds; 0: an hour.
+    /// The TTL in milliseconds; 0 means one hour.
     pub ttl_ms: u64,
 }
 
-/// What the node that leads asks. It has seen an older state: what it decided on has to hold still.
+/// Commands that the leader issues. They may be based on stale state, so their preconditions are checked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum SshSystemCommand {
-    /// The key of an authority, under a newer key of its environment.
+    /// Stores a CA key that was rewrapped with a newer environment key.
     Keep { environment: EnvironmentName, name: SecretPath, sealed: Box<Sealed> },
 }
 

@@ -1,4 +1,4 @@
-//! What happened to authorities, roles and passwords, and what was signed.
+//! Events of SSH CAs, roles, certificates and one-time passwords.
 
 use super::authority::Authority;
 use super::certificate::Certificate;
@@ -13,7 +13,7 @@ use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One thing that happened. New kinds are added at the end.
+/// An SSH event. `place` is the CA or role that it concerns. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum SshEvent {
@@ -24,7 +24,7 @@ pub enum SshEvent {
     AuthorityDeleted {
         place: SshTarget,
     },
-    /// Its key is under a newer key of its environment.
+    /// The CA key was rewrapped with a newer environment key.
     AuthorityKept {
         place: SshTarget,
         sealed: Box<Sealed>,
@@ -36,7 +36,7 @@ pub enum SshEvent {
     RoleDeleted {
         place: SshTarget,
     },
-    /// This was signed. Its serial number is that of this record.
+    /// A certificate was signed. Its serial number is the number of this record.
     Signed {
         place: SshTarget,
         certificate: Box<Certificate>,
@@ -51,7 +51,7 @@ pub enum SshEvent {
         place: SshTarget,
         accessor: Accessor,
     },
-    /// These passwords were revoked. `about` is what the caller named.
+    /// These passwords were revoked. `about` is the subject of the audit record.
     PasswordsRevoked {
         environment: EnvironmentName,
         about: String,

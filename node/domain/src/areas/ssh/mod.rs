@@ -1,7 +1,7 @@
-//! SSH: authorities that sign the keys of people and hosts, and passwords that log in once.
+//! The SSH engine: certificate authorities (CAs) for user and host keys, and one-time passwords (OTPs).
 //!
-//! A request names a role. The role says whose keys are signed and for how long, or on which hosts a password counts. An authority is
-//! called `ca`, and signs for the roles that stand beside it: `team/ca` for `team/web`.
+//! A request names a role, which defines the principals and TTL of certificates, or the hosts on which an OTP is valid. A CA is
+//! always named `ca`, and signs for the roles in its folder: `team/ca` for `team/web`.
 
 mod authority;
 mod certificate;

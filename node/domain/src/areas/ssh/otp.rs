@@ -1,50 +1,50 @@
-//! Passwords that log in once.
+//! SSH one-time passwords.
 
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, SecretPath, Stamp, TokenHash};
 use crate::limits;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// A password that logs in at one host, once. Only the caller who asked for it has its text.
+/// A password for one login at one host. Only the requester has its plaintext.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OneTimePassword {
-    /// By which lists and records name it.
+    /// Identifies it in listings and audit records.
     pub accessor: Accessor,
-    /// Keyed hash of its text.
+    /// The keyed hash of the password.
     pub hash: TokenHash,
-    /// Where its role is.
+    /// The environment of its role.
     pub environment: EnvironmentName,
-    /// What it came of.
+    /// The role that issued it.
     pub role: SecretPath,
-    /// Who logs in.
+    /// The username that it is valid for.
     pub user: String,
-    /// At which host.
+    /// The address of the target host.
     pub address: IpAddr,
-    /// The token that asked: the password ends with it.
+    /// The requesting token. The password does not outlive it.
     pub token: Accessor,
-    /// Whose that is.
+    /// The principal of that token.
     pub created_by: PrincipalName,
-    /// Since when.
+    /// When it was created.
     pub created: Stamp,
-    /// Until when.
+    /// When it expires.
     pub expires: Stamp,
-    /// When somebody logged in.
+    /// When it was used.
     pub used: Option<Stamp>,
 }
 
 impl OneTimePassword {
-    /// Whether somebody may still log in by it, as far as time says.
+    /// Whether it is unused and unexpired. Its token is not checked.
     #[must_use]
     pub fn is_valid_at(&self, now: Stamp) -> bool {
         self.used.is_none() && now < self.expires
     }
 
-    /// Whether nobody needs to know of it any more. Whoever has used it is told a moment later what it is for.
+    /// Whether it can be deleted. A used password is kept briefly, because the response to its verification reads it.
     pub(super) fn is_removable(&self, now: Stamp) -> bool {
         self.expires <= now || self.used.is_some_and(|used| used.plus_ms(limits::SSH_PASSWORD_USED_MS) <= now)
     }
 
-    /// Whether its role stands right in this folder, which is empty or ends in `/`.
+    /// Whether its role is directly in this folder, which is empty or ends in `/`.
     #[must_use]
     pub fn is_within(&self, environment: &EnvironmentName, folder: &str) -> bool {
         let name = self.role.as_str().strip_prefix(folder);

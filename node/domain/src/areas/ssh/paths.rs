@@ -1,33 +1,33 @@
-//! The paths by which rules and records name authorities and roles.
+//! The paths by which policies and audit records refer to SSH CAs and roles.
 //!
-//! `update` on `ssh/sign/web` has keys signed as the role `web` says, and `governance` on `ssh/roles/web` changes that role. These are the
-//! paths that clients of Vault know.
+//! They follow Vault's: `update` on `ssh/sign/web` signs keys under the role `web`, and `governance` on `ssh/roles/web` changes
+//! that role.
 
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// What every authority is called in its folder.
+/// The name of the CA in each folder.
 const AUTHORITY: &str = "ca";
 
-/// What is asked about.
+/// The kind of SSH endpoint that a path refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PathKind {
-    /// An authority.
+    /// A CA.
     Authority,
     /// A role.
     Role,
-    /// Signing a key that somebody has, as a role says.
+    /// Signing the caller's public key under a role.
     Sign,
-    /// Making a pair of keys and signing it.
+    /// Generating a key pair and signing it.
     Issue,
-    /// A password of a role.
+    /// A role's one-time passwords.
     Password,
 }
 
 impl PathKind {
-    /// What the path begins with.
+    /// The path prefix.
     #[must_use]
     pub fn folder(self) -> &'static str {
         match self {
@@ -40,22 +40,22 @@ impl PathKind {
     }
 }
 
-/// An authority or a role, and the path that rules are asked about.
+/// A CA or role, with the path that is checked against policies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SshTarget {
-    /// Where it is.
+    /// Its environment.
     pub environment: EnvironmentName,
     /// Its name. It may have folders, as paths of secrets do.
     pub name: SecretPath,
-    /// Invariant: [`Part::folder`] and the name.
+    /// The policy path. Invariant: [`PathKind::folder`] followed by the name.
     pub subject: SecretPath,
 }
 
 impl SshTarget {
-    /// What has this name.
+    /// Creates the target for the CA or role with this name.
     ///
     /// # Errors
-    /// When the name is too long.
+    /// If the name is too long.
     pub fn new(environment: &EnvironmentName, name: &SecretPath, kind: PathKind) -> Result<SshTarget, Rejection> {
         if name.as_str().len() > limits::SSH_NAME_BYTES_MAX {
             let max = limits::SSH_NAME_BYTES_MAX;
@@ -68,16 +68,16 @@ impl SshTarget {
     }
 }
 
-/// Whether a role is meant by a name: its own, that of its folder with `/` behind it, or none for all.
+/// Whether `selector` matches a role: it is the role's name, a parent folder ending in `/`, or empty for all roles.
 #[must_use]
 pub fn matches_role(role: &SecretPath, selector: &str) -> bool {
     selector.is_empty() || role.as_str() == selector || (selector.ends_with('/') && role.as_str().starts_with(selector))
 }
 
-/// The authority that signs for the roles which stand beside `name`.
+/// Returns the name of the CA in the same folder as `name`.
 ///
 /// # Errors
-/// Never for a name that fits a [`Place`].
+/// Never for a name that is valid in an [`SshTarget`].
 pub fn authority_for(name: &SecretPath) -> Result<SecretPath, Rejection> {
     let sibling = name.as_str().rsplit_once('/').map(|(folder, _)| format!("{folder}/{AUTHORITY}"));
     Ok(SecretPath::parse(sibling.as_deref().unwrap_or(AUTHORITY))?)

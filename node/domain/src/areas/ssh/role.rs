@@ -1,4 +1,4 @@
-//! Roles: whose keys are signed and how, or where a password logs in.
+//! SSH roles, which constrain certificates or one-time passwords.
 
 use crate::limits;
 use crate::rejection::Rejection;
@@ -7,109 +7,108 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Anybody, any host, any option.
+/// Matches any user, host or option.
 const ANY: &str = "*";
 
-/// What somebody gets who may use it.
+/// Defines the SSH credentials that callers can request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SshRole {
-    /// Who logs in where nobody is named. Several are parted by commas.
+    /// The default username, or several separated by commas.
     pub default_user: String,
-    /// Who may be named besides; `*` is anybody.
+    /// The other allowed usernames; `*` allows any.
     pub users: Vec<String>,
-    /// What it gives.
+    /// The kind of credential that it issues, with its settings.
     pub gives: SshRoleKind,
-    /// Counts changes, from 1.
+    /// Starts at 1 and increases with each change.
     pub version: u64,
 }
 
-/// One of two things.
+/// The kind of credential that a role issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SshRoleKind {
-    /// Signed keys.
+    /// Signed certificates.
     Certificates(Box<CertificateSettings>),
-    /// Passwords that log in once.
+    /// One-time passwords.
     Passwords(OtpSettings),
 }
 
-/// Where a password logs in.
+/// The hosts for which a role issues one-time passwords.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OtpSettings {
-    /// Hosts with these addresses …
+    /// The allowed networks.
     pub networks: Vec<IpNet>,
-    /// … but for these.
+    /// Networks that are excluded from the allowed ones.
     pub excluded: Vec<IpNet>,
-    /// Every host, whatever the networks say.
+    /// Allows every host, regardless of both lists.
     pub any_address: bool,
-    /// Where their SSH listens. Callers are told, and nothing checks it.
+    /// The hosts' SSH port. It is returned to callers, but not enforced.
     pub port: u16,
 }
 
-/// How keys are signed.
+/// A role's constraints and defaults for certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateSettings {
-    /// Keys of people are signed.
+    /// Allows user certificates.
     pub for_users: bool,
-    /// Keys of hosts are signed.
+    /// Allows host certificates.
     pub for_hosts: bool,
-    /// Names of hosts; `*` is any.
+    /// The allowed host domains; `*` allows any.
     pub domains: Vec<String>,
-    /// These names themselves are signed …
+    /// Allows the domains themselves.
     pub bare_domains: bool,
-    /// … and those below them.
+    /// Allows their subdomains.
     pub subdomains: bool,
-    /// A certificate may name nobody: it counts for everybody then.
+    /// Allows certificates without principals, which are valid for any principal.
     pub no_principals: bool,
-    /// How long it counts where nobody says, in milliseconds; 0: as long as it may.
+    /// The default TTL in milliseconds; 0 means the maximum TTL, up to 32 days.
     pub ttl_ms: u64,
-    /// How long it counts at most, in milliseconds; 0: 32 days, or `ttl_ms` where that is longer.
+    /// The maximum TTL in milliseconds; 0 means 32 days, or `ttl_ms` if that is longer.
     pub ttl_ms_max: u64,
-    /// So long before it is signed it counts already, for hosts whose clocks are slow.
+    /// How far the start of validity is backdated to allow for clock skew.
     pub backdate_ms: u64,
     /// Options that a host must understand.
     pub critical_options: OptionRules,
-    /// Options that a host may leave out.
+    /// Options that a host may ignore.
     pub extensions: OptionRules,
-    /// Callers may say which id a certificate has.
+    /// Allows callers to choose the key id.
     pub own_key_ids: bool,
-    /// The id that others have, with `{{token_display_name}}`, `{{role_name}}` and `{{public_key_hash}}`. Empty: the first and the last.
+    /// The key id template, with `{{token_display_name}}`, `{{role_name}}` and `{{public_key_hash}}`. Empty for Vault's default.
     pub key_id_format: String,
-    /// Keys that are signed; empty: all.
+    /// The allowed key types and sizes; empty for all.
     pub key_sizes: Vec<KeySize>,
-    /// How an authority with an RSA key signs: `rsa-sha2-512`, or `rsa-sha2-256` where it is empty.
+    /// The signature algorithm of an RSA CA: `rsa-sha2-512` or `rsa-sha2-256`, which is the default if empty.
     pub algorithm: String,
 }
 
-/// Options of a certificate.
+/// The default and allowed values of critical options or extensions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OptionRules {
-    /// Those that it has where nobody names any.
+    /// The defaults, used if the request has none.
     pub usual: BTreeMap<String, String>,
-    /// Those that callers may name; `*` is any.
+    /// The names that callers may request; `*` allows any.
     pub allowed: Vec<String>,
 }
 
-/// A type of keys that is signed, with one length.
+/// An allowed key type and size.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeySize {
-    /// `rsa`, `ec`, `ed25519`, or as SSH writes it.
+    /// `rsa`, `ec`, `ed25519`, or an SSH algorithm name.
     pub kind: String,
-    /// In bits; where the type has one length, any number.
+    /// The size in bits. Ignored if the type has a fixed size.
     pub bits: u32,
 }
 
-/// Whether a list allows this.
+/// Whether the list contains this name or `*`.
 pub(super) fn allows(list: &[String], name: &str) -> bool {
     allows_all(list) || list.iter().any(|allowed| allowed == name)
 }
 
-/// Whether it allows whatever there is.
+/// Whether the list contains `*`.
 pub(super) fn allows_all(list: &[String]) -> bool {
     list.iter().any(|allowed| allowed == ANY)
 }
 
 impl SshRole {
-    /// Whether somebody is the one whom it is for anyway.
     pub(super) fn is_default_user(&self, user: &str) -> bool {
         self.default_users().any(|name| name == user)
     }
@@ -118,10 +117,10 @@ impl SshRole {
         self.default_user.split(',').map(str::trim).filter(|user| !user.is_empty())
     }
 
-    /// Whether it can be kept as it is.
+    /// Validates the role.
     ///
     /// # Errors
-    /// When nobody could use it, or it is too long.
+    /// If it is unusable, too large, or has an invalid setting.
     pub fn check(&self) -> Result<(), Rejection> {
         let (texts, bytes) = (self.texts(), self.size());
         if bytes > limits::SSH_TEXT_BYTES_MAX || texts.iter().any(|text| text.contains(char::is_control)) {
@@ -152,20 +151,20 @@ impl SshRole {
         texts
     }
 
-    /// About how many bytes it takes.
+    /// Estimates its size in bytes.
     pub(crate) fn size(&self) -> usize {
         let networks = match &self.gives {
             SshRoleKind::Passwords(settings) => settings.networks.len() + settings.excluded.len(),
             SshRoleKind::Certificates(_) => 0,
         };
-        // Each text has its length before it.
+        // Each string has a length prefix.
         self.texts().iter().map(|text| text.len() + 4).sum::<usize>() + networks * 20
     }
 
-    /// Whether a password logs this user in at a host with this address.
+    /// Checks that the role allows a one-time password for this user and host address.
     ///
     /// # Errors
-    /// When it does not, in the words that clients of Vault know.
+    /// If it does not. The messages follow Vault's.
     pub fn check_login(&self, user: &str, address: IpAddr) -> Result<(), Rejection> {
         let SshRoleKind::Passwords(settings) = &self.gives else {
             return Err(Rejection::invalid("this SSH role signs keys and cannot issue one-time passwords"));
@@ -201,7 +200,7 @@ impl CertificateSettings {
         Ok(())
     }
 
-    /// How long a certificate counts at most.
+    /// The effective maximum TTL of a certificate.
     #[must_use]
     pub fn max_ttl_ms(&self) -> u64 {
         if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms.max(limits::SSH_CERTIFICATE_MS_DEFAULT) }

@@ -1,4 +1,4 @@
-//! All authorities, roles and passwords, as the records have made them.
+//! The state of the SSH engine, and how events change it.
 
 use super::authority::Authority;
 use super::command::{SshCommand, SshSystemCommand};
@@ -16,13 +16,13 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Things with names, in all environments.
+/// Items by environment and name.
 type ByName<T> = OrdMap<EnvironmentName, OrdMap<SecretPath, Arc<T>>>;
 
-/// Makes the row of a snapshot from one thing, its environment and its name.
+/// Builds a snapshot row from an item, its environment and its name.
 type RowOf<T> = fn(EnvironmentName, SecretPath, Arc<T>) -> SshRow;
 
-/// The part of the state that is about SSH. A persistent structure: a clone costs nothing.
+/// All SSH CAs, roles and one-time passwords. A persistent data structure, so clones are cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ssh {
     authorities: ByName<Authority>,
@@ -30,7 +30,7 @@ pub struct Ssh {
     passwords: OrdMap<Accessor, Arc<OneTimePassword>>,
 }
 
-/// One row of it.
+/// One snapshot row.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum SshRow {
@@ -62,18 +62,18 @@ impl Ssh {
         self.roles.get(environment).into_iter().flatten()
     }
 
-    /// The password that records name so.
+    /// The one-time password with this accessor.
     #[must_use]
     pub fn password(&self, accessor: &Accessor) -> Option<&Arc<OneTimePassword>> {
         self.passwords.get(accessor)
     }
 
-    /// Passwords of an environment by which somebody may still log in, as far as time says.
+    /// The unused, unexpired one-time passwords of an environment.
     pub fn passwords(&self, environment: &EnvironmentName, now: Stamp) -> impl Iterator<Item = &Arc<OneTimePassword>> {
         self.passwords.values().filter(move |password| password.environment == *environment && password.is_valid_at(now))
     }
 
-    /// How many passwords are remembered, and how many of them this principal may still use.
+    /// Returns the number of stored passwords, and the number of unused, unexpired ones that this principal created.
     #[must_use]
     pub fn count_passwords(&self, principal: &PrincipalName, now: Stamp) -> (usize, usize) {
         let own = self.passwords.values().filter(|password| password.created_by == *principal && password.is_valid_at(now));
@@ -96,7 +96,7 @@ impl Ssh {
     }
 }
 
-/// A key that is new was made when its record was.
+/// Sets the key's creation time to the record's timestamp.
 fn with_timestamp(authority: &Authority, ctx: &RecordContext<'_>) -> Arc<Authority> {
     let key = KeyVersion { created: ctx.stamp, ..KeyVersion::clone(&authority.key) };
     Arc::new(Authority { kind: authority.kind, key: Arc::new(key) })
@@ -149,7 +149,7 @@ impl Area for Ssh {
             SshEvent::RolePut { place: target, role } => put(&mut self.roles, target, role.clone(), SshRow::Role, digest),
             SshEvent::RoleDeleted { place: target } => remove(&mut self.roles, target, SshRow::Role, digest)?,
             SshEvent::PasswordCreated { password, .. } => {
-                // A few at a time: those that are over never outnumber those that come.
+                // Sweep a few with each new password, so that removal keeps up with creation.
                 let removable =
                     self.passwords.values().filter(|existing| existing.is_removable(ctx.stamp)).take(limits::EXPIRED_SWEPT_MAX);
                 let removable: Vec<Accessor> = removable.map(|existing| existing.accessor).collect();

@@ -1,4 +1,4 @@
-//! What callers and the leader ask of stores and routes.
+//! Client and system commands for stores and routes.
 
 use super::{
     CopyStep, Keep, ROUTES_FOLDER, Route, STORES_FOLDER, Scan, Store, StoreCopy, route_path, store_path, store_principal,
@@ -9,7 +9,7 @@ use crate::operation::Operation;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
-/// What callers with a token ask.
+/// Commands from authenticated clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum StoresCommand {
@@ -20,7 +20,7 @@ pub enum StoresCommand {
     ListStores {
         environment: EnvironmentName,
     },
-    /// `passed` is the version of the store whose check has just passed. That resumes it.
+    /// `passed` is the version of the store's settings that has just passed a check. A passed check resumes a paused store.
     CheckStore {
         environment: EnvironmentName,
         name: IdentityName,
@@ -76,7 +76,7 @@ pub enum RouteAction {
     Remove,
 }
 
-/// What the leader asks by itself. `version` is that of the store or route on which it has acted.
+/// Commands that the leader issues. `version` is the version of the store or route on which it has acted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum StoresSystemCommand {
@@ -120,7 +120,7 @@ pub enum StoresSystemCommand {
 pub struct CopyUpdate {
     /// What has happened, or is about to.
     pub step: CopyStep,
-    /// The new row, with the `turn` of the row that it is based on.
+    /// The new row. Its `turn` is the revision of the row that the update is based on.
     pub copy: StoreCopy,
     /// The secret's newest version when this was planned; 0 if there was no secret.
     pub newest: u64,
@@ -153,7 +153,7 @@ impl RouteAction {
 }
 
 impl StoresSystemCommand {
-    /// The store, where its reads and writes of secrets are recorded under its name.
+    /// The store's principal, for commands that read or write secrets in its name.
     pub(crate) fn actor(&self) -> Option<PrincipalName> {
         match self {
             StoresSystemCommand::LogIn { store, .. } | StoresSystemCommand::Update { store, .. } => Some(store_principal(store)),

@@ -1,4 +1,5 @@
-//! What Holdfast knows of one secret in one store.
+//! The sync state of one secret in one external store (a *copy*). A copy has *drifted* if Holdfast and the store disagree about
+//! it. The *owner mark* is metadata in the store that names the cluster and environment that sync the secret.
 
 use super::Route;
 use crate::ids::{IdentityName, SecretId, SecretPath, Stamp};
@@ -19,9 +20,10 @@ words! {
         Exists "exists",
         /// The secret has the owner mark of another cluster or environment.
         Owned "owned",
-        /// A store without conditional writes took our value on top of a foreign one.
+        /// Holdfast overwrote another writer's concurrent change, because the store has no conditional writes.
         Displaced "displaced",
-        /// A value was pulled from the backup, and the first store has returned with the one from before.
+        /// A newer value was pulled from the backup store during an outage, and the primary store has recovered with the older
+        /// value.
         Behind "behind",
         /// Someone has disabled the current version in the store. Needs feature level 9.
         Disabled "disabled",
@@ -57,7 +59,7 @@ words! {
 /// One secret in one store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreCopy {
-    /// For a pull route always its first store.
+    /// The store. For a pull route, always its primary store.
     pub store: IdentityName,
     /// The secret's path in Holdfast.
     pub path: SecretPath,
@@ -69,11 +71,11 @@ pub struct StoreCopy {
     pub target: String,
     /// The field that is pushed, or empty.
     pub field: String,
-    /// The record that last changed this row; 0 before the first. An update that is based on another one is dropped.
+    /// The row's revision: the record that last changed it, or 0 for a new row. An update based on another revision is dropped.
     pub turn: u64,
     /// The secret that `version` belongs to.
     pub secret: SecretId,
-    /// The version in Holdfast that corresponds to `remote`; 0 if none is known to.
+    /// The version in Holdfast that corresponds to `remote`; 0 if unknown.
     pub version: u64,
     /// The id of the store's version, as last confirmed.
     pub remote: Option<String>,
@@ -95,11 +97,11 @@ pub struct StoreCopy {
     pub is_marked: bool,
     /// Its value was pulled from the backup store.
     pub is_from_backup: bool,
-    /// Since when writes are counted, and how many there were. AWS limits the versions of one day.
+    /// The start of the current counting window, and the number of writes in it. AWS limits the number of versions per day.
     pub writes: (Stamp, u32),
-    /// Set while it is stopped.
+    /// Set while syncing is stopped because of drift.
     pub drift: Option<Drift>,
-    /// What someone has chosen, until the leader has done it.
+    /// The side that an operator chose to resolve the drift, until the leader has applied that choice.
     pub resolution: Option<Keep>,
     /// Why the last attempt failed, or empty.
     pub error: String,

@@ -1,4 +1,4 @@
-//! The stores, routes and copies of one environment, and what follows from them.
+//! The stores, routes and copies of one environment, and the routing and sync status derived from them.
 
 use super::{CopyState, Direction, Route, Store, StoreCopy};
 use crate::cached::Cached;
@@ -21,7 +21,7 @@ pub struct EnvironmentStores {
     pub stores: OrdMap<IdentityName, Arc<Store>>,
     /// By name. Invariant: their stores exist.
     pub routes: OrdMap<IdentityName, Arc<Route>>,
-    /// Follows from `routes`.
+    /// An index derived from `routes`.
     pub(super) routes_by_folder: Cached<PrefixMap<Arc<Route>>>,
     /// By store. Invariant: it has an entry for each of `stores`.
     pub(super) copies: OrdMap<IdentityName, Copies>,
@@ -31,7 +31,7 @@ pub struct EnvironmentStores {
     pub(super) has_settings: bool,
 }
 
-/// How far one route is with one store.
+/// The sync progress of one route in one store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     counts: [u64; 5],
@@ -87,13 +87,13 @@ impl EnvironmentStores {
         self.problems.iter().filter_map(|(store, path)| self.copy(store, path))
     }
 
-    /// How many there are.
+    /// The number of copies that have drifted or failed.
     #[must_use]
     pub fn problem_count(&self) -> usize {
         self.problems.len()
     }
 
-    /// The paths whose rows in one store differ from those in `before`. It costs what has changed.
+    /// The paths whose rows in one store differ from those in `before`. The cost is proportional to the changes.
     #[must_use]
     pub fn copies_changed_since(&self, before: &EnvironmentStores, store: &IdentityName) -> Vec<SecretPath> {
         let (Some(old), Some(new)) = (before.copies.get(store), self.copies.get(store)) else { return Vec::new() };
@@ -103,7 +103,7 @@ impl EnvironmentStores {
         paths.collect()
     }
 
-    /// The routes that have this store, as their first or as their backup.
+    /// The routes that use this store as their primary or backup store.
     pub fn routes_of<'a>(&'a self, store: &'a IdentityName) -> impl Iterator<Item = &'a Arc<Route>> {
         self.routes.values().filter(move |route| route.uses(store))
     }
@@ -153,7 +153,7 @@ impl EnvironmentStores {
         (!is_pulled && self.is_routable(&secret.path)).then_some(route)
     }
 
-    /// The stores that are to have the newest version of a secret, and do not have it.
+    /// The stores that should have the newest version of a secret, but do not.
     pub fn unsynced_stores<'a>(&'a self, secret: &'a Secret) -> impl Iterator<Item = &'a IdentityName> {
         let is_synced = move |store, route: &Route| {
             self.copy(store, &secret.path).is_some_and(|copy| copy.drift.is_none() && copy.is_current(route, secret))
@@ -161,7 +161,8 @@ impl EnvironmentStores {
         self.stores.keys().filter(move |store| self.push_route(store, secret).is_some_and(|route| !is_synced(*store, route)))
     }
 
-    /// The store that a route relies on now: its backup while the breaker of the first is open and the backup works.
+    /// The store that a route uses now: its backup if the primary store's circuit breaker is open and the backup is available,
+    /// and otherwise the primary.
     #[must_use]
     pub fn active_store<'a>(&self, route: &'a Route) -> &'a IdentityName {
         let is_down = self.stores.get(&route.store).is_some_and(|store| store.outage.is_some());
@@ -241,7 +242,7 @@ impl EnvironmentStores {
             .filter(move |secret| self.push_route(store, secret).is_some_and(|selected| selected.name == route.name))
     }
 
-    /// The same with this route, for a dry run.
+    /// Returns a copy with this route added or replaced, for a dry run.
     #[must_use]
     pub fn with_route(&self, route: Arc<Route>) -> EnvironmentStores {
         EnvironmentStores {

@@ -1,4 +1,4 @@
-//! What happens to stores, routes and copies. Each event contains the whole new row.
+//! Store, route and copy events. Each contains the whole new row.
 
 use super::{Route, Store, StoreCopy};
 use crate::areas::Recorded;
@@ -9,7 +9,7 @@ use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
+/// A sync event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum StoresEvent {
@@ -31,7 +31,8 @@ pub enum StoresEvent {
         step: CopyStep,
         copy: Arc<StoreCopy>,
     },
-    /// The intent to send these. One record serves a whole batch, because each secret has a record of its read already.
+    /// These copies are about to be sent to their store. One record covers the whole batch, because each secret already has a
+    /// record of its read.
     Sending {
         environment: EnvironmentName,
         subject: String,
@@ -71,7 +72,7 @@ pub enum RouteStep {
 pub enum CopyStep {
     /// The newest version is about to be sent.
     Sending,
-    /// The row says what the store has.
+    /// The store's contents were confirmed to match the row.
     Confirmed,
     /// The store's value became a version.
     Pulled,
@@ -81,7 +82,7 @@ pub enum CopyStep {
     Failed,
     /// Someone chose the side that wins.
     ResolutionRequested,
-    /// That side has won, and the losing value is a version.
+    /// The drift was resolved in favour of the chosen side, and the losing value is kept as a version.
     Resolved,
     /// The store's deletion has won: the secret is soft-deleted, and the row is dropped.
     DeletionAccepted,
@@ -184,7 +185,7 @@ impl Recorded for StoresEvent {
         true
     }
 
-    /// What a store has answered.
+    /// The error messages from stores.
     fn texts(&mut self) -> Vec<&mut String> {
         match self {
             StoresEvent::Store { store, .. } => Arc::make_mut(store).outage.iter_mut().map(|outage| &mut outage.error).collect(),

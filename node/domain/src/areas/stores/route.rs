@@ -9,7 +9,7 @@ use crate::words::words;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The folder by which policies know routes.
+/// The path prefix by which policies refer to routes.
 pub const ROUTES_FOLDER: &str = "routes/";
 
 words! {
@@ -49,9 +49,9 @@ pub struct Route {
     pub name: IdentityName,
     /// Never changes.
     pub direction: Direction,
-    /// Its first store.
+    /// Its primary store.
     pub store: IdentityName,
-    /// Push: always written too. Pull: read while the first store is down.
+    /// The backup store. A push route always writes it too; a pull route reads it while the primary store is down.
     pub backup: Option<IdentityName>,
     /// A folder with its `/`, or empty for the whole environment.
     pub prefix: String,
@@ -90,7 +90,7 @@ pub struct RouteStatus {
     pub scan_wanted: u64,
     /// The last scan of each of its stores.
     pub scans: BTreeMap<IdentityName, Scan>,
-    /// Pull: when the last scan began that could list its store.
+    /// For a pull route, the start time of the last scan that could list the store.
     pub confirmed: Stamp,
 }
 
@@ -108,18 +108,18 @@ pub struct Scan {
 }
 
 impl Route {
-    /// Its first store, then its backup.
+    /// Its primary store, then its backup.
     pub fn stores(&self) -> impl Iterator<Item = &IdentityName> {
         std::iter::once(&self.store).chain(&self.backup)
     }
 
-    /// Whether it has this store, as its first or as its backup.
+    /// Whether this is its primary or backup store.
     #[must_use]
     pub fn uses(&self, store: &IdentityName) -> bool {
         self.stores().any(|name| name == store)
     }
 
-    /// Whether rows of copies are kept under this store. A pull route keeps all of them under its first store.
+    /// Whether the route's copy rows are kept under this store. A pull route keeps all of them under its primary store.
     #[must_use]
     pub fn has_copies_in(&self, store: &IdentityName) -> bool {
         self.store == *store || (self.direction == Direction::Push && self.uses(store))
@@ -131,7 +131,7 @@ impl Route {
         path.as_str().starts_with(&self.prefix) && !(self.prefix.is_empty() && path.as_str().starts_with(STORES_FOLDER))
     }
 
-    /// Whether the secret fits its folder, type and tags.
+    /// Whether the secret matches its folder, type and tags.
     #[must_use]
     pub fn selects(&self, secret: &Secret) -> bool {
         self.contains(&secret.path)
@@ -145,8 +145,8 @@ impl Route {
         self.status.is_removing || (self.on_delete == OnDelete::Remove && secret.and_then(Secret::live).is_none())
     }
 
-    /// Whether a push resolves this drift by itself. Two clusters would overwrite each other for ever, so they never do.
-    /// Nor does it enable a secret that someone has disabled.
+    /// Whether a push resolves this kind of drift by overwriting. It never overwrites a secret that another cluster owns, because
+    /// the two would overwrite each other forever, nor one that was disabled in the store.
     #[must_use]
     pub fn overwrites(&self, drift: DriftKind) -> bool {
         self.on_drift == OnDrift::Overwrite && !matches!(drift, DriftKind::Owned | DriftKind::Disabled)
@@ -213,7 +213,7 @@ impl Route {
     }
 }
 
-/// The path by which policies and records know a route.
+/// The path by which policies and records refer to a route.
 #[must_use]
 pub fn route_path(name: &str) -> String {
     format!("{ROUTES_FOLDER}{name}")

@@ -25,7 +25,7 @@ pub enum StoresRow {
 }
 
 impl Stores {
-    /// What one environment has.
+    /// The stores, routes and copies of one environment.
     #[must_use]
     pub fn of(&self, environment: &EnvironmentName) -> &EnvironmentStores {
         static EMPTY: LazyLock<EnvironmentStores> = LazyLock::new(EnvironmentStores::default);

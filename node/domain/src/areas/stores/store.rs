@@ -7,7 +7,7 @@ use crate::words::words;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The folder by which policies know stores.
+/// The path prefix by which policies refer to stores.
 pub const STORES_FOLDER: &str = "stores/";
 
 words! {
@@ -41,7 +41,8 @@ pub struct Store {
     pub version: u64,
     /// When that was.
     pub updated: Stamp,
-    /// After a restore, the store may have newer values than Holdfast. Nothing is synced until someone has checked it.
+    /// Whether syncing is paused until an operator checks the store. A restore pauses every store, because a store may then have
+    /// newer values than Holdfast.
     pub is_paused: bool,
     /// Set while its circuit breaker is open.
     pub outage: Option<Outage>,
@@ -91,7 +92,7 @@ impl Store {
     }
 }
 
-/// The path by which policies and records know a store.
+/// The path by which policies and records refer to a store.
 #[must_use]
 pub fn store_path(name: &str) -> String {
     format!("{STORES_FOLDER}{name}")

@@ -1,4 +1,4 @@
-//! What is asked about named keys.
+//! Client and system commands for transit keys.
 
 use super::key::{ImportState, KeySettings, KeyVersion};
 use super::operation::{KEYS, KeyOperation};
@@ -8,7 +8,7 @@ use crate::operation::Operation;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
-/// What callers ask. New kinds are added at the end.
+/// Client commands. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum TransitCommand {
@@ -24,25 +24,25 @@ pub enum TransitCommand {
         key: SecretPath,
         change: KeySettingsChange,
     },
-    /// `version` is the next one, as the node that made it knew the key.
+    /// `version` is the next version, numbered by the node that generated it.
     Rotate {
         environment: EnvironmentName,
         key: SecretPath,
         version: Box<KeyVersion>,
     },
-    /// Versions below `oldest` go for good.
+    /// Permanently removes the versions below `oldest`.
     Trim {
         environment: EnvironmentName,
         key: SecretPath,
         oldest: u32,
     },
-    /// `even_so`: whatever its terms say.
+    /// `even_so` forces the deletion, even if the key's settings do not allow it.
     Delete {
         environment: EnvironmentName,
         key: SecretPath,
         even_so: bool,
     },
-    /// By this version, or the newest for 0, with so many texts.
+    /// Performs `operation` on `texts` inputs, with this key version, or the newest for 0.
     Use {
         environment: EnvironmentName,
         key: SecretPath,
@@ -54,7 +54,7 @@ pub enum TransitCommand {
         environment: EnvironmentName,
         prefix: String,
     },
-    /// A key from elsewhere, with its first version.
+    /// Imports a key with its first version.
     Import {
         environment: EnvironmentName,
         key: SecretPath,
@@ -62,7 +62,7 @@ pub enum TransitCommand {
         version: Box<KeyVersion>,
         imported: ImportState,
     },
-    /// A version from elsewhere: the next one, or the private key of one that has only its public key.
+    /// Imports the next version, or the private key of a version that has only its public key.
     ImportVersion {
         environment: EnvironmentName,
         key: SecretPath,
@@ -71,16 +71,16 @@ pub enum TransitCommand {
     },
 }
 
-/// How a key comes to be.
+/// Why a key is created. `Asked` is an explicit request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum CreationMode {
     Asked,
-    /// Something is to be encrypted by a key that does not exist.
+    /// Implicitly, by an encrypt request for a key that does not exist.
     Needed,
-    /// From a backup, where no key of this name exists.
+    /// From a backup, if no key has this name.
     Restored,
-    /// From a backup, instead of what has this name.
+    /// From a backup, replacing the key with this name.
     Replaced,
 }
 
@@ -94,29 +94,29 @@ impl CreationMode {
     }
 }
 
-/// A change of terms: what is `None` stays.
+/// A partial update of a key's settings. `None` leaves a setting unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct KeySettingsChange {
     pub min_decryption: Option<u32>,
     pub min_encryption: Option<u32>,
     pub deletion_allowed: Option<bool>,
-    /// A key that was exportable once stays so.
+    /// Makes the key exportable. This cannot be undone.
     pub exportable: bool,
-    /// As is one that could be backed up.
+    /// Allows plaintext backups. This cannot be undone.
     pub plaintext_backup: bool,
     pub rotate_every_ms: Option<u64>,
 }
 
-/// What the node that leads asks. It has seen an older state: what it decided on has to hold still.
+/// Commands that the leader issues. They may be based on stale state, so their preconditions are checked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum TransitSystemCommand {
-    /// Versions under a newer key of their environment, by number.
+    /// Stores versions, by number, that were rewrapped with a newer environment key.
     Keep { environment: EnvironmentName, key: SecretPath, versions: Vec<(u32, Sealed)> },
-    /// The newest version is as old as it gets.
+    /// Rotates a key that is due for automatic rotation.
     Rotate { environment: EnvironmentName, key: SecretPath, version: Box<KeyVersion> },
-    /// Versions below `oldest` of a key that signs who somebody is: nobody believes them any more.
+    /// Removes the versions below `oldest` of an identity token key, which are no longer valid for verification.
     Trim { environment: EnvironmentName, key: SecretPath, oldest: u32 },
 }
 

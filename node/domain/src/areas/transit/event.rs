@@ -1,4 +1,4 @@
-//! What happened to named keys, and what was done with them.
+//! Events for changes and uses of transit keys.
 
 use super::key::{ImportState, KeySettings, KeyVersion};
 use super::operation::Target;
@@ -9,7 +9,7 @@ use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One thing that happened. New kinds are added at the end.
+/// A transit event. `on` is the key and operation that it concerns. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum TransitEvent {
@@ -18,7 +18,7 @@ pub enum TransitEvent {
         terms: KeySettings,
         versions: Vec<Arc<KeyVersion>>,
     },
-    /// These terms hold from now on.
+    /// The key's settings were replaced.
     Configured {
         on: Target,
         terms: KeySettings,
@@ -27,7 +27,7 @@ pub enum TransitEvent {
         on: Target,
         version: Arc<KeyVersion>,
     },
-    /// Versions below `oldest` are gone.
+    /// The versions below `oldest` were removed.
     Trimmed {
         on: Target,
         oldest: u32,
@@ -35,18 +35,18 @@ pub enum TransitEvent {
     Deleted {
         on: Target,
     },
-    /// Somebody had so many texts encrypted, decrypted, signed … or looked at the key.
+    /// A caller read the key, or used it on `texts` inputs.
     Used {
         on: Target,
         version: u32,
         texts: u32,
     },
-    /// Versions are under a newer key of their environment.
+    /// These versions were rewrapped with a newer environment key.
     Kept {
         on: Target,
         versions: Vec<(u32, Sealed)>,
     },
-    /// A version was brought from elsewhere: a new one, or the private key of one that had only its public key.
+    /// A new version was imported, or the private key of a version that had only its public key.
     Imported {
         on: Target,
         version: Arc<KeyVersion>,

@@ -1,4 +1,4 @@
-//! Named keys: what they are, and which of their versions are used for what.
+//! Transit keys: their types, settings and versions.
 
 use crate::ids::Stamp;
 use crate::rejection::Rejection;
@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What a key is for, and by which cipher. New kinds are added at the end.
+/// A key's algorithm. New kinds are added at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum KeyKind {
@@ -27,7 +27,7 @@ pub enum KeyKind {
 }
 
 impl KeyKind {
-    /// Every kind with its word.
+    /// Every kind with its API name.
     pub const ALL: [(KeyKind, &'static str); 11] = [
         (KeyKind::Aes256Gcm96, "aes256-gcm96"),
         (KeyKind::Aes128Gcm96, "aes128-gcm96"),
@@ -42,16 +42,16 @@ impl KeyKind {
         (KeyKind::Hmac, "hmac"),
     ];
 
-    /// The word people use.
+    /// Its name in the API.
     #[must_use]
     pub fn word(self) -> &'static str {
         KeyKind::ALL.iter().find(|(kind, _)| *kind == self).map_or("", |(_, word)| word)
     }
 
-    /// The kind with this word.
+    /// Parses an API name.
     ///
     /// # Errors
-    /// When there is none; the error lists them.
+    /// If the name is unknown; the error lists the valid ones.
     pub fn parse(word: &str) -> Result<KeyKind, Rejection> {
         KeyKind::ALL.iter().find(|(_, known)| *known == word).map(|(kind, _)| *kind).ok_or_else(|| {
             let known: Vec<_> = KeyKind::ALL.iter().map(|(_, word)| *word).collect();
@@ -59,7 +59,7 @@ impl KeyKind {
         })
     }
 
-    /// Whether one key both encrypts and decrypts, and other data can be bound to what it encrypts.
+    /// Whether it is a symmetric cipher with associated data (AEAD).
     #[must_use]
     pub fn is_symmetric(self) -> bool {
         matches!(self, KeyKind::Aes256Gcm96 | KeyKind::Aes128Gcm96 | KeyKind::ChaCha20Poly1305)
@@ -77,7 +77,7 @@ impl KeyKind {
         self.is_symmetric() || self.is_rsa()
     }
 
-    /// Whether it signs, and so has a public half.
+    /// Whether it can sign, and so has a public key.
     #[must_use]
     pub fn signs(self) -> bool {
         !self.is_symmetric() && self != KeyKind::Hmac
@@ -90,28 +90,28 @@ impl KeyKind {
     }
 }
 
-/// What holds for all versions of a key.
+/// The settings that apply to all versions of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeySettings {
-    /// What it is for.
+    /// The algorithm.
     pub kind: KeyKind,
-    /// Each use names a context, and has a key of its own that is derived by it.
+    /// Each use must give a context, from which a separate key is derived.
     pub derived: bool,
-    /// The same text leads to the same ciphertext under the same context.
+    /// The same plaintext and context always produce the same ciphertext.
     pub convergent: bool,
-    /// Whoever may read it may have the key itself. It never goes back.
+    /// Authorized callers can export the key material. This cannot be disabled again.
     pub exportable: bool,
-    /// The whole key can be had as a backup. It never goes back.
+    /// The key can be backed up in plaintext. This cannot be disabled again.
     pub plaintext_backup: bool,
     /// The key can be deleted.
     pub deletion_allowed: bool,
     /// The oldest version that decrypts and verifies.
     pub min_decryption: u32,
-    /// The oldest version that encrypts and signs; 0 where none is too old.
+    /// The oldest version that encrypts and signs; 0 for no separate minimum.
     pub min_encryption: u32,
-    /// Versions below it are gone for good.
+    /// Versions below this one were permanently removed.
     pub min_available: u32,
-    /// How old the newest version gets before the cluster adds another, in milliseconds; 0 for ever.
+    /// The automatic rotation period in milliseconds; 0 disables it.
     pub rotate_every_ms: u64,
     /// Length of a key for HMACs, in bytes; 0 for every other kind.
     pub size_bytes: u32,
@@ -120,28 +120,28 @@ pub struct KeySettings {
 /// One version of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyVersion {
-    /// From 1.
+    /// The version number, starting at 1.
     pub number: u32,
-    /// When it was made; 0 on the way to the leader, for now.
+    /// When it was created. In a command, 0 means the time of the record.
     pub created: Stamp,
-    /// Its public half: 32 bytes of Ed25519, `SubjectPublicKeyInfo` of other kinds, nothing where there is none.
+    /// The public key: 32 raw bytes for Ed25519, `SubjectPublicKeyInfo` for other asymmetric kinds, and otherwise empty.
     pub public: Bytes,
-    /// Its secret half, sealed by the key of its environment.
+    /// The secret key material, encrypted with the environment key.
     pub sealed: Sealed,
 }
 
 impl KeyVersion {
-    /// About how many bytes of varying size it takes.
+    /// Estimates its encoded size in bytes.
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         self.public.len() + self.sealed.payload_bytes() + 160
     }
 }
 
-/// What is kept only of keys that were brought from elsewhere.
+/// The extra state of an imported key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportState {
-    /// Whether the cluster may add versions of its own.
+    /// Whether the cluster may generate new versions.
     pub may_rotate: bool,
     /// Versions that have only their public key, ascending.
     pub public_only: Vec<u32>,
@@ -150,13 +150,13 @@ pub struct ImportState {
 /// A named key with its versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransitKey {
-    /// What holds for all versions.
+    /// The settings that apply to all versions.
     pub settings: KeySettings,
     /// By number.
     pub versions: OrdMap<u32, Arc<KeyVersion>>,
-    /// Set if the key was brought from elsewhere.
+    /// Set if the key was imported.
     pub import: Option<Arc<ImportState>>,
-    /// The newest version that a restore has lost.
+    /// The highest version number that was lost in a restore. New versions skip it, so that no number is reused.
     pub reserved: Option<u32>,
 }
 
@@ -173,10 +173,10 @@ impl TransitKey {
         self.newest().max(self.reserved.unwrap_or(0)) + 1
     }
 
-    /// The version by which something new is encrypted or signed: the newest where `asked` is 0. `purpose` is a word for the refusal.
+    /// Returns the version to encrypt or sign with: the newest if `requested` is 0. `purpose` names the operation in errors.
     ///
     /// # Errors
-    /// When it does not exist or is too old for that.
+    /// If the version does not exist or is too old.
     pub fn encryption_version(&self, requested: u32, purpose: &str) -> Result<&Arc<KeyVersion>, Rejection> {
         let number = if requested == 0 { self.newest() } else { requested };
         if number > self.newest() {
@@ -189,10 +189,10 @@ impl TransitKey {
         self.usable_version(number)
     }
 
-    /// The version by which something was encrypted or signed before. `what` names that for the refusal: `ciphertext`.
+    /// Returns the version to decrypt or verify with. `what` names the input in errors, such as `ciphertext`.
     ///
     /// # Errors
-    /// When it does not exist, or is too old to be trusted.
+    /// If the version does not exist or is below the minimum decryption version.
     pub fn decryption_version(&self, number: u32, what: &str) -> Result<&Arc<KeyVersion>, Rejection> {
         if number > self.newest() {
             return Err(Rejection::invalid(format!("invalid {what}: version is too new")));
@@ -203,12 +203,12 @@ impl TransitKey {
         self.usable_version(number)
     }
 
-    /// Versions that are still used for something, oldest first.
+    /// The versions from the minimum decryption version on, oldest first.
     pub fn active_versions(&self) -> impl Iterator<Item = &Arc<KeyVersion>> {
         self.versions.range(self.settings.min_decryption..).map(|(_, version)| version)
     }
 
-    /// When the cluster adds a version by itself, where it does.
+    /// When the next automatic rotation is due, if it is enabled.
     #[must_use]
     pub fn rotation_due(&self) -> Option<Stamp> {
         let (_, newest) = self.versions.get_max().filter(|_| self.may_rotate())?;
@@ -233,13 +233,13 @@ impl TransitKey {
         (starts, self.rotation_due().and(due))
     }
 
-    /// Whether the cluster may add versions of its own.
+    /// Whether the cluster may generate new versions.
     #[must_use]
     pub fn may_rotate(&self) -> bool {
         self.import.as_ref().is_none_or(|import| import.may_rotate)
     }
 
-    /// What decrypts no more encrypts no more either.
+    /// A version below the minimum decryption version cannot encrypt either.
     fn usable_version(&self, number: u32) -> Result<&Arc<KeyVersion>, Rejection> {
         let found = self.versions.get(&number).filter(|_| number >= self.settings.min_decryption);
         found.ok_or_else(|| Rejection::invalid("no such key version"))

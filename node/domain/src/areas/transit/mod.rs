@@ -1,7 +1,7 @@
-//! Encryption as a service: named keys of an environment, which encrypt and sign for callers who never see them.
+//! Encryption as a service: named keys of an environment that encrypt and sign for callers who need not see them.
 //!
-//! Each version of a key is sealed by the key of its environment, as values are. The journal names who used which key for what, and never
-//! what was encrypted or signed.
+//! Like secret values, key versions are encrypted with the environment key. The journal records who used which key for which
+//! operation, but never the data.
 
 mod command;
 mod event;

@@ -1,7 +1,7 @@
-//! What is done with a key, and the paths by which rules and records name it.
+//! Operations on transit keys, and the paths by which policies and audit records refer to them.
 //!
-//! Rules of an environment decide about keys as about secrets, by paths that begin with `transit/`: `update` on `transit/encrypt/cards`
-//! encrypts by the key `cards`, `read` on `transit/decrypt/cards` decrypts. These are the paths that clients of Vault know.
+//! Policies control keys as they do secrets, by Vault's paths below `transit/`: `update` on `transit/encrypt/cards` encrypts with
+//! the key `cards`, and `read` on `transit/decrypt/cards` decrypts.
 
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
@@ -9,18 +9,18 @@ use crate::operation::Operation;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
-/// Below it stand the keys themselves.
+/// The path prefix of the keys themselves.
 pub const KEYS: &str = "transit/keys/";
 
-/// The last parts of paths below [`KEYS`] that name what is done with a key: no key is called so.
+/// Suffixes of paths below [`KEYS`] that name an operation. A key's name cannot end with one.
 const RESERVED_SUFFIXES: [&str; 5] = ["/config", "/rotate", "/trim", "/import", "/import_version"];
 
-/// What is done with a key. New kinds are added at the end.
+/// An operation on a transit key. New kinds are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum KeyOperation {
     Create,
-    /// It is made because something is to be encrypted by it.
+    /// Implicit creation by an encrypt request.
     CreateByNeed,
     Read,
     Configure,
@@ -31,7 +31,7 @@ pub enum KeyOperation {
     Decrypt,
     Rewrap,
     DataKey,
-    /// As `DataKey`, whose plaintext nobody is told.
+    /// Like `DataKey`, but the plaintext is not returned.
     WrappedDataKey,
     Sign,
     Verify,
@@ -42,16 +42,16 @@ pub enum KeyOperation {
     ExportPublicKey,
     Backup,
     Restore,
-    /// The leader brings it under the newest key of its environment.
+    /// The leader rewraps the key with the newest environment key.
     Keep,
-    /// The key is brought from elsewhere.
+    /// Imports a key.
     Import,
-    /// A version of the key is brought from elsewhere.
+    /// Imports a key version.
     ImportVersion,
 }
 
 impl KeyOperation {
-    /// The operation, and what stands around the name of the key in the path.
+    /// Returns the audit operation, and the path segments before and after the key's name.
     fn endpoint(self) -> (Operation, &'static str, &'static str) {
         match self {
             KeyOperation::Create => (Operation::TransitCreate, "keys/", ""),
@@ -81,34 +81,34 @@ impl KeyOperation {
         }
     }
 
-    /// What a record calls it.
+    /// The operation that it is recorded as.
     #[must_use]
     pub fn operation(self) -> Operation {
         self.endpoint().0
     }
 
-    /// Whether it changes no key.
+    /// Whether it only uses the key, without modifying it.
     #[must_use]
     pub fn is_use(self) -> bool {
         use KeyOperation::{Configure, Create, CreateByNeed, Delete, Import, ImportVersion, Keep, Restore, Rotate, Trim};
         !matches!(self, Create | CreateByNeed | Configure | Rotate | Trim | Delete | Restore | Keep | Import | ImportVersion)
     }
 
-    /// Whether it shows the secret half of the key, as far as that may be had at all.
+    /// Whether it reveals secret key material.
     #[must_use]
     pub fn is_export(self) -> bool {
         use KeyOperation::{Backup, ExportEncryptionKey, ExportHmacKey, ExportSigningKey};
         matches!(self, Backup | ExportEncryptionKey | ExportSigningKey | ExportHmacKey)
     }
 
-    /// The path that rules are asked about.
+    /// The path that is checked against policies.
     #[must_use]
     pub fn subject(self, key: &SecretPath) -> String {
         self.path(key.as_str())
     }
 
-    /// The path of what an operation does with a key, also where `key` is no name that one can have. An operation with several paths has that of the
-    /// key itself.
+    /// Returns the path of an audit operation on `key`, which need not be a valid name. An operation with several paths gets the
+    /// key's own path.
     #[must_use]
     pub fn path_for(operation: Operation, key: &str) -> String {
         let op = match operation {
@@ -133,24 +133,24 @@ impl KeyOperation {
     }
 }
 
-/// A key, and what is done with it.
+/// A transit key and an operation on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
-    /// Where it is.
+    /// The key's environment.
     pub environment: EnvironmentName,
     /// Its name. It may have folders, as paths of secrets do.
     pub key: SecretPath,
-    /// What is done.
+    /// The operation.
     pub deed: KeyOperation,
-    /// Invariant: [`Deed::subject`] of both, as the record shows it.
+    /// The path in the audit record. Invariant: [`KeyOperation::subject`] for this operation and key.
     pub subject: SecretPath,
 }
 
 impl Target {
-    /// The key with this name, to do this with it.
+    /// Creates the target for an operation on this key.
     ///
     /// # Errors
-    /// When the name is too long.
+    /// If the name is too long.
     pub fn new(environment: &EnvironmentName, key: &SecretPath, op: KeyOperation) -> Result<Target, Rejection> {
         if key.as_str().len() > limits::TRANSIT_NAME_BYTES_MAX {
             return Err(Rejection::invalid(format!("the name of a key is at most {} bytes", limits::TRANSIT_NAME_BYTES_MAX)));
@@ -159,10 +159,10 @@ impl Target {
         Ok(Target { environment: environment.clone(), key: key.clone(), deed: op, subject })
     }
 
-    /// Whether a new key can have this name.
+    /// Checks that a new key can have this name.
     ///
     /// # Errors
-    /// When paths about it would be those of another key.
+    /// If it ends with a reserved suffix, so that its paths would collide with another key's.
     pub(crate) fn check_new(&self) -> Result<(), Rejection> {
         match RESERVED_SUFFIXES.iter().find(|suffix| self.key.as_str().ends_with(**suffix)) {
             None => Ok(()),

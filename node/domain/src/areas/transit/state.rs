@@ -1,4 +1,4 @@
-//! All named keys, as the records have made them.
+//! The state of transit keys, and how events change it.
 
 use super::command::{TransitCommand, TransitSystemCommand};
 use super::event::TransitEvent;
@@ -15,13 +15,13 @@ use std::sync::Arc;
 
 type KeysByName = OrdMap<SecretPath, Arc<TransitKey>>;
 
-/// The part of the state that is about named keys. A persistent structure: a clone costs nothing.
+/// All transit keys. A persistent data structure, so clones are cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Transit {
     environments: OrdMap<EnvironmentName, KeysByName>,
 }
 
-/// One row of it. The terms of a key come before its versions.
+/// One snapshot row. A key's settings precede its versions. `Brought` is the state of an imported key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum TransitRow {
@@ -43,8 +43,8 @@ impl Transit {
         self.environments.get(environment).into_iter().flatten()
     }
 
-    /// The oldest version to keep of a key that signs who somebody is, where there are many older ones: its versions are believed for ten times
-    /// as long at most as one of them signs.
+    /// For an identity token key with too many versions, returns the oldest one to keep. Trimming is safe because a version stays
+    /// valid for verification for at most ten rotation periods.
     #[must_use]
     pub fn trim_point(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<u32> {
         let existing = self.key(environment, key).filter(|_| signs_identity_tokens(environment, key))?;
@@ -86,7 +86,7 @@ impl Transit {
         self.environments.entry(target.environment.clone()).or_default().insert(target.key.clone(), Arc::new(key));
     }
 
-    /// Changes a key that is there.
+    /// Modifies an existing key.
     fn update(
         &mut self,
         target: &Target,
@@ -100,7 +100,7 @@ impl Transit {
     }
 }
 
-/// Rows of one key in the digest.
+/// Keeps the state digest up to date as one key's rows change.
 struct RowWriter<'a> {
     target: &'a Target,
     digest: &'a mut Digest,
@@ -149,7 +149,7 @@ impl RowWriter<'_> {
     }
 }
 
-/// A version that is new was made when its record was.
+/// Sets the version's creation time to the record's timestamp, unless it already has one.
 fn with_timestamp(version: &Arc<KeyVersion>, ctx: &RecordContext<'_>) -> Arc<KeyVersion> {
     match version.created {
         Stamp(0) => Arc::new(KeyVersion { created: ctx.stamp, ..KeyVersion::clone(version) }),

@@ -34,7 +34,8 @@ impl Restore<'_> {
         let (restored, current) = (self.restored.identity(), self.current.identity());
         let is_revocation = match event {
             E::TotpRequirementSet { name, required } => {
-                // Lifting it only undoes an earlier record that was applied again.
+                // Lift the requirement only if the restored state did not have it, which merely undoes an earlier reapplied
+                // event.
                 let was_required = restored.user(name)?.requires_totp;
                 *required || !was_required
             }
@@ -73,7 +74,8 @@ impl Restore<'_> {
         })
     }
 
-    /// A deleted entity or group stays, without what it granted: restored entries may refer to it.
+    /// Returns the revoking part of a change to one entry. A deleted entity or group is stripped of its grants instead of being
+    /// removed, because restored entries may refer to it.
     fn entry_revocation(&self, change: &Change) -> Option<Revocation<Change>> {
         let (id, later): (EntityId, Option<&Entry>) = match change {
             Change::Put(entry) => (entry.id, Some(entry)),
@@ -137,7 +139,7 @@ fn remaining<T: Clone + PartialEq>(restored: &[T], later: &[T], must_stay: impl 
     restored.iter().filter(|item| later.contains(item) || must_stay(item)).cloned().collect()
 }
 
-/// Of two lists in which empty means unlimited.
+/// Returns `later` if it is at least as restrictive as `restored`, and otherwise `restored`. An empty list means unlimited.
 fn narrower_limit<T: Clone + PartialEq>(restored: &[T], later: &[T]) -> Vec<T> {
     let is_narrower = restored.is_empty() || (!later.is_empty() && later.iter().all(|item| restored.contains(item)));
     if is_narrower { later.to_vec() } else { restored.to_vec() }
@@ -151,7 +153,7 @@ fn is_within(later: &[Rule], restored: &[Rule]) -> bool {
 }
 
 fn covers(wide: &Rule, narrow: &Rule) -> bool {
-    // As a path, a `+` segment is matched only by a wildcard.
+    // Match the narrow pattern as if it were a path: a `+` segment in it then matches only a wildcard in the wide pattern.
     let pattern = narrow.path.to_string();
     let has_paths =
         pattern.strip_suffix('*').map_or_else(|| wide.path.matches(&pattern), |stem| wide.path.matches_all_under(stem));

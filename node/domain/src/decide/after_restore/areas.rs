@@ -1,4 +1,4 @@
-//! The rule for each event of an area.
+//! How a restore treats each event of an area.
 
 use super::AfterRestore::{self, Ignore, Lost, Reapply, Review};
 use super::{Restore, Revocation, reapply, reapply_if};
@@ -125,7 +125,7 @@ impl Restore<'_> {
         self.entity_revocation(event).map_or(otherwise, Reapply)
     }
 
-    /// A restore can bring back a value that was exposed, and replaced since.
+    /// Exposures are reapplied, because a restore can bring back an exposed value that had since been replaced.
     fn assess_exposures(&self, event: &ExposuresEvent) -> AfterRestore<ExposuresEvent> {
         use ExposuresEvent as E;
         match event {
@@ -135,7 +135,8 @@ impl Restore<'_> {
         }
     }
 
-    /// The request is lost, but the record of its clean-up names what it exposed.
+    /// Recovers the exposures of a break-glass request from its clean-up record, because the request itself is lost in the
+    /// restore.
     fn exposed_by_grant(&self, event: &BreakGlassEvent) -> Option<Revocation<AreaEvent>> {
         let BreakGlassEvent::Stepped { id, step, .. } = event else { return None };
         let Step::CleanedUp { exposures, .. } = &**step else { return None };
@@ -157,7 +158,8 @@ impl Restore<'_> {
     }
 }
 
-/// A rejected value does not come back. An applied request is open again, because its change is lost too.
+/// Rejections and cancellations are reapplied, so that their pending values do not return. An applied request becomes open again,
+/// because its change is lost too.
 fn assess_changes(event: &ChangesEvent) -> AfterRestore<ChangesEvent> {
     use ChangesEvent as E;
     match event {

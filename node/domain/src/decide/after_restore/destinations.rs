@@ -29,13 +29,14 @@ impl Restore<'_> {
         }
     }
 
-    /// An event contains the whole row, and `later` may lead elsewhere. So the row to apply is built from the restored one.
+    /// An event contains the whole row, and `later` may have another destination. So the row to apply is built from the restored
+    /// one.
     fn assess_route(&self, environment: &EnvironmentName, step: RouteStep, later: &Route) -> AfterRestore<(RouteStep, Route)> {
         let env = self.current.areas().stores.of(environment);
         let existing = env.routes.get(&later.name);
         match step {
             RouteStep::Paused => existing.map_or(Review, |route| Reapply(Revocation::complete(with_paused(route, true)))),
-            // It only undoes a pause that was applied again, and only if the route was not edited in between.
+            // Resume only to undo a reapplied pause, and only if the route was not edited in between.
             RouteStep::Resumed => {
                 let restored = self.restored.areas().stores.of(environment).routes.get(&later.name);
                 let was_running = restored.is_some_and(|route| !route.status.is_paused && route.updated == later.updated);
@@ -54,7 +55,7 @@ impl Restore<'_> {
     }
 }
 
-/// A route is only paused if another one could take over its secrets, and send them where the restored state does not.
+/// Deletes the route. If another route could then take over its secrets and send them to a new destination, pauses it instead.
 fn deletion(env: &EnvironmentStores, route: &Route) -> Revocation<(RouteStep, Route)> {
     let could_take_over = |other: &Arc<Route>| {
         let is_within = route.prefix.starts_with(&other.prefix);

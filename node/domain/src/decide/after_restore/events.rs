@@ -1,4 +1,4 @@
-//! The rule for each event outside the [areas](super::areas).
+//! How a restore treats each event outside the [areas](super::areas).
 
 use super::AfterRestore::{self, Ignore, Lost, Reapply, Review};
 use super::{Restore, reapply, reapply_if};
@@ -41,7 +41,7 @@ impl Restore<'_> {
             Event::Guard(event) => assess_guard(event).map(Event::Guard),
             Event::Rotation(event) => self.assess_rotation(event).map(Event::Rotation),
             Event::Area(event) => self.assess_area(event).map(Event::Area),
-            // A new timeline has its own members and backups.
+            // The restored cluster has its own members and backups.
             Event::Members(
                 MembersEvent::MemberSeen { .. }
                 | MembersEvent::MemberLeft { .. }
@@ -72,11 +72,12 @@ impl Restore<'_> {
         use KeysEvent as E;
         match event {
             E::EnvironmentSealed { .. } => reapply(event),
-            // It only undoes a sealing that was applied again.
+            // Unseal only if the restored environment was not sealed, which merely undoes a reapplied seal.
             E::EnvironmentUnsealed { environment } => {
                 reapply_if(self.restored.keys().sealed(environment).is_none(), event, Review)
             }
-            // Its versions are destroyed again, but the restored state may have objects that still need it.
+            // The destruction of its secret versions is reapplied separately, but restored objects may still need the
+            // environment.
             E::EnvironmentDeleted { .. } => Review,
             E::EnvironmentKeyAdded { .. }
             | E::Rewrapped { .. }
@@ -143,7 +144,7 @@ impl Restore<'_> {
             E::ConnectionDeleted { environment, name } => {
                 reapply_if(self.current.user_of_connection(environment, name).is_none(), event, Review)
             }
-            // Without its schedule, a secret is no longer rotated, or falls to a wider schedule.
+            // Without its schedule, a secret would no longer be rotated, or a broader schedule would apply to it.
             E::ScheduleDeleted { .. }
             | E::SchedulePut { .. }
             | E::ConnectionPut { .. }

@@ -1,9 +1,10 @@
-//! What a restore does with each event from after its restore point.
+//! Decides how a restore treats each event recorded after its restore point (a *later* event).
 //!
-//! The restore may be undoing an intrusion, so the result never allows more than the restored state does. Of a change that both grants and
-//! revokes, at most the revoking part is applied.
+//! The restore may be undoing an intrusion, so the result never allows more than the restored state does. Of a change that both
+//! grants and revokes, at most the revoking part is reapplied.
 //!
-//! `events` and `areas` name every event, so a new one does not compile until it has a rule. The other modules find the part to apply.
+//! `events` and `areas` match every event exhaustively, so a new one does not compile until it has a rule. The other modules
+//! extract the part to reapply.
 
 mod access;
 #[deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
@@ -18,22 +19,23 @@ use crate::event::Event;
 use crate::policy::vault_settings::VAULT_ENV;
 use crate::state::State;
 
-/// What a later event is compared with.
+/// The states against which an event from after the restore point is assessed.
 pub struct Restore<'a> {
     /// The state at the restore point.
     pub restored: &'a State,
-    /// With the earlier revocations applied.
+    /// The restored state, with the revocations reapplied so far.
     pub current: &'a State,
     /// The epoch in which the event was recorded.
     pub epoch: u32,
-    /// A promotion of standbys keeps tokens, and the leases and wrappings that depend on them. A restore revokes them all.
+    /// Whether standbys are being promoted. That keeps tokens, and the leases and wrappings that depend on them, whereas a
+    /// restore revokes them all.
     pub is_promotion: bool,
 }
 
 /// What becomes of a later event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AfterRestore<E = Box<Event>> {
-    /// It took something away, and the new timeline does so again.
+    /// It revoked something, so the revocation is reapplied to the restored state.
     Reapply(Revocation<E>),
     /// It changed access, a destination or a safeguard, and cannot safely be applied again. An operator must decide.
     Review,
@@ -46,9 +48,10 @@ pub enum AfterRestore<E = Box<Event>> {
 /// What to apply for a later event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Revocation<E = Event> {
-    /// It does not fit the state if its object was created after the restore point.
+    /// The event to apply. Applying it fails if its object was created after the restore point.
     pub event: E,
-    /// Whether that is all that the later event did to the restored objects. If not, it is also listed for review.
+    /// Whether `event` covers everything that the original event did to the restored objects. If not, the original is also listed
+    /// for review.
     pub is_complete: bool,
 }
 
@@ -68,7 +71,7 @@ impl Restore<'_> {
     }
 }
 
-/// The Vault API stores its mounts and roles as secrets.
+/// Whether the path holds a setting of the Vault API, which stores its mounts and roles as secrets.
 #[must_use]
 pub fn is_vault_setting(environment: &str, path: &str) -> bool {
     environment == VAULT_ENV && !["kv/", "pki/", "ssh/", "transit/"].iter().any(|folder| path.starts_with(folder))

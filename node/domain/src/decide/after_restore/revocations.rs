@@ -11,7 +11,7 @@ impl Restore<'_> {
     pub(super) fn secret_revocation(&self, event: &Event) -> Option<Revocation> {
         let Event::SecretVersionsDestroyed { environment, path, secret, versions } = event else { return None };
         let found = self.current.environment(environment).ok()?.secret_by_id(*secret)?;
-        // A later timeline that branched off earlier may have given the id to another secret.
+        // In another epoch, whose history branched off before the restore point, the same id may belong to a different secret.
         let is_same = self.epoch == self.restored.epoch() || found.path == *path;
         let stored =
             versions.iter().copied().filter(|version| is_same && self.current.holds_value(environment, *secret, *version));
@@ -47,7 +47,8 @@ impl Restore<'_> {
         (!put.is_empty() || !removed.is_empty()).then(|| PkiEvent::Changed { on: target.clone(), put, gone: removed })
     }
 
-    /// A key keeps its newest restored version, even if that was retired for one that is lost.
+    /// Reapplies raised minimum versions and trims. The newest restored version stays usable, even if it was retired in favour of
+    /// a version that the restore has lost.
     pub(super) fn transit_revocation(&self, event: &TransitEvent) -> Option<Revocation<TransitEvent>> {
         let (TransitEvent::Configured { on: target, .. } | TransitEvent::Trimmed { on: target, .. }) = event else { return None };
         let key = self.current.areas().transit.key(&target.environment, &target.key)?;

@@ -54,7 +54,7 @@ fn put(ctx: &RequestContext<'_>, policy: &Arc<AclPolicy>, summary: Vec<Rule>) ->
     Ok((events, reply))
 }
 
-/// Whether the command only asks the leader about a request.
+/// Whether the command only asks the leader to authorize a Vault API request.
 pub(in crate::decide) fn is_authorization_check(command: &Command) -> bool {
     matches!(command, Command::Area(command) if matches!(**command, AreaCommand::Acl(AclCommand::Authorize { .. })))
 }
@@ -77,14 +77,16 @@ pub(in crate::decide) fn check_command(ctx: &RequestContext<'_>, command: &Comma
     let (_, environment, subject) = describe_briefly(command);
     let path = vault_path_or_placeholder(request.path());
     let rejection = denial(ctx, operation, (&environment, &subject), format!("{why} (Vault API: {operation} {path})"));
-    // A mistyped mount is recorded in `vault`, and must not raise the alert for crossing into another environment.
+    // A request to a mistyped mount is recorded in the environment `vault`, and must not raise the alert for accessing another
+    // environment.
     match EnvironmentName::parse(&environment) {
         Ok(environment) if environment.as_str() != VAULT_ENV => Err(ctx.classify_denial(&environment, &subject, rejection)),
         _ => Err(rejection),
     }
 }
 
-/// Checks what Vault tells apart by path, and Holdfast covers by one capability or by none.
+/// For a native request, checks the operations that Vault distinguishes by path, but Holdfast covers by one capability or by
+/// none.
 fn check_native(ctx: &RequestContext<'_>, command: &Command) -> Result<(), Rejection> {
     let check_secret =
         |capability: Capability, environment: &EnvironmentName, path: &SecretPath, (operation, part): (AclCapability, &str)| {
@@ -114,7 +116,7 @@ fn check_native(ctx: &RequestContext<'_>, command: &Command) -> Result<(), Rejec
             check_secret(Capability::Update, environment, path, (AclCapability::Read, "data"))
                 .or_else(|_| check_secret(Capability::Update, environment, path, (AclCapability::Patch, "data")))
         }
-        // A move leaves no version behind.
+        // A move removes all versions from the old path, so it needs the permission to delete the secret's metadata.
         Command::Move { environment, from, .. } => {
             check_secret(Capability::Delete, environment, from, (AclCapability::Delete, "metadata"))
         }
@@ -170,7 +172,7 @@ fn protected_token(ctx: &RequestContext<'_>, request: &AclRequest, accessor: &Ac
     (!is_own && !is_managed).then(|| token.principal.to_string())
 }
 
-/// Whether the changes concern somebody with native policies. An entity can disable its logins or give them a deny rule.
+/// Whether the changes affect a principal with native policies. An entity can disable its logins or give them a deny rule.
 fn affects_native_login(ctx: &RequestContext<'_>, request: &AclRequest, changes: &[Change]) -> bool {
     let (state, before) = (ctx.state, &ctx.state.areas.entities);
     let mut after = before.clone();

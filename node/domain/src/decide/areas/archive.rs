@@ -1,4 +1,5 @@
-//! What the node that leads may say of the journal's archive. It may have led long ago, and another may have been faster.
+//! Validates reports of archived journal segments. A report may come from a former leader, or another node may have archived the
+//! segment first.
 
 use crate::areas::AreaEvent;
 use crate::areas::archive::{ArchiveCommand, ArchiveEvent, ArchiveSystemCommand, ArchivedSegment};
@@ -20,10 +21,10 @@ pub(super) fn system_command(state: &State, _context: &Context, system_command: 
 }
 
 impl State {
-    /// Whether a segment with these records comes next in the archive.
+    /// Checks that this segment is the next one in the archive.
     ///
     /// # Errors
-    /// When it does not, or some member could not read that it has come.
+    /// If it is not, or if the cluster's feature level does not support archiving.
     pub fn check_archivable(&self, segment: &ArchivedSegment) -> Result<(), Rejection> {
         self.check_feature(ARCHIVE_LEVEL, "an archive of the journal")?;
         let (archive, ArchivedSegment { first, last, .. }) = (&self.areas().archive, *segment);
@@ -32,7 +33,7 @@ impl State {
             let why = format!("records {} to {} are not next: the archive ends at record {}", first.0, last.0, newest.0);
             return Err(Rejection::invalid(why));
         }
-        // A restored cluster has no journal from before.
+        // A gap is allowed where a restored cluster's journal begins.
         let starts_timeline =
             |after: u64| self.recovery().timelines().iter().any(|timeline| timeline.anew && timeline.after.0 == after);
         if first.0 > newest.0 + 1 && !starts_timeline(first.0 - 1) {

@@ -31,7 +31,8 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &AuditStreamsCommand) ->
         }
         C::Delete { name } => to_event(AuditStreamsEvent::deleted(&find_stream(ctx.state, name)?.name)),
         C::SetRetention { environment, keep_ms } => {
-            // A minimum outlives its environment, as the records do.
+            // A retention minimum outlives its environment, as the audit records do, so it can still be changed after the
+            // environment is deleted.
             if !ctx.state.areas.audit_streams.retention_ms().any(|(name, _)| name == environment) {
                 ctx.state.environment(environment)?;
             }
@@ -73,7 +74,7 @@ pub(super) fn system_command(state: &State, _context: &Context, system_command: 
     Ok((vec![to_event(event)], CommandReply::Done))
 }
 
-/// A caller who may read a secret may say what became of it.
+/// Records an application's event about a secret that the caller may read.
 fn application_event(ctx: &RequestContext<'_>, event: &ApplicationEvent) -> DecideResult {
     let ApplicationEvent { environment, path, principal, action, result, details } = event;
     ctx.permit_operation(Operation::ApplicationEvent, environment, path.clone())?;

@@ -25,7 +25,7 @@ enum Change {
     Password,
     SecondFactor,
     Deleted,
-    /// By a login that someone else created or reset.
+    /// The user was created by a login that someone else created or reset.
     Created,
     CreatedAgain,
 }
@@ -46,7 +46,7 @@ pub(in crate::decide) fn accompanying_records(state: &State, token: &Token, even
     if state.members().level() >= CONTROLS_LEVEL {
         records.push(Event::Area(AreaEvent::Credentials(history_after(state, token, (&name, change), now))));
     } else if change == Change::Password {
-        // Until all members know this area, only break-glass has a record for it.
+        // Until all members support this area, a reset can be recorded only as a break-glass event.
         for profile in state.areas.break_glass.profiles().filter(|profile| profile.is_approver_or_reviewer(&name)) {
             let (subject, by) = (profile_path(profile.name.as_str()), callers(state, token));
             let reset = BreakGlassEvent::PasswordReset { subject, profile: profile.name.clone(), approver: name.clone(), by };
@@ -83,7 +83,8 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
         IdentityEvent::TotpEnrolled { name, .. } | IdentityEvent::TotpRemoved { name } => {
             state.identity.user(name).filter(|user| user.totp.is_some() && !is_own(user)).map(|user| (user, Change::SecondFactor))
         }
-        // For a user who has a second factor, nothing changes until it is removed.
+        // Lifting the requirement is a reset only for a user without a second factor: an enrolled one still applies until it is
+        // removed.
         IdentityEvent::TotpRequirementSet { name, required: false } => {
             let user = state.identity.user(name).filter(|user| user.requires_totp && user.totp.is_none() && !is_own(user));
             user.map(|user| (user, Change::SecondFactor))
@@ -97,7 +98,8 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
     }
 }
 
-/// Nobody has used the login yet, and the caller already counts as its creator.
+/// Whether this password change only resends an invitation: the login is unused, and the caller is already treated as its
+/// creator.
 fn is_resent_invitation(state: &State, token: &Token, user: &User) -> bool {
     let name = user_principal(&user.name);
     let is_untouched = |history: &ResetHistory| history.replaced == Stamp(0) && !history.is_password_own;
@@ -158,7 +160,8 @@ fn callers(state: &State, token: &Token) -> Vec<PrincipalName> {
     distinct(std::iter::once(&token.principal).chain(&resetters).chain(&creators))
 }
 
-/// Who else is behind a token that creates a user. The creator's name does not tell: a token can have any name, and users can be deleted.
+/// The other principals who may control a token that creates a user. The creator's name is not enough to find them later, because
+/// a token can have any name and users can be deleted.
 fn indirect_creators(state: &State, token: &Token) -> Vec<PrincipalName> {
     let mut names = resetters(state, token);
     if state.members().level() >= MAINTENANCE_LEVEL {

@@ -1,7 +1,8 @@
-//! Who may say whom clients of Vault know, and what their logins give besides.
+//! Authorizes and validates changes to entities, groups and aliases.
 //!
-//! Rules name an entity as `entity/ana` and a group as `group/ops`; whoever changes a name to log in under changes its entity or group.
-//! Nobody gives more than he has: what an entity gains by a change, its own policies and those of its groups, is given as a token is.
+//! Policy rules address an entity as `entity/ana` and a group as `group/ops`. Changing an alias needs permission on its entity or
+//! group. To prevent privilege escalation, the policies that an entity gains, directly or through groups, are checked like those
+//! of a new token.
 
 mod external_groups;
 mod idle;
@@ -58,7 +59,8 @@ pub(super) fn system_command(state: &State, context: &Context, system_command: &
 
 fn read(ctx: &RequestContext<'_>, operation: Operation, subject: &str, entry: Option<EntityId>) -> DecideResult {
     let own = ctx.state.entity_of(ctx.token).map(|(own, _)| own.id);
-    // Rules and the journal know an entity by its name, also if the caller gave an id, an alias, or the name in another case.
+    // Policy rules and the journal use the entity's stored name, even if the caller gave an id, an alias, or the name in another
+    // case.
     let entities = &ctx.state.areas.entities;
     let named = entry.and_then(|id| entities.entry(id)).map(|entry| subject_of(entities, &[], entry));
     let subject = named.unwrap_or_else(|| subject.to_owned());
@@ -106,7 +108,8 @@ fn decide_changes(ctx: &RequestContext<'_>, operation: Operation, subject: &str,
                 check_references(ctx.state, &after, entry)?;
                 let added = gained_policies(before, &after, entry);
                 let owner = after.entry(entry.alias().map_or(entry.id, |alias| alias.of)).filter(|_| !added.is_empty());
-                // By its former name, so that renaming a group does not give it the delegation of another.
+                // Use the owner's name from before the change, so that renaming a group does not give it another group's
+                // delegation.
                 grantees.extend(owner.map(|owner| Grantee::from_entry(before.entry(owner.id).unwrap_or(owner))));
                 if owner.is_some() && before.entry(entry.id).is_none_or(|old| old.policies() == entry.policies()) {
                     flags = DELEGATE;
@@ -139,8 +142,8 @@ fn removal_hint(ctx: &RequestContext<'_>, after: &Entities, changes: &[Change]) 
     texts.find(|text| !text.is_empty()).unwrap_or_default()
 }
 
-/// An entity or a group can be disabled, or denied something. So whoever brings somebody under one needs the right over him, too: over each new
-/// member, and over whoever logs in by an alias. Where nobody can tell yet who that will be, it is the right over all entities.
+/// Requires permission over each new group member, and over each principal that an alias binds, because an entity or group can
+/// disable them or impose deny rules. If the principals are not known in advance, requires permission over all entities.
 fn permit_binding(ctx: &RequestContext<'_>, changes: &[Change], entry: &Entry) -> Result<(), Rejection> {
     let before = &ctx.state.areas.entities;
     let existing = before.entry(entry.id);
@@ -165,19 +168,19 @@ fn permit_binding(ctx: &RequestContext<'_>, changes: &[Change], entry: &Entry) -
     }
 }
 
-/// How rules name what somebody logs in by: a user, a machine, a certificate role or an issuer.
+/// The name by which policy rules address a principal's user, machine, certificate role or issuer.
 fn identity_of(principal: &PrincipalName) -> &str {
     let mut parts = principal.as_str().split('/');
     let first = parts.next().unwrap_or_default();
     parts.next().unwrap_or(first)
 }
 
-/// Whether an issuer or an authority says who it is.
+/// Whether the principal is authenticated by an identity provider or a CA.
 fn is_federated(principal: &PrincipalName) -> bool {
     ["cert/", "jwt/"].iter().any(|prefix| principal.as_str().starts_with(prefix))
 }
 
-/// How rules name an entry: an alias as whatever it belongs to.
+/// The path of an entry in policy rules. An alias has the path of its entity or group.
 fn subject_of(entities: &Entities, changes: &[Change], entry: &Entry) -> String {
     let put = |id: EntityId| {
         changes.iter().find_map(|change| match change {
@@ -190,7 +193,7 @@ fn subject_of(entities: &Entities, changes: &[Change], entry: &Entry) -> String 
     format!("{}/{}", if named.group().is_some() { "group" } else { "entity" }, named.name())
 }
 
-/// The entries after these changes, each of which fits those before it.
+/// Applies the changes to a copy of `before`, validating each against the result of the previous ones.
 fn apply_changes(before: &Entities, changes: &[Change], context: &Context) -> Result<Entities, Rejection> {
     let bytes: usize = changes.iter().map(Change::varying_bytes).sum();
     if changes.len() > limits::ENTITY_CHANGES_MAX || bytes > limits::TRANSACTION_BYTES_MAX {
@@ -227,7 +230,7 @@ fn invalid_name() -> Rejection {
     Rejection::invalid(format!("a name must have 1 to {} bytes and must not contain a token", limits::ENTITY_NAME_BYTES_MAX))
 }
 
-/// What can be said of an entry by itself, and of its place among the others.
+/// Validates an entry's fields, its version, and the uniqueness of its name.
 fn check_entry(stored: &Entities, entry: &Entry) -> Result<(), Rejection> {
     if !is_valid_name(entry.name()) || entry.alias().is_some_and(|alias| !is_valid_name(&alias.mount)) {
         return Err(invalid_name());
@@ -263,7 +266,7 @@ fn check_entry(stored: &Entities, entry: &Entry) -> Result<(), Rejection> {
     }
 }
 
-/// That what an entry names is there, and may be named by it.
+/// Checks that the entries which `entry` refers to exist, and that the references are allowed.
 fn check_references(state: &State, after: &Entities, entry: &Entry) -> Result<(), Rejection> {
     match &entry.about {
         EntryBody::Entity(_) => Ok(()),
@@ -297,7 +300,7 @@ fn check_references(state: &State, after: &Entities, entry: &Entry) -> Result<()
     }
 }
 
-/// The policies that somebody has by this entry now, and had not by it before.
+/// The policies that this entry newly grants to at least one holder.
 fn gained_policies(before: &Entities, after: &Entities, entry: &Entry) -> BTreeSet<PolicyName> {
     let owner = entry.alias().map_or(entry.id, |alias| alias.of);
     let policies = after.policies_of(owner);
@@ -316,7 +319,7 @@ fn gained_policies(before: &Entities, after: &Entities, entry: &Entry) -> BTreeS
     if no_new_holders { policies.difference(&before.policies_of(owner)).cloned().collect() } else { policies }
 }
 
-/// The policies that somebody has before these changes, and has not after all of them.
+/// The policies that at least one principal loses through these changes.
 fn lost_policies(state: &State, after: &Entities, changes: &[Change]) -> BTreeSet<PolicyName> {
     let before = &state.areas.entities;
     let touched = changes.iter().map(Change::id);
@@ -330,8 +333,8 @@ fn lost_policies(state: &State, after: &Entities, changes: &[Change]) -> BTreeSe
     lost
 }
 
-/// Whether somebody can still come under this name. A disabled user counts, too: he can be enabled again. So does the name of tokens with an
-/// alias: they need no login.
+/// Whether this principal can still be used. That includes disabled users, who can be enabled again, and `token/` principals,
+/// which need no login.
 fn principal_exists(identity: &IdentityState, principal: &PrincipalName) -> bool {
     principal.as_str().starts_with("token/") || identity.login_source(principal).is_some()
 }

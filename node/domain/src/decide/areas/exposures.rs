@@ -36,7 +36,7 @@ pub(super) fn system_command(state: &State, _context: &Context, system_command: 
     state.check_level(Operation::ExposureIndex)?;
     let events = match system_command.clone() {
         ExposuresSystemCommand::Found { leaver, left, versions, is_last } => {
-            // They may have been enabled during the search, and have read more.
+            // Reject a stale result: the leaver may have been enabled again during the search, and have read more.
             if state.areas.exposures.departure(&leaver).is_none_or(|departure| departure.record != left) {
                 return Err(Rejection::not_found("departure of", &leaver));
             }
@@ -71,7 +71,8 @@ pub(in crate::decide) fn emergency_exposure(state: &State, environment: &Environ
         };
         let current =
             (!ExposureView::public(state).for_secret(environment, secret).iter().any(is_reported)).then_some(secret.newest);
-        // The leaked one may be in its grace period, or have been overwritten by hand. A placeholder is no credential.
+        // Include earlier versions that are not revoked yet: the leaked one may be in its grace period, or have been overwritten
+        // manually. Placeholder values are skipped, because they are not credentials.
         let is_unrevoked = |value: ValueId| {
             state.areas.exposures.revocation(value).is_some_and(|row| *row != Revocation::Confirmed)
                 && !state.is_exposed_by(value, &ExposureCause::Emergency)
@@ -150,7 +151,8 @@ fn sign_off_account(ctx: &RequestContext<'_>, account: &PrincipalName, leavers: 
     Ok(vec![to_event(ExposuresEvent::AccountSignedOff { account: account.clone(), leavers, reason })])
 }
 
-/// Nobody signs off what concerns themselves, through another login or token either. Root is behind many tokens, and is no one person.
+/// Rejects a sign-off by the person whom it concerns, even through another login or token. Root is exempt, because it is the
+/// creator of many tokens and not a single person.
 fn check_independent(
     ctx: &RequestContext<'_>,
     involved: &PrincipalName,

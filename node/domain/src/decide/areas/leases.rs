@@ -1,4 +1,4 @@
-//! What a request about credentials for a while leads to.
+//! Decides requests for dynamic credentials: roles, and the creation, renewal and revocation of leases.
 
 use crate::areas::AreaEvent;
 use crate::areas::leases::{
@@ -35,7 +35,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &LeasesCommand) -> Decid
         LeasesCommand::Renew { environment, lease, increment_ms } => ctx.renew_lease(environment, lease, increment_ms),
         LeasesCommand::Revoke { environment, which: selector } => {
             let leases = ctx.leases_for(&environment, &selector, Capability::Delete)?;
-            // Those that end already are left alone, unless that has failed: then it is tried again now.
+            // Skips leases that are already being revoked, unless that has failed: those are retried now.
             let revocable = leases.into_iter().filter(|lease| lease.phase != Phase::Ending || lease.failures > 0);
             let event = |environment, subject, leases| LeasesEvent::Revoked { environment, about: subject, leases };
             close_leases((environment, &selector, Operation::LeaseRevoke), revocable, event)
@@ -48,10 +48,10 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &LeasesCommand) -> Decid
     }
 }
 
-/// Refuses a repeated request if its answer shows a role or a lease that the caller may not see any more.
+/// Rejects a retried request if its reply shows a role or lease that the caller may no longer see.
 ///
-/// The other answers show neither: whoever ends leases learns at most their number. The password of a new user cannot be told twice, so the
-/// node gives up that lease and asks for another.
+/// The other replies show neither: a revocation returns at most a count. A new user's password cannot be returned twice, so the
+/// node abandons that lease and requests another.
 pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &LeasesCommand) -> Result<(), Rejection> {
     use LeasesCommand as C;
     match command {
@@ -63,7 +63,7 @@ pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &LeasesCommand) ->
 }
 
 impl RequestContext<'_> {
-    /// Whoever makes a role lets its holders into the outside system.
+    /// Needs `governance`, because a role grants access to the external system.
     fn put_creds_role(&self, environment: EnvironmentName, role: CredsRole) -> DecideResult {
         self.permit_governance(&environment, &creds_prefix(role.name.as_str()))?;
         role.check()?;
@@ -79,7 +79,7 @@ impl RequestContext<'_> {
                 return Err(Rejection::invalid(format!("connection {name} issues keys for rotation, and cannot create users")));
             }
         } else {
-            // It gives nothing until there is this connection. See `permit_waiting_roles`.
+            // The role has no effect until the connection exists. See `permit_waiting_roles`.
             self.permit_connection(&environment, &role.connection)?;
         }
         let old = self.state.areas.leases.role(&environment, &role.name);
@@ -91,7 +91,7 @@ impl RequestContext<'_> {
         done(LeasesEvent::RolePut { environment, role: Box::new(CredsRole { version, ..role }) })
     }
 
-    /// Refuses a new connection to whoever could not write the roles that wait for it: they let people in there from now on.
+    /// Requires permission to write the roles that already name a new connection, because creating it activates them.
     pub(in crate::decide) fn permit_waiting_roles(
         &self,
         environment: &EnvironmentName,
@@ -152,7 +152,7 @@ impl RequestContext<'_> {
         quota::LEASES.check(leases.count(), &self.token.principal, || leases.owned_count(&self.token.principal))
     }
 
-    /// Whoever has a lease may do this with it; others need the capability, and are told nothing of a lease without it.
+    /// Looks up a lease for an action by its holder or by a caller with `capability`. Others learn nothing about it.
     fn lease_for(
         &self,
         environment: &EnvironmentName,
@@ -160,7 +160,8 @@ impl RequestContext<'_> {
         capability: Capability,
     ) -> Result<&Arc<Lease>, Rejection> {
         let existing = self.state.areas.leases.lease(environment, name);
-        // A lease that has ended has no holder. Clients that may get credentials of its role must learn that they need new ones.
+        // A lease that has expired or was revoked is no longer stored. A client that may use its role gets "not found" instead of
+        // a denial, so that it requests new credentials.
         let may_have_held = || {
             capability != Capability::Governance
                 && self.state.token_could(self.token, Capability::Read, Some(environment), &creds_prefix(name.role()))
@@ -171,13 +172,13 @@ impl RequestContext<'_> {
         existing.ok_or_else(|| Rejection::not_found("lease", name))
     }
 
-    /// Nobody leaves a user behind in a database because the lease was his.
+    /// Holding a lease never replaces `governance`, which allows forgetting the lease and leaving its database user behind.
     fn may_act_as_holder(&self, lease: &Lease, capability: Capability) -> bool {
         let is_own = lease.principal == self.token.principal && !self.access().is_out_of_scope(Some(&lease.environment));
         is_own && capability != Capability::Governance
     }
 
-    /// Unlike a secret, a lease can be ended while its environment is sealed.
+    /// Does not check the seal: a lease can be revoked while its environment is sealed.
     fn permit_leases(&self, capability: Capability, environment: &EnvironmentName, role: &str) -> Result<(), Rejection> {
         let subject = creds_prefix(role);
         let permit = self.state.authorize(&self.access(), capability, Some(environment), subject.as_str());
@@ -196,7 +197,7 @@ impl RequestContext<'_> {
         done(LeasesEvent::Renewed { environment, lease: name, expires })
     }
 
-    /// The leases that somebody means, if he may do this with all of them: half of what was asked for would look like all of it.
+    /// Returns the selected leases if the caller may act on all of them. A partial result would look like a complete one.
     fn leases_for(
         &self,
         environment: &EnvironmentName,
@@ -233,8 +234,8 @@ impl RequestContext<'_> {
     }
 }
 
-/// Records the end of these, as many as one record holds, and answers with their number. That somebody asked stands in the journal, though
-/// there was nothing to do.
+/// Records `event` for as many leases as fit in one record, and returns their count. The request is audited even if there are
+/// none.
 fn close_leases(
     (environment, selector, operation): (EnvironmentName, &LeaseSelector, Operation),
     leases: impl Iterator<Item = Arc<Lease>>,
@@ -250,7 +251,7 @@ fn close_leases(
     Ok((vec![event], CommandReply::Versions(vec![count])))
 }
 
-/// What nodes do for leases by themselves: what they took for granted is looked at again.
+/// Decides the cluster's own lease commands, rechecking their preconditions against the current state.
 pub(super) fn system_command(state: &State, context: &Context, command: &LeasesSystemCommand) -> DecideResult {
     state.check_level(Operation::CredsCreate)?;
     let now = context.stamp;
@@ -260,7 +261,7 @@ pub(super) fn system_command(state: &State, context: &Context, command: &LeasesS
     match command.clone() {
         LeasesSystemCommand::Made { environment, lease: name } => {
             let lease = find(&environment, &name)?;
-            // After that the leader removes the user: nobody may be told that he has it.
+            // After the deadline the leader removes the user, so the credentials must not be returned.
             if lease.phase != Phase::Making || now >= lease.creation_deadline() {
                 return Err(conflict(&name, "being revoked", "still being created"));
             }
@@ -296,7 +297,7 @@ pub(super) fn system_command(state: &State, context: &Context, command: &LeasesS
     }
 }
 
-/// One alert for all leases of a database that is away.
+/// The subject is the connection, so all leases of an unreachable database share one alert.
 fn irrevocable_alert(state: &State, lease: &Lease, why: &str) -> Option<Event> {
     let (environment, connection) = (&lease.environment, &lease.beginning.connection);
     let text = format!(
@@ -308,7 +309,7 @@ fn irrevocable_alert(state: &State, lease: &Lease, why: &str) -> Option<Event> {
 }
 
 impl State {
-    /// Why a lease that has not ended yet is over at `now`, where it is.
+    /// Why a lease must be revoked at `now`. `None` if it is still valid, or already being revoked.
     #[must_use]
     pub fn revocation_reason(&self, lease: &Lease, now: Stamp) -> Option<&'static str> {
         match lease.phase {

@@ -1,4 +1,5 @@
-//! The rules of the areas in `crate::areas`: a file or folder each, with `decide` for callers and `upkeep` for the leader.
+//! The decision logic of the areas in `crate::areas`. Each has a file or folder, with one entry point for client commands and one
+//! for system commands.
 
 pub(super) mod acl;
 mod administration;
@@ -35,15 +36,15 @@ use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-/// Gives each command to the rules of its area. Their module has the name of the area's field in the state.
+/// Dispatches each command to its area's module, which is named after the area's field in the state.
 macro_rules! rules {
     ($($name:ident $area:ident: $state:ty;)*) => {
-        /// What a caller's command leads to.
+        /// Decides a client command.
         pub(super) fn decide(ctx: &RequestContext<'_>, command: &AreaCommand) -> DecideResult {
             match command { $(AreaCommand::$name(command) => $area::decide(ctx, command),)* }
         }
 
-        /// What the leader's own command leads to.
+        /// Decides a command that the cluster itself has issued.
         pub(super) fn system_command(state: &State, context: &Context, system_command: &AreaSystemCommand) -> DecideResult {
             match system_command { $(AreaSystemCommand::$name(system_command) => $area::system_command(state, context, system_command),)* }
         }
@@ -52,9 +53,9 @@ macro_rules! rules {
 
 each_area!(rules);
 
-/// Refuses a repeated request if the caller has lost the right to it: the answer shows the present state, not only what he was told before.
+/// Rejects a retried request if the caller has lost the permission for it, because the reply shows the current state.
 ///
-/// The right is the one that the operation needs on the subject of the command. Areas with other rules check it themselves.
+/// By default, that is the operation's capability on the command's subject. Areas with other rules check it themselves.
 pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &AreaCommand) -> Result<(), Rejection> {
     match command {
         AreaCommand::Leases(command) => return leases::permit_retry(ctx, command),
@@ -65,7 +66,7 @@ pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &AreaCommand) -> R
         AreaCommand::Posture(command) => return posture::permit(ctx, command),
         AreaCommand::Proofs(_) => return proofs::permit(ctx),
         AreaCommand::Scan(command) => return scan::permit(ctx, command),
-        // Callers revoke their own passwords without any right, and learn at most their number.
+        // Callers need no permission to revoke their own passwords, and learn at most their number.
         AreaCommand::Ssh(SshCommand::RevokePasswords { .. }) => return Ok(()),
         _ => {}
     }

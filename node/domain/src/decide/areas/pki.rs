@@ -1,4 +1,4 @@
-//! What may be done with certificate authorities, by whom.
+//! Authorizes and decides PKI commands: CA keys, issuers, roles, certificates and CRLs.
 
 mod issue;
 mod issuer_names;
@@ -32,16 +32,16 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PkiCommand) -> DecideRe
     }
 }
 
-/// Refuses a repeated request if the caller has lost the right to it. The path of that right depends on what the authority has now.
+/// Rejects a retried request if the caller has lost the permission. The policy path depends on the CA's current state.
 pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &PkiCommand) -> Result<(), Rejection> {
     match command {
-        // A list is made anew each time.
+        // A list request is always decided again.
         PkiCommand::List { .. } => Ok(()),
         PkiCommand::Of { environment, authority, ask: request } => authorize(ctx, (environment, authority), request).map(drop),
     }
 }
 
-/// Refuses what the caller may not ask of the authority. Returns where it is asked, and the authority as it is now.
+/// Authorizes a request to a CA. Returns its target and the CA's current state.
 fn authorize(
     ctx: &RequestContext<'_>,
     (environment, authority): (&EnvironmentName, &PkiName),
@@ -57,7 +57,7 @@ fn authorize(
     Ok((target, ca))
 }
 
-/// What somebody asks of an authority who may.
+/// Decides a request that has passed `authorize`.
 fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, request: &PkiAction) -> DecideResult {
     let now = ctx.context.clock;
     match request {
@@ -66,7 +66,7 @@ fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, r
         PkiAction::Configure(change) => {
             check_ca_limit(ctx.state, &target)?;
             if let Some(issuer) = &change.issuer {
-                // From now on this certificate signs for all roles that name none.
+                // The new default issuer signs for all roles that name none.
                 issuer_names::check_not_denied(ctx, &target, ca.issuer_label(issuer))?;
             }
             let config = updated_config(ca, change, now)?;
@@ -91,7 +91,7 @@ fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, r
             delete(target, ca, deletion, now)
         }
         PkiAction::PutRole(role) => {
-            // Whoever makes a role decides what others have signed. So he must be allowed to have anything signed, by the same issuer.
+            // A role controls what others can have signed, so its author needs sign-verbatim permission on the same issuer.
             permit_signing(ctx, &target, ca, &role.issuer)?;
             check_ca_limit(ctx.state, &target)?;
             put_role(target, ca, role, ctx.context.stamp)
@@ -131,12 +131,12 @@ fn record_changes(target: PkiTarget, put: Vec<PkiItem>, removed: Vec<PkiItemId>)
     done(PkiEvent::Changed { on: target, put, gone: removed })
 }
 
-/// The authority as it is; one that nobody has used yet has nothing.
+/// Returns the CA, or an empty one if it does not exist yet.
 fn ca_or_default(state: &State, environment: &EnvironmentName, authority: &PkiName) -> Arc<Authority> {
     state.areas.pki.authority(environment, authority).cloned().unwrap_or_default()
 }
 
-/// Whether the environment has room for an authority that is new.
+/// Rejects a new CA if the environment has reached its limit.
 fn check_ca_limit(state: &State, target: &PkiTarget) -> Result<(), Rejection> {
     let (pki, environment, max) = (&state.areas.pki, &target.environment, limits::PKI_AUTHORITIES_MAX);
     if pki.authority(environment, &target.authority).is_some() || pki.authorities(environment).count() < max {
@@ -150,7 +150,7 @@ fn find_issuer<'a>(ca: &'a Authority, reference: &str) -> Result<&'a Arc<Issuer>
     ca.issuer(reference).ok_or_else(|| Rejection::not_found("issuer", name))
 }
 
-/// Takes keys and certificates in. What is there already stays as it is.
+/// Adds keys and issuer certificates. Those that already exist are left unchanged.
 fn add(
     ctx: &RequestContext<'_>,
     target: PkiTarget,
@@ -202,10 +202,9 @@ fn add(
     issue::reply_with_record(event, ctx.seq(0))
 }
 
-/// Refuses a second certificate for a key if the caller may not have just anything signed by the first one.
+/// Rejects another certificate for an existing key, unless the caller may sign verbatim with every issuer that uses the key.
 ///
-/// What a key signs is valid under every certificate that has this key. A certificate that another authority has signed for it counts, too: the
-/// key signs for whoever may use that one.
+/// A signature is valid under every certificate for its key. That includes cross-signed certificates, so CSRs are checked too.
 fn permit_sharing_keys(
     ctx: &RequestContext<'_>,
     target: &PkiTarget,
@@ -220,7 +219,7 @@ fn permit_sharing_keys(
     others.map(|issuer| issuer.id.as_str()).try_for_each(|issuer| permit_signing(ctx, target, ca, issuer))
 }
 
-/// The root certificate among those that the authority has signed.
+/// The entry for a self-signed root in the CA's list of issued certificates.
 fn root_entry(root: &Issuer, request: crate::ids::RequestId) -> Certificate {
     Certificate {
         serial: root.serial.clone(),
@@ -242,7 +241,7 @@ fn check_der(der: &[u8]) -> Result<(), Rejection> {
     Err(Rejection::Limit(format!("a certificate has {} bytes at most", limits::CERTIFICATE_BYTES_MAX)))
 }
 
-/// Refuses a name that a certificate or key cannot get. `found` is what the authority has under this name already.
+/// Validates the name of an issuer or key. `found` is the item that already has this name, if any.
 fn check_name<T>(name: &str, found: Option<&T>) -> Result<(), Rejection> {
     if name.is_empty() {
         return Ok(());
@@ -299,7 +298,7 @@ fn change_issuer(
     if let Some(now) = revoked.filter(|_| issuer.revoked.is_none()) {
         let revoked = Some(now.as_stamp());
         issuer.revoked = revoked;
-        // Where another certificate of this authority has signed it, that one's list names it.
+        // If another issuer of this CA signed the certificate, it goes on that issuer's CRL.
         let signed = ca.certificates.get(&issuer.serial).filter(|signed| signed.issuer != issuer.id && signed.revoked.is_none());
         put.extend(signed.map(|signed| PkiItem::Certificate(Arc::new(Certificate { revoked, ..Certificate::clone(signed) }))));
         put.push(PkiItem::Terms(Arc::new(ca.settings().with_next_crl(now))));
@@ -353,7 +352,7 @@ fn delete(target: PkiTarget, ca: &Authority, deletion: &PkiDeletion, now: ClockT
     }
 }
 
-/// Refuses a caller who may not have just anything signed by this certificate.
+/// Requires sign-verbatim permission on this issuer.
 fn permit_signing(ctx: &RequestContext<'_>, target: &PkiTarget, ca: &Authority, issuer: &str) -> Result<(), Rejection> {
     let signing = SignMode::Verbatim.endpoint_in(ca, None, issuer);
     let signing = PkiTarget::new(&target.environment, &target.authority, signing)?;
@@ -392,7 +391,7 @@ fn tidy(target: PkiTarget, ca: &Authority, older_than_ms: u64, context: &Context
     if expired.is_empty() {
         return done(PkiEvent::Looked { on: target });
     }
-    // The list of revoked certificates names those no more.
+    // Removing a revoked certificate changes the CRL.
     let is_listed = expired.iter().any(|certificate| certificate.revoked.is_some());
     let put = is_listed.then(|| PkiItem::Terms(Arc::new(ca.settings().with_next_crl(now)))).into_iter().collect();
     record_changes(
@@ -409,7 +408,7 @@ fn next_crl(target: PkiTarget, ca: &Authority, now: ClockTime) -> DecideResult {
     record_changes(target, vec![PkiItem::Terms(Arc::new(ca.settings().with_next_crl(now)))], Vec::new())
 }
 
-/// Keys that are gone, or were brought along before, are left out.
+/// Stores re-encrypted keys, skipping those that were deleted or already re-encrypted.
 fn rewrap_keys(state: &State, target: PkiTarget, ca: &Authority, keys: &[(PkiName, crate::sealed::Sealed)]) -> DecideResult {
     let environment_keys = &state.environment(&target.environment)?.metadata.keys;
     let mut put = Vec::new();

@@ -1,4 +1,4 @@
-//! Who may ask for proofs, and when signatures make a checkpoint.
+//! Authorizes requests for audit proofs, and combines node signatures into checkpoints.
 
 use crate::areas::proofs::{
     Hash, NodeSignature, ProofsCommand, ProofsEvent, ProofsSystemCommand, ROUND_TILES_MAX, ROUND_TIMEOUT_MS, Round,
@@ -108,7 +108,7 @@ fn complete(
 }
 
 impl State {
-    /// Whether today's voters are signing the tree that begins at `first`, so that a new round would only delay them.
+    /// Whether the current voters are signing the tree that begins at `first`, so that a new round would only delay them.
     #[must_use]
     pub fn is_signing_checkpoint(&self, first: u64, now: Stamp) -> bool {
         self.areas().proofs.open_round().is_some_and(|round| {
@@ -118,7 +118,7 @@ impl State {
         })
     }
 
-    /// Whether today's voters have signed a checkpoint in this epoch.
+    /// Whether the current voters have signed a checkpoint in this epoch.
     #[must_use]
     pub fn has_checkpoint_of_voters(&self) -> bool {
         self.areas().proofs.voters().last().is_some_and(|voters| voters.epoch == self.epoch() && voters.nodes == self.voter_ids())

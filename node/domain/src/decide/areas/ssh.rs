@@ -1,4 +1,4 @@
-//! What may be signed for SSH, and which passwords log in, by whom.
+//! Authorizes and decides SSH commands: CAs, roles, key signing and one-time passwords.
 
 use crate::areas::AreaEvent;
 use crate::areas::ssh::{
@@ -37,7 +37,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &SshCommand) -> DecideRe
         }
         C::PutRole { environment, name, role } => {
             let target = authorize(ctx, Operation::SshRolePut, (environment, name, PathKind::Role))?;
-            // Whoever makes a role lets others in to all hosts that trust its folder: he may change whom they trust, too.
+            // A role grants access to all hosts that trust its folder's CA, so its author needs permission to write that CA too.
             authorize(ctx, Operation::SshAuthorityPut, (environment, &authority_for(name)?, PathKind::Authority))?;
             role.check()?;
             let existing = ssh.role(environment, name);
@@ -74,7 +74,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &SshCommand) -> DecideRe
             ctx.state.mount_ttls(environment, SSH, role.as_str()).check(certificate.ttl_ms)?;
             let expires = ctx.context.clock.plus_ms(certificate.ttl_ms).as_stamp();
             let (events, _) = done(SshEvent::Signed { place: target, certificate: Box::new(certificate), expires })?;
-            // What a host writes to its log leads to the record.
+            // The record number links a host's log entry to the audit record.
             Ok((events, CommandReply::Written { version: ctx.seq(0).0, expires: Some(expires) }))
         }
         C::CreatePassword { environment, role, spec } => {
@@ -140,7 +140,7 @@ impl RequestContext<'_> {
         done(SshEvent::PasswordCreated { place: target, password: Arc::new(password) })
     }
 
-    /// Whoever asked for a password takes it back without any right.
+    /// Callers need no permission to revoke their own passwords.
     fn revoke_ssh_passwords(&self, environment: &EnvironmentName, roles: &str, accessor: Option<Accessor>) -> DecideResult {
         let operation = Operation::SshPasswordRevoke;
         self.state.check_level(operation)?;
@@ -169,7 +169,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// Uses up a password at a host, which has no token: it shows what somebody has typed there.
+/// Verifies and consumes a one-time password. The SSH host that submits it has no token.
 pub(in crate::decide) fn redeem_otp(
     state: &State,
     context: &Context,
@@ -182,7 +182,7 @@ pub(in crate::decide) fn redeem_otp(
         let is_match = password.hash == *hash && password.is_valid_at(now) && password.is_within(environment, folder);
         is_match && state.token_by_accessor(&password.token).is_some_and(|token| state.is_active_at(token, now))
     });
-    // The same words whatever is wrong.
+    // One message for all causes, so that it reveals nothing.
     let unknown = || Rejection::NotLoggedIn("the password is unknown, was used before, or has expired".into());
     let password = found.ok_or_else(unknown)?;
     let target = SshTarget::new(environment, &password.role, PathKind::Password)?;
@@ -209,7 +209,7 @@ fn record_read(operation: Operation, target: SshTarget) -> DecideResult {
     Ok((vec![Event::Observed { operation, environment, subject }], CommandReply::Done))
 }
 
-/// That the caller may do this, whether something of that name exists or not.
+/// Authorizes the operation, whether or not the named object exists.
 fn authorize(
     ctx: &RequestContext<'_>,
     operation: Operation,
@@ -235,7 +235,7 @@ fn put_authority(state: &State, target: SshTarget, authority: &Authority) -> Dec
         return Err(Rejection::invalid("an SSH certificate authority must be named ca, in the same folder as its roles"));
     }
     if find_authority(state, &target).is_ok() {
-        // Whatever it signs is trusted by name: nobody replaces it by chance.
+        // Hosts trust the existing CA, so it must not be overwritten by accident.
         let name = format!("{} in {}", target.name, target.environment);
         return Err(Rejection::Exists { what: "SSH authority".into(), name });
     }

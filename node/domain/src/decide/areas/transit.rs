@@ -1,4 +1,4 @@
-//! What may be done with named keys, by whom.
+//! Authorizes and decides commands on transit keys.
 
 mod import;
 
@@ -71,7 +71,7 @@ pub(super) fn system_command(state: &State, context: &Context, system_command: &
         TransitSystemCommand::Keep { environment, key, versions } => {
             let target = Target::new(environment, key, KeyOperation::Keep)?;
             let (existing, keys) = (find_key(state, &target)?, &state.environment(environment)?.metadata.keys);
-            // Versions that are gone, or were brought along before, are left out.
+            // Skips versions that were deleted or already re-encrypted.
             let is_renewal = |number: u32, seal: &crate::sealed::SealRef| {
                 existing.versions.get(&number).is_some_and(|version| version.sealed.seal.is_rewrapped_as(seal))
             };
@@ -111,7 +111,7 @@ fn done(event: TransitEvent) -> DecideResult {
     Ok((vec![Event::Area(AreaEvent::Transit(event))], CommandReply::Done))
 }
 
-/// That the caller may do this with the key, whether it exists or not.
+/// Authorizes an operation on a key, whether or not the key exists.
 fn authorize(
     ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
@@ -123,8 +123,8 @@ fn authorize(
     Ok(target)
 }
 
-/// Whoever brings a key knows it, and reads what others encrypt by it: so may only somebody who could take it out. What it replaces is gone
-/// for good.
+/// A caller who supplies key material can decrypt what others encrypt with it, so they need the backup permission. Replacing a
+/// key destroys it, so that also needs the delete permission.
 fn permit_external_key(ctx: &RequestContext<'_>, target: &Target, origin: CreationMode) -> Result<(), Rejection> {
     authorize(ctx, &target.environment, &target.key, KeyOperation::Backup)?;
     if origin == CreationMode::Replaced && find_key(ctx.state, target).is_ok() {
@@ -185,7 +185,7 @@ fn rotate(state: &State, target: Target, version: &KeyVersion) -> DecideResult {
     done(TransitEvent::Rotated { on: target, version: Arc::new(version) })
 }
 
-/// That the key has room for another version, and that this is the number of its next one.
+/// Checks that `number` is the key's next version, and that the version limit is not reached.
 fn check_next_version(target: &Target, key: &TransitKey, number: u32) -> Result<(), Rejection> {
     let newest = key.newest();
     if number != key.next_version() {
@@ -245,7 +245,7 @@ fn check_period(every_ms: u64) -> Result<(), Rejection> {
     Err(Rejection::invalid("auto rotate period must be 0 to disable or at least an hour"))
 }
 
-/// The terms after this change. What a refusal says is what clients of Vault know.
+/// Returns the key's settings after this change. The error messages match Vault's.
 fn updated_settings(key: &TransitKey, change: &KeySettingsChange) -> Result<KeySettings, Rejection> {
     let (mut settings, newest) = (key.settings.clone(), key.newest());
     let refused = |why: String| Err(Rejection::invalid(why));
@@ -301,7 +301,7 @@ fn check_trim(settings: &KeySettings, oldest: u32) -> Result<(), Rejection> {
     Err(Rejection::invalid(why))
 }
 
-/// The record of a use. The answer names the version that was meant.
+/// Records a use of the key, and replies with the resolved version (0 selects the newest).
 fn record_use(state: &State, target: Target, version: u32, texts: u32) -> DecideResult {
     let key = find_key(state, &target)?;
     if target.deed.is_export() && !key.settings.exportable {

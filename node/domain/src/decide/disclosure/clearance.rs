@@ -1,4 +1,4 @@
-//! What a node must show to decrypt a value.
+//! Clearances: typed proofs of authorization that a node needs in order to decrypt a value.
 
 use super::{Gate, Recipient};
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName, Revision, SecretId};
@@ -16,7 +16,7 @@ pub struct Readable {
     pub secret: SecretId,
     /// Which version, with the digest of its sealed bytes.
     pub version: Version,
-    /// The record that says so.
+    /// The number of the audit record of the read.
     pub index: Revision,
 }
 

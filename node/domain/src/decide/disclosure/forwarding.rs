@@ -113,7 +113,7 @@ fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {
             (environment, Scope::from_target(&schedule.target))
         }
         Event::Rotation(RotationEvent::ScheduleDeleted { environment, target }) => (environment, Scope::from_target(target)),
-        // A route may have had another folder before, whose secrets now fall to other routes.
+        // Check the whole environment: a route may have covered another folder before, whose secrets other routes now select.
         Event::Rotation(RotationEvent::ConnectionPut { environment, .. })
         | Event::Area(AreaEvent::Stores(
             StoresEvent::Store { environment, .. }
@@ -123,7 +123,8 @@ fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {
     })
 }
 
-/// Paused routes and deleted versions count, because resuming and undeleting need no `read`.
+/// The stores and the connection that receive a secret's values. Paused routes and deleted versions are included, because
+/// resuming and undeleting need no `read` permission.
 fn destinations<'a>(state: &'a State, environment: &EnvironmentName, secret: &Secret) -> Vec<Destination<'a>> {
     let env = state.areas.stores.of(environment);
     let stores = env.stores.values().filter_map(|store| {
@@ -164,7 +165,8 @@ fn permit(
     permit.map_err(|rejection| rejection.with_detail(&destination.explanation()))
 }
 
-/// A schedule also covers secrets that are created later.
+/// Requires unconditional read access to the whole target of a webhook schedule, because it also covers secrets that are created
+/// later.
 fn check_webhook_schedule(ctx: &RequestContext<'_>, event: &Event) -> Result<(), Rejection> {
     match event {
         Event::Rotation(RotationEvent::SchedulePut { environment, schedule })

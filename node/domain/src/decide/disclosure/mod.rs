@@ -1,13 +1,13 @@
-//! The one gate through which the value of a secret leaves the cluster.
+//! The gate: the single set of checks that a secret value passes before it leaves the cluster.
 //!
-//! | step | function | applies |
+//! | step | function | what it does |
 //! |---|---|---|
-//! | for each secret | [`Gate::admit`] | policy rules, suspension and both kinds of seal; returns what writes the record |
-//! | for each request | [`review`] | finds the secrets that a change forwards; read limits |
+//! | for each secret | [`Gate::admit`] | checks policies, suspension, and operator and protective seals |
+//! | for each request | [`review`] | finds the secrets that a change forwards, and enforces read limits |
 //! | for each decision | [`consequences`] | counts reads, trips canaries, adds to a break-glass report |
 //! | on the node | [`Clearance`] | the only type that decryption accepts |
 //!
-//! `tests/it/spec/disclosure/matrix.rs` states what each control does to each way out.
+//! `tests/it/spec/disclosure/matrix.rs` specifies how each control affects each kind of disclosure.
 
 mod clearance;
 mod forwarding;
@@ -93,8 +93,9 @@ impl<'a> Gate<'a> {
         self.state.check_protective_seal(credential, environment, self.now)
     }
 
-    /// A wrapping outlives the token that created it, and unrelated tokens can have the same name. So only a login, or a token whose
-    /// policies have changed since, shows that the access was taken away.
+    /// Denies unwrapping if the wrapping's creator has lost read access. A wrapping outlives the token that created it, and
+    /// unrelated tokens can have the same name. So the access is considered lost only if the creator still has a login, or a
+    /// token whose policies have changed since, and cannot read the secret.
     fn check_creator(&self, wrapped: &Wrapped, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
         let (state, creator) = (self.state, &wrapped.created_by);
         let has_changed =

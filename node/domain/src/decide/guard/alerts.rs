@@ -1,4 +1,4 @@
-//! What is noticed about requests as they are decided: violations, bursts of denials, new addresses. It is raised as alerts.
+//! Builds alert events, and detects violations, bursts of denials and new client addresses as requests are decided.
 
 use super::isolation::is_stray_read;
 use crate::decide::Context;
@@ -14,8 +14,8 @@ use crate::state::State;
 use crate::token::Token;
 use std::collections::HashMap;
 
-/// The event that raises an alert, for the decision that it belongs to. `subject` is whom or what it concerns: within ten minutes
-/// the same kind with the same subject is one alert that counts up. `None` when it was counted so often that more says nothing.
+/// Builds the event that raises an alert. Alerts with the same kind and `subject` within ten minutes are merged and counted.
+/// Returns `None` if the count has reached its limit and the severity is no higher.
 #[must_use]
 pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, text: impl Into<String>) -> Option<Event> {
     let subject = limits::truncate(printable(subject), limits::ALERT_SUBJECT_BYTES_MAX);
@@ -27,8 +27,8 @@ pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, 
     Some(Event::Guard(GuardEvent::AlertRaised { kind, severity, subject, text }))
 }
 
-/// Notifies the approvers of a new request. `noun` is the CLI's command for it, and `summary` says what is requested.
-/// The reason comes last, so that a long one does not push out the commands.
+/// Notifies the approvers of a new request. `noun` is the CLI subcommand for this kind of request, and `summary` says what is
+/// requested. The reason comes last, so that truncating a long text does not cut off the commands.
 pub(crate) fn approval_request(
     state: &State,
     noun: &str,
@@ -76,16 +76,17 @@ pub(crate) fn printable(text: &str) -> String {
     safe
 }
 
-/// Denials of the last minute, as the leader remembers them. They go with the leader: a burst is noticed by whoever saw it.
+/// The denials of the last minute. They are kept in the leader's memory, and lost on a change of leader.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecentDenials {
-    /// By principal, or by address where no valid token was shown: since when, how many, and whether one was a write.
-    /// Invariant: bounded.
+    /// The window's start, the count, and whether a write was counted; keyed by principal, or by address if there was no valid
+    /// token. Invariant: bounded.
     denials: HashMap<String, (Stamp, u32, bool)>,
 }
 
 impl RecentDenials {
-    /// Counts a denied request; `true` when they have become a burst just now. Writes count once: an import makes one for each key.
+    /// Counts a denial, and returns `true` if it reaches the burst threshold. Writes count once, because an import sends one for
+    /// each key.
     fn record(&mut self, who: &str, now: Stamp, is_write: bool) -> bool {
         let expired = |since: Stamp| now >= since.plus_ms(limits::BURST_WINDOW_MS);
         if self.denials.len() >= limits::BURST_PRINCIPALS_MAX && !self.denials.contains_key(who) {
@@ -106,7 +107,7 @@ impl RecentDenials {
     }
 }
 
-/// What goes with the events of a decision. It costs next to nothing where nobody is refused and the address is known.
+/// Returns the alerts and records that accompany a decision's events. Cheap if nothing was rejected and the address is known.
 pub(crate) fn follow_up_events(
     state: &State,
     context: &Context,
@@ -163,11 +164,13 @@ fn rejection_alert(
             let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
             let earlier = state.guard.outbox.find_duplicate(AlertKind::Violation, &topic, now);
             let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
-            // Below this level, a note would keep a later critical alert from its sinks.
+            // Downgrade to a note only from this feature level on. Below it, a later critical alert would be merged into the note
+            // and never reach the sinks.
             let is_mistake = state.members().level() >= MAINTENANCE_LEVEL && is_likely_mistake(state, token, operation);
             let is_recent = earlier.is_some_and(|alert| now < alert.last.plus_ms(limits::BURST_WINDOW_MS / 2));
             if is_mistake && operation == Operation::SecretPut && is_recent {
-                // An import is one attempt, but writes that go on for minutes are many.
+                // Count a quick series of writes, such as an import, as one attempt. Writes that continue for minutes are still
+                // counted repeatedly.
                 return None;
             }
             let is_note = is_mistake && !is_persistent;
@@ -176,7 +179,7 @@ fn rejection_alert(
         Rejection::Denied { principal, subject, environment, .. }
             if operation == Operation::SecretRead && token.is_some_and(|token| is_stray_read(state, token, rejection)) =>
         {
-            // With a subject of its own, it does not count towards a critical alert.
+            // Use a separate subject, so that these denials do not add to the count that makes a violation alert critical.
             let text = format!("{principal} tried to read {subject} in {environment}, where it may read no values");
             alert(state, AlertKind::Violation, Severity::Note, &format!("{principal} reading in {environment}"), text)
         }
@@ -193,7 +196,8 @@ fn rejection_alert(
     }
 }
 
-/// People mistype environments, and a listing asks for no value. A program that asks for one is misconfigured, or its token is stolen.
+/// Whether a violation is probably harmless: people mistype environments, and a listing reveals no value. Any other request by a
+/// program suggests a misconfiguration or a stolen token.
 fn is_likely_mistake(state: &State, token: Option<&Token>, operation: Operation) -> bool {
     match token.and_then(|token| state.identity.login_source(&token.principal)) {
         Some(LoginSource::User(_)) => true,
@@ -221,7 +225,7 @@ fn burst_alert(
     alert(state, AlertKind::Refusals, Severity::Warning, &who, text)
 }
 
-/// An address that the principal never came from before is remembered, and told of where it is not the first one.
+/// Records a principal's new address, and raises an alert unless it is the principal's first.
 fn new_address_events(state: &State, principal: &PrincipalName, address: std::net::IpAddr, now: Stamp) -> Vec<Event> {
     let known = state.guard.addresses.get(principal);
     if known.is_some_and(|known| !known.is_new(address, now)) {

@@ -1,4 +1,5 @@
-//! Which approvals of promotions, change requests and emergencies count: those of principals who could still give them.
+//! Counts the approvals of promotions, change requests and emergency rotations. An approval is valid only while its principal
+//! could still give it.
 
 use super::alerts;
 use crate::decide::RequestContext;
@@ -13,12 +14,12 @@ use crate::state::State;
 use crate::token::Token;
 use std::collections::BTreeSet;
 
-/// Who approved a promotion, a change request or an emergency.
+/// The approvers of a promotion, change request or emergency rotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Approvals<'a> {
-    /// Who could still do so.
+    /// Principals with a valid approval.
     pub valid: Vec<&'a PrincipalName>,
-    /// Who could not: no valid token and no login of theirs allows it any more.
+    /// Principals who may no longer approve, or who are the same person as the requester or an earlier approver.
     pub lapsed: Vec<&'a PrincipalName>,
 }
 
@@ -39,7 +40,7 @@ impl Approvals<'_> {
 }
 
 impl RequestContext<'_> {
-    /// That as many approved a plan as its target wants, and could do so still.
+    /// Checks that a promotion has as many valid approvals as its target environment requires.
     pub(super) fn check_approved(&self, plan: &Promotion) -> Result<(), Rejection> {
         self.state.approvals(plan, self.context.stamp).require(
             self.state,
@@ -48,8 +49,8 @@ impl RequestContext<'_> {
         )
     }
 
-    /// An alert if one person may have asked for `what` and approved it under another name, or approved it under two. That is not refused, because an
-    /// administrator may have made these names for two people.
+    /// Returns an alert if one person may have both requested and approved `what`, or approved it twice, under different names.
+    /// That is not rejected, because an administrator may have created the tokens for two people.
     pub(in crate::decide) fn same_person_alert(
         &self,
         (kind, what): (AlertKind, &str),
@@ -74,13 +75,13 @@ impl RequestContext<'_> {
         )
     }
 
-    /// Why the caller may be the same person as the one to whose token `makers` led.
+    /// Explains why the caller may be the same person as the holder of a token created by `creators`.
     fn why_same_creator(&self, creators: &[PrincipalName]) -> Option<String> {
         let all_names = |name: &PrincipalName| self.state.areas.entities.all_logins_of(name);
         let creators: BTreeSet<_> = creators.iter().flat_map(all_names).collect();
         let lineage = || self.state.lineage(self.token);
         let ancestors = lineage().skip(1).filter(|creator| !self.state.has_root(creator)).map(|creator| &creator.principal);
-        // A token that outlives its maker's token has no parent. Only its note tells that it was made by another one.
+        // An orphan token has no parent. Only its attributes show that another token created it.
         let has_creators = |token: &&Token| {
             self.state.identity.token_attributes(&token.accessor).is_some_and(|attributes| !attributes.makers.is_empty())
         };
@@ -94,14 +95,14 @@ impl RequestContext<'_> {
 }
 
 impl State {
-    /// Who approved a plan, and whether it counts at `now`.
+    /// The valid and lapsed approvals of a promotion at `now`.
     #[must_use]
     pub fn approvals<'a>(&self, plan: &'a Promotion, now: Stamp) -> Approvals<'a> {
         let paths: Vec<_> = plan.items.iter().map(|item| item.to.as_str()).collect();
         self.approvals_on((&plan.to, &paths), &plan.requested_by, &plan.approved_by, now)
     }
 
-    /// As `approvals`, of an emergency.
+    /// Like `approvals`, for an emergency rotation.
     #[must_use]
     pub fn approvals_of_emergency<'a>(
         &self,
@@ -123,8 +124,8 @@ impl State {
         self.count_people(requested_by, approved_by, now, |who| self.could_approve(who, scope, now))
     }
 
-    /// Each person counts once, and the one who asked does not count, whatever names they log in by. That two names belong to one person can
-    /// become known after an approval.
+    /// Counts each person once and excludes the requester, whichever logins they use. Two logins may turn out to be one person
+    /// only after an approval.
     pub(in crate::decide) fn count_people<'a>(
         &self,
         requested_by: &PrincipalName,

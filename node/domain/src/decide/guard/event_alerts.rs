@@ -1,4 +1,5 @@
-//! What happens to seals, keys and logins that somebody should hear of, whoever asked for it: each is raised as an alert.
+//! Raises alerts for events that operators should know about: changes of seals and keys, lockouts, repairs, and failed backups or
+//! rotations.
 
 use super::alerts::alert;
 use crate::decide::identity::triggers_lockout;
@@ -38,7 +39,7 @@ pub(super) fn alert_for(state: &State, context: &Context, token: Option<&Token>,
     }
 }
 
-/// Opposites have subjects of their own: an alert that counts up says what happened the first time.
+/// Opposite events, such as seal and unseal, have different subjects, because a deduplicated alert keeps its first text.
 fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Event> {
     let who = token.map_or(SYSTEM_PRINCIPAL, |token| token.principal.as_str());
     let (kind, severity, subject, text) = match event {
@@ -66,7 +67,7 @@ fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option
             (AlertKind::Seal, Severity::Note, format!("{subject} unsealed"), format!("{subject} was unsealed ({kind})"))
         }
         KeysEvent::SealChanged { seal } => {
-            // A new root key changes the seal file, too, but has its own alert about the copy.
+            // Rotating the root key also changes the seal file, but raises its own alert about backing that file up.
             let is_new_seal = state.keys.seal().is_some_and(|before| (&before.kind, &before.set) != (&seal.kind, &seal.set));
             let has_kms = !matches!(seal.kind.as_str(), "key-file" | "passphrase" | "shamir");
             let hint = if is_new_seal {
@@ -83,7 +84,7 @@ fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option
             let text = format!("{who} rotated the key of {environment} to v{version}");
             (AlertKind::Key, Severity::Note, format!("the key of {environment} v{version}"), text)
         }
-        // The first one is no rotation: the cluster is founded with it.
+        // Version 1 is created at initialization, not by a rotation.
         KeysEvent::SystemKeyAdded { version, .. } if *version > 1 => {
             let text = format!("{who} rotated the system key to v{version}");
             (AlertKind::Key, Severity::Note, format!("the key of the system v{version}"), text)
@@ -95,7 +96,7 @@ fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option
             );
             (AlertKind::Key, Severity::Warning, format!("the root key v{version}"), with_manual(&text, OLD_SEAL_SECTION))
         }
-        // The same root key once more takes in what was wrapped meanwhile.
+        // A repeated `RootRotated` with the same version only covers keys that were wrapped meanwhile.
         KeysEvent::RootRotated { .. }
         | KeysEvent::SystemKeyAdded { .. }
         | KeysEvent::SealInitialized { .. }
@@ -116,12 +117,12 @@ fn recovery_alert(state: &State, event: &RecoveryEvent) -> Option<Event> {
             let text = format!("a restore drill with the snapshots in {} failed: read its report", drill.from);
             alert(state, AlertKind::Snapshot, Severity::Critical, &format!("drill with {}", drill.from), text)
         }
-        // The records of a new timeline are written before anybody leads: whoever starts it raises the alert beside them.
+        // The first records after a restore are written before there is a leader, so the restore code raises that alert itself.
         _ => None,
     }
 }
 
-/// Damage is somebody's business though it is repaired: a disk that lies once lies again.
+/// Even repairable corruption raises an alert, because the disk is likely to fail again.
 fn repair_alert(state: &State, node: &str, part: RepairPart, step: &RepairStep) -> Option<Event> {
     let part = part.word();
     match step {
@@ -137,7 +138,7 @@ fn repair_alert(state: &State, node: &str, part: RepairPart, step: &RepairStep) 
     }
 }
 
-/// The second failure in a row is somebody's business, and each day that a secret is late more urgent than the failures before it.
+/// Warns at the second consecutive failure, and raises a critical alert for each further day that the rotation is overdue.
 fn rotation_alert(state: &State, context: &Context, event: &RotationEvent) -> Option<Event> {
     let RotationEvent::RunStepped { environment, path, secret, step: RunStep::Failed { why } | RunStep::Refused { why }, .. } =
         event
@@ -145,7 +146,7 @@ fn rotation_alert(state: &State, context: &Context, event: &RotationEvent) -> Op
         return None;
     };
     let run = state.rotation.environment(environment).runs.get(secret)?;
-    // Once readers have the new value, what can be late is the end of the old one.
+    // Once readers have the new value, it is the revocation of the old one that can be overdue.
     let due = if run.is_published() { run.since } else { run.beginning.due };
     let days_late = |at: Stamp| at.0.saturating_sub(due.0) / (limits::LATE_MS * 1000);
     let (before, now) = (days_late(run.failed), days_late(context.stamp));
@@ -170,7 +171,8 @@ fn rotation_alert(state: &State, context: &Context, event: &RotationEvent) -> Op
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {}", severity.word()), text)
 }
 
-/// Keys that a rotation will not revoke, because it cannot prove that they are the secret's. Nothing else would name them.
+/// Raises an alert about keys that a rotation will not revoke, because it cannot prove that they belong to the secret. They are
+/// not reported anywhere else.
 fn leftover_keys_alert(state: &State, event: &RotationEvent) -> Option<Event> {
     let RotationEvent::RunStepped { environment, path, secret, step, .. } = event else { return None };
     let (severity, subject, text) = match step {

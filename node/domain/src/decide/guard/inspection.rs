@@ -1,5 +1,5 @@
-//! Looking into a value by a rule: whoever has rules look into a value that he did not bring learns of it, a bit at a time, so he
-//! has to be somebody who may read it, and it stands in the journal as a read.
+//! Treats a value rule's inspection of a stored value as a read. Each result leaks some information about the value, so the
+//! caller needs `read`, and a read is recorded in the journal.
 
 use crate::areas::AreaCommand;
 use crate::areas::changes::{Change, ChangesCommand};
@@ -13,7 +13,7 @@ use crate::rejection::Rejection;
 use crate::secret::{Secret, SecretType};
 use crate::state::State;
 
-/// A value that stands already, and what it is to stand as.
+/// A stored version, with the path and type that it is about to get.
 pub(crate) struct Inspection<'a> {
     pub(crate) environment: &'a EnvironmentName,
     pub(crate) secret: &'a Secret,
@@ -23,10 +23,10 @@ pub(crate) struct Inspection<'a> {
 }
 
 impl RequestContext<'_> {
-    /// The read that a change of what stands amounts to, where a rule looks into the value.
+    /// Returns a read record if a value rule inspects the value at its new path and type.
     ///
     /// # Errors
-    /// When the caller may not read it.
+    /// If a rule does, and the caller may not read the value.
     pub(crate) fn inspect(&self, inspection: &Inspection<'_>) -> Result<Option<Event>, Rejection> {
         let Inspection { environment, secret, version, to, kind } = *inspection;
         let mut rules = self.state.guard.rules.rules_for(environment, to, kind);
@@ -37,7 +37,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// What was looked into by a command that a rule refused: the refusal tells something of it.
+/// The read records for a command that a value rule rejected: the rejection reveals something about the stored values.
 pub(crate) fn inspection_reads(state: &State, command: &Command, rejection: &Rejection) -> Vec<Event> {
     let read = |environment, path, version: Option<u64>| {
         let secret = state.environment(environment).ok()?.secret(path).ok()?;
@@ -65,7 +65,7 @@ pub(crate) fn inspection_reads(state: &State, command: &Command, rejection: &Rej
     record.into_iter().collect()
 }
 
-/// The same for the commands that the items of a change request stand for.
+/// Like `inspection_reads`, for the items of a change request.
 fn change_reads(state: &State, command: &ChangesCommand, rejection: &Rejection) -> Vec<Event> {
     let (change, prepared) = match command {
         ChangesCommand::Propose { change, prepared, .. } => (Some(change), prepared),
@@ -77,7 +77,7 @@ fn change_reads(state: &State, command: &ChangesCommand, rejection: &Rejection) 
     commands.flat_map(|command| inspection_reads(state, &command, rejection)).collect()
 }
 
-/// All of a plan up to the one that is refused: that those before it were not tells something of them, too.
+/// Covers all items up to and including the rejected one: that the earlier ones passed reveals something too.
 fn promotion_reads(state: &State, id: u64, rejection: &Rejection) -> Vec<Event> {
     let Rejection::AgainstRule { path, .. } = rejection else { return Vec::new() };
     let Some(plan) = state.guard.promotions.plan(id) else { return Vec::new() };

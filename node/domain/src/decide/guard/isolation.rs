@@ -1,4 +1,4 @@
-//! Walls between environments: who is denied something in an environment that they have nothing to do with has crossed a line.
+//! Environment isolation: a denied request in an environment where the caller has no permissions is a violation.
 
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::operation::APPROVALS_LEVEL;
@@ -21,9 +21,9 @@ const SECRET_CAPABILITIES: [Capability; 10] = [
     Capability::Scan,
 ];
 
-/// A denial in `environment` as it is told: a violation where the token may do nothing at all there, and something elsewhere.
+/// Turns a denial into a violation if the token has no permissions in `environment`, but has some in another.
 ///
-/// An environment that does not exist is no wall, and says nothing either: its denial stays what it is.
+/// A denial in an environment that does not exist stays a denial.
 pub(crate) fn classify_denial(
     state: &State,
     access: &AccessContext<'_>,
@@ -72,7 +72,7 @@ pub(super) fn is_stray_read(state: &State, token: &Token, rejection: &Rejection)
 }
 
 impl State {
-    /// Whether the token may do anything with secrets of this environment, at some hour or from some place.
+    /// Whether the token has any capability on secrets in this environment, at some time of day or from some address.
     #[must_use]
     pub fn has_any_access(&self, token: &Token, environment: &EnvironmentName) -> bool {
         let bound = &token.terms.environments;
@@ -84,7 +84,7 @@ impl State {
     }
 }
 
-/// Where the same path may be read. It tells only what its reader may know anyway, and nothing of what was asked for.
+/// Finds another environment where the caller may read this path. It reveals nothing about the requested environment.
 fn readable_in(state: &State, access: &AccessContext<'_>, requested: &EnvironmentName, subject: &str) -> Option<EnvironmentName> {
     let path = SecretPath::parse(subject).ok()?;
     let own = state.environments.iter().find(|(name, env)| {

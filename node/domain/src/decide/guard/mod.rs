@@ -1,4 +1,4 @@
-//! What a request about guard leads to.
+//! Decides guard commands: alerts, sinks, environment settings, promotions and value rules.
 
 pub(crate) mod alerts;
 mod approvals;
@@ -64,7 +64,7 @@ impl RequestContext<'_> {
         if text.len() > limits::ALERT_TEXT_BYTES_MAX {
             return Err(Rejection::invalid(format!("the text of an alert is at most {} bytes", limits::ALERT_TEXT_BYTES_MAX)));
         }
-        // A test is an alert of its own each time: it is raised to see it arrive.
+        // A unique subject prevents deduplication, so that every test alert is delivered.
         let subject = format!("test {} by {}", self.seq(0).0, self.token.principal);
         let raised = alerts::alert(self.state, AlertKind::Test, severity, &subject, text);
         Ok((raised.into_iter().collect(), CommandReply::Done))
@@ -92,7 +92,8 @@ impl RequestContext<'_> {
         change.check()?;
         let warning = (change.approvals == Some(0)).then(|| {
             let text = format!("{} allowed promotions to {environment} to be applied without any approval", self.token.principal);
-            // The environment alone is no subject: of two alerts with one subject only the first text is told.
+            // The subject must be more specific than the environment: of two alerts with the same subject, only the first is
+            // delivered.
             let subject = format!("promotions to {environment}");
             alerts::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
         });
@@ -128,7 +129,7 @@ impl State {
     }
 }
 
-/// What the cluster asks of itself. It may come late: what it is about may have gone meanwhile.
+/// Decides the cluster's own alert commands. They can arrive late, after the alert or sink is gone.
 pub(crate) fn system_command(state: &State, _context: &Context, command: &GuardSystemCommand) -> DecideResult {
     let event = match command {
         GuardSystemCommand::Delivered { alert, sink } => {

@@ -1,4 +1,4 @@
-//! What a request about promotions leads to.
+//! Decides promotions between environments: plan, approve, reject, cancel and apply.
 
 use super::alerts;
 use crate::decide::areas::changes::approvers;
@@ -43,7 +43,7 @@ impl RequestContext<'_> {
         let mut events = vec![Event::Guard(GuardEvent::PromotionPlanned { plan: Box::new(plan) })];
         let creators = self.token_creators();
         if !creators.is_empty() {
-            // Now: when it is approved, that token may have gone.
+            // Recorded now, because the requester's token may be gone by the time of approval.
             events.push(Event::Guard(GuardEvent::PromotionMakersNoted { promotion: id, to, makers: creators }));
         }
         events.extend(reads);
@@ -51,7 +51,7 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Versions(vec![id])))
     }
 
-    /// Nobody fills the room of all with plans of his own, nor asks for the same twice.
+    /// Rejects a duplicate of one of the caller's open plans, and enforces the quota on open plans.
     fn check_own_plans(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
         let who = &self.token.principal;
         let all_names = self.state.areas.entities.all_logins_of(who);
@@ -66,14 +66,14 @@ impl RequestContext<'_> {
 
     pub(super) fn read_promotion(&self, id: u64) -> DecideResult {
         let plan = self.promotion(id)?;
-        // A plan names what stands in both.
+        // A plan names secrets in both environments.
         self.state.keys.check_unsealed(&plan.from)?;
         self.state.keys.check_unsealed(&plan.to)?;
         self.observe_promotions(plan.to.clone(), format!("promotion-{id}"))
     }
 
     pub(super) fn list_promotions(&self) -> DecideResult {
-        // Everybody may ask; the door shows each only what they may see.
+        // Needs no permission: the API layer filters the list for each caller.
         let event = Event::Observed { operation: Operation::PromotionRead, environment: None, subject: String::new() };
         Ok((vec![event], CommandReply::Done))
     }
@@ -129,7 +129,7 @@ impl RequestContext<'_> {
         Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], CommandReply::Done))
     }
 
-    /// All of it or nothing: every version is still the one that was planned with, or nothing is written.
+    /// Applies a promotion atomically. Nothing is written if any version has changed since it was planned.
     pub(super) fn apply_promotion(&self, id: u64, sealed: Vec<Sealed>) -> DecideResult {
         let plan = self.open_promotion(id)?.clone();
         self.permit_promotion(&plan.from, &plan.to, &plan.items)?;
@@ -164,7 +164,7 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Versions(versions)))
     }
 
-    /// A promotion reads its source, and both sides stand in the journal.
+    /// Promotes one item, recording both the read of the source and the write of the target.
     fn promote_one(
         &self,
         plan: &Promotion,
@@ -176,7 +176,7 @@ impl RequestContext<'_> {
         let source = admitted.secret;
         events.push(admitted.record(item.from_version));
         let existing = self.state.environment(&plan.to)?.secrets.get(&item.to);
-        // A new secret is described as its source is; one that stands there keeps what is said of it.
+        // A new secret inherits its source's metadata; an existing one keeps its own.
         let metadata = if existing.is_some() { MetadataPatch::default() } else { MetadataPatch::from_metadata(&source.about) };
         let (mut added, reply) = self.add_version(NewVersion {
             environment: plan.to.clone(),
@@ -199,7 +199,8 @@ impl RequestContext<'_> {
         Ok(version)
     }
 
-    /// Whoever carries a value elsewhere reads it there, where he may: as a copy, it takes the right to read its source.
+    /// Requires `promote` on both sides. Like a copy, it also requires `read` on the source, because the caller may be able to
+    /// read the target.
     fn permit_promotion(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
         for item in items {
             self.permit(Capability::Promote, from, item.from.clone())?;
@@ -214,7 +215,7 @@ impl RequestContext<'_> {
         plan.items.iter().try_for_each(|item| self.permit(Capability::Approve, &plan.to, item.to.clone()).map(drop))
     }
 
-    /// A stale plan is refused with both versions: what was approved is not what would happen.
+    /// Rejects a stale plan, naming both versions: applying it would differ from what was approved.
     fn check_fresh(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
         let (source, target) = (self.state.environment(from)?, self.state.environment(to)?);
         for item in items {
@@ -236,7 +237,7 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// A plan that the caller may see; one that they may not does not exist for them.
+    /// Looks up a plan. One that the caller may not see is reported as not found.
     pub(in crate::decide) fn promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
         let found = self.state.guard.promotions.plan(id);
         let visible = found.filter(|plan| self.state.is_promotion_party(&self.access(), plan));
@@ -264,15 +265,16 @@ impl RequestContext<'_> {
 }
 
 impl crate::state::State {
-    /// Whether this caller may see a plan: who asked for it, and who may promote or approve all that it touches; by a token that counts
-    /// there, and while nothing that it names is sealed away.
+    /// Whether the caller may see a plan: its requester, auditors, and those who may promote or approve all its targets. The
+    /// token must be valid in the target environment, and neither environment may be sealed.
     #[must_use]
     pub fn may_see_promotion(&self, access: &crate::policy::AccessContext<'_>, plan: &Promotion) -> bool {
         let open = |name| self.keys.check_unsealed(name).is_ok();
         open(&plan.from) && open(&plan.to) && self.is_promotion_party(access, plan)
     }
 
-    /// As `may_see_promotion`, sealed or not: whom a plan concerns is told that it is sealed, and may take it back.
+    /// Like `may_see_promotion`, but ignores seals, so that these callers get a "sealed" error and the requester can still
+    /// cancel.
     fn is_promotion_party(&self, access: &crate::policy::AccessContext<'_>, plan: &Promotion) -> bool {
         let may = |capability| {
             let mut targets = plan.items.iter().map(|item| &item.to);

@@ -1,4 +1,4 @@
-//! What rules for values decide, and what a request about them leads to.
+//! Manages value rules, and enforces them on writes.
 
 use super::alerts;
 use super::inspection::Inspection;
@@ -14,12 +14,12 @@ use crate::sealed::{RuleCheck, StoredValueCheck};
 use crate::secret::{Secret, SecretType, VersionState};
 use crate::state::State;
 
-/// A version that is about to come in, or to stand somewhere else.
+/// A version that is about to be written, moved, or given another type.
 pub(crate) struct Incoming<'a> {
     pub(crate) environment: &'a EnvironmentName,
     pub(crate) path: &'a SecretPath,
     pub(crate) kind: SecretType,
-    /// What the node found that had the plaintext.
+    /// The result of the rule check by the node that had the plaintext.
     pub(crate) checked: Option<&'a RuleCheck>,
     pub(crate) reuse: Option<[u8; 16]>,
     pub(crate) created: Stamp,
@@ -52,7 +52,7 @@ impl RequestContext<'_> {
     pub(super) fn check_rules(&self, environment: Option<EnvironmentName>) -> DecideResult {
         let subject = environment.as_ref().map_or("", EnvironmentName::as_str);
         self.permit_system(Capability::Governance, subject)?;
-        // It lists what stands there.
+        // The result lists secrets, so their environments must be unsealed.
         match &environment {
             Some(name) => {
                 self.state.environment(name)?;
@@ -63,8 +63,8 @@ impl RequestContext<'_> {
         Ok((vec![Event::Observed { operation: Operation::RuleCheck, environment, subject: String::new() }], CommandReply::Done))
     }
 
-    /// Holds a value that stands already against the rules for where it is going, or for the type that it is to have: the read that
-    /// this amounts to, where a rule looks into the value, and what goes with it.
+    /// Checks a stored value against the rules for its new path or type. Returns the read record, if a rule inspects the value,
+    /// and an alert, if a rule raises one.
     pub(crate) fn check_stored_value(
         &self,
         environment: &EnvironmentName,
@@ -72,7 +72,7 @@ impl RequestContext<'_> {
         secret: &Secret,
         value_check: Option<&StoredValueCheck>,
     ) -> Result<(Option<Event>, Option<Event>), Rejection> {
-        // What was destroyed is nothing to hold against a rule; what is hidden may be brought back.
+        // A destroyed version needs no check, but a deleted one can be undeleted.
         let newest = secret.versions.last().filter(|newest| newest.state != VersionState::Destroyed);
         let Some(newest) = newest else { return Ok((None, None)) };
         let read = self.inspect(&Inspection { environment, secret, version: newest.number, to: path, kind })?;
@@ -95,9 +95,9 @@ impl RequestContext<'_> {
 }
 
 impl State {
-    /// Holds a version against the rules, and says what goes with it: an alert where a rule wants one.
+    /// Checks a version against the value rules, and returns an alert if a rule raises one.
     ///
-    /// What is in the value, the node that took it has checked; here it counts that it checked by the rules in force, for the type
+    /// The node that received the plaintext has checked its content. This verifies that it used the current rules, and the type
     /// that the secret will have.
     pub(crate) fn check_value_rules(&self, by: &str, incoming: &Incoming<'_>) -> Result<Option<Event>, Rejection> {
         let rules = &self.guard.rules;
@@ -127,7 +127,7 @@ impl State {
                 return Err(violation(rule, format!("a version may be valid for {max} ms at most")));
             }
             match (reused_in, rule.reuse) {
-                // Where the same value stands is nobody's business who only writes here.
+                // The error does not name the other environment, to which the writer may have no access.
                 (Some(_), Reuse::Refuse) => return Err(violation(rule, "the value is used in another environment too".into())),
                 (Some(other), Reuse::Alert) => reuse_alert = Some((rule.name.clone(), other.clone())),
                 _ => {}

@@ -1,4 +1,4 @@
-//! What a promotion tells of the values that it compares, and whom.
+//! Controls who sees the diff of a promotion.
 
 use crate::decide::RequestContext;
 use crate::decide::disclosure::read_record;
@@ -9,8 +9,9 @@ use crate::policy::{AccessContext, Capability};
 use crate::state::State;
 
 impl RequestContext<'_> {
-    /// The items as the caller may know them: without read permission on a target, only whether it exists. An equal value is then
-    /// written again, because skipping it would show in the versions and in the approvals needed, unless it came from that very source.
+    /// Redacts the diffs of targets that the caller may not read, so that they show only whether the target exists. An equal
+    /// value is then written again, because skipping it would reveal the equality through the version numbers and required
+    /// approvals. The exception is a value that was already promoted from the same source.
     pub(super) fn redact_diffs(
         &self,
         from: &EnvironmentName,
@@ -35,7 +36,7 @@ impl RequestContext<'_> {
         Some(id == source.id && source.version(number)?.reuse.is_same_value(&source.version(item.from_version)?.reuse))
     }
 
-    /// What a plan tells of the values that stand at its targets makes it a read of them.
+    /// The read records for a plan's existing targets, because the diff reveals something about their values.
     pub(super) fn comparison_reads(&self, plan: &Promotion) -> Vec<Event> {
         let items = plan.items.iter().filter(|item| item.difference.kind != DifferenceKind::New);
         let compared = items.filter_map(|item| {
@@ -47,8 +48,8 @@ impl RequestContext<'_> {
 }
 
 impl State {
-    /// Whether this caller is told in what the values of an item differ, and how long they are: who asked, as far as he was told then;
-    /// who may approve it; and who may read what stands there.
+    /// Whether the caller may see an item's diff and value lengths: the requester, for whom it was redacted at planning, and
+    /// those who may approve or read the target.
     #[must_use]
     pub fn may_see_difference(&self, access: &AccessContext<'_>, plan: &Promotion, item: &PromotionItem) -> bool {
         let may = |capability| self.authorize(access, capability, Some(&plan.to), item.to.as_str()).is_ok();

@@ -1,4 +1,4 @@
-//! Machines: programs that log in with a role id and a secret id.
+//! Machines (AppRole): applications that log in with a role id and a secret id.
 
 use super::done;
 use super::login::{Authenticated, FailedLogin};
@@ -45,12 +45,13 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &MachineLogi
     Ok((IdentityEvent::SecretIdUsed { machine: machine.name.clone(), accessor: secret.accessor, left }, token))
 }
 
-/// The networks in a list with commas. One that cannot be read becomes the node's own address, so that a mistake never lets more callers in.
+/// Parses comma-separated networks. An invalid one becomes `::1`, so that a mistake never admits remote callers.
 fn parse_networks(text: &str) -> Vec<IpNet> {
     text.split(',').map(|network| network.parse().unwrap_or_else(|_| IpAddr::V6(Ipv6Addr::LOCALHOST).into())).collect()
 }
 
-/// The networks of a secret id that are also the machine's, which may have changed since; `None` where that leaves none of them.
+/// The networks of a secret id that are still within the machine's, which may have changed. `None` if it had some and none
+/// remains.
 fn secret_id_networks(options: Option<&SecretIdOptions>, machine: &Machine) -> Option<Vec<IpNet>> {
     let own = options.map(|options| options.networks.as_slice()).unwrap_or_default();
     let remaining: Vec<IpNet> = own.iter().copied().filter(|network| is_machine_subnet(network, machine)).collect();
@@ -103,7 +104,7 @@ impl RequestContext<'_> {
         let machine = self.machine_to_change(&name)?;
         self.check_secret_id_options(&options, machine)?;
         let hash = options.hash;
-        // Whoever has a secret id has what the machine may: it is given as a token is.
+        // A secret id carries the machine's permissions, so the caller must be allowed to grant them.
         self.check_login_grants(&machine.grants, &machine_principal(&name))?;
         let identity = &self.state.identity;
         let now = self.context.stamp;
@@ -144,7 +145,7 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Done))
     }
 
-    /// They may only narrow what the machine says.
+    /// Validates a secret id's metadata and networks. Its networks must be within the machine's.
     fn check_secret_id_options(&self, options: &SecretIdOptions, machine: &Machine) -> Result<(), Rejection> {
         if !options.is_empty() {
             self.state.check_feature(CUBBYHOLE_LEVEL, "a secret id with its own restrictions")?;
@@ -182,7 +183,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// What is asked may only narrow what is set; 0 is no bound.
+/// The smaller of two limits, where 0 means unlimited.
 fn tighter_limit(requested: u64, configured: u64) -> u64 {
     match (requested, configured) {
         (0, bound) | (bound, 0) => bound,

@@ -1,4 +1,4 @@
-//! Certificate roles: who logs in with a client certificate, and who says so.
+//! TLS client certificate authentication, and the management of certificate roles.
 
 use super::done;
 use super::login::{Authenticated, FailedLogin};
@@ -48,7 +48,7 @@ impl RequestContext<'_> {
         let role = CertRole { name, names, common_names, grants, updated: self.context.stamp };
         let (count, max) = (role.names().count() + role.common_names.len(), limits::CERTIFICATE_NAMES_MAX);
         let too_long = |name: &String| name.is_empty() || name.len() > limits::CERTIFICATE_NAME_BYTES_MAX;
-        // What follows the names is the same again at most, and what stands between.
+        // `names` can also hold a separator and a second list of up to the same length.
         if count == 0 || count > max || role.names.len() > 2 * max + 1 || role.common_names.iter().any(too_long) {
             return Err(Rejection::invalid(format!(
                 "a certificate role must match 1 to {} names of at most {} bytes",

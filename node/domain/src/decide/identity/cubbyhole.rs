@@ -1,4 +1,4 @@
-//! The cubbyhole of a token: its holder needs no right, and nobody else has any.
+//! A token's cubbyhole (private storage). Its holder needs no permission, and no other token has access.
 
 use super::done;
 use crate::decide::{CommandReply, DecideResult, RequestContext};
@@ -17,7 +17,7 @@ impl RequestContext<'_> {
         self.check_no_batch("have no cubbyhole")?;
         match request {
             CubbyholeCommand::Write { path, payload } => self.write_cubbyhole(path, payload),
-            // The door that asks sees whether there is one.
+            // Only records the read: the API layer looks up the entry.
             CubbyholeCommand::Read { path } => Ok(observed(Operation::CubbyholeRead, path.to_string())),
             CubbyholeCommand::List { prefix } if prefix.len() > limits::PATH_BYTES_MAX => {
                 Err(Rejection::invalid(format!("a path is at most {} bytes", limits::PATH_BYTES_MAX)))

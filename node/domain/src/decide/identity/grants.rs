@@ -1,4 +1,4 @@
-//! Giving rights to tokens and logins: never more than the token that asks has itself.
+//! Grants permissions to new tokens and logins, and prevents a caller from granting more than they have.
 
 use crate::areas::administration::Grantee;
 use crate::command::TokenSpec;
@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl State {
-    /// Whether the holder of this token could let in people for whom others vouch, and give them this.
+    /// Whether this token could configure an issuer or certificate role with these grants.
     #[must_use]
     pub fn could_grant_by_role(&self, token: &Arc<Token>, vault: Option<Arc<AclRequest>>, grants: &Grants) -> bool {
         let context = Context { vault, ..Context::at(self.stamp()) };
@@ -31,7 +31,7 @@ impl Grants {
         if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms }
     }
 
-    /// The token of a login. It has no parent: it is its own.
+    /// Builds a login token, which has no parent.
     pub(super) fn token(&self, hash: TokenHash, principal: PrincipalName, login: Login, mfa: bool, context: &Context) -> Token {
         let renewable = self.ttl_ms_max > self.ttl_ms;
         let longest_ms = self.longest_ms();
@@ -58,7 +58,7 @@ impl Grants {
     }
 }
 
-/// The records that let a token in: some of those that have ended go, so that the dead never crowd out the living.
+/// Returns the records that create a token. It first revokes some expired tokens, so that they do not use up the limit.
 pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Vec<Event>, Rejection> {
     let mut events = sweep_expired(state, context);
     if state.tokens.len() - events.len() >= limits::TOKENS_MAX {
@@ -86,7 +86,7 @@ fn sweep_expired(state: &State, context: &Context) -> Vec<Event> {
     let mut chosen = BTreeSet::new();
     let mut events = Vec::new();
     for token in state.expired_tokens(context.stamp).take(limits::TOKENS_SWEPT_MAX) {
-        // Where the token that made it has ended too, that one goes, and this one with it.
+        // Revokes the topmost expired ancestor, which revokes this token too.
         let expired = state.lineage(token).take_while(|token| !token.is_valid_at(context.stamp));
         let Some(topmost) = expired.last().filter(|topmost| chosen.insert(topmost.accessor)) else { continue };
         events.push(Event::TokenRevoked { accessor: topmost.accessor, principal: topmost.principal.clone() });
@@ -103,7 +103,8 @@ impl RequestContext<'_> {
         self.check_login_limits(grants)
     }
 
-    /// As `check_giving`, for a login that exists. The caller need not hold what it keeps, unless a restriction on that is lifted.
+    /// Like `check_login_grants`, for an existing login. The caller need not hold the policies that it keeps, unless a
+    /// restriction is lifted.
     pub(super) fn check_grant_update(&self, before: &Grants, after: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
         if self.lifts_restriction(before, after) {
             let advice = Grantee::from_principal(who).map(|from| self.removal_hint(&from, &before.policies, &after.policies));
@@ -112,7 +113,8 @@ impl RequestContext<'_> {
         let inherited = self.state.areas.entities.login_policies(who);
         let all: Vec<_> = after.policies.iter().chain(&inherited).cloned().collect();
         check_counts(&all, &after.roles)?;
-        // What the caller holds stays in the lists, because it may have the deny rules that must accompany an addition.
+        // Check the additions together with the existing policies that the caller holds, because those may contain the deny rules
+        // that must accompany an addition.
         let (mut policies, mut roles) = (all, after.roles.clone());
         policies.retain(|name| {
             (after.policies.contains(name) && !before.policies.contains(name))
@@ -135,14 +137,15 @@ impl RequestContext<'_> {
             || is_wider(&before.environments, &after.environments, EnvironmentName::eq)
     }
 
-    /// As `check_giving`, for a certificate role or an issuer.
+    /// Like `check_login_grants`, for a certificate role or an issuer.
     pub(super) fn check_role_grants(&self, grants: &Grants, role: Option<&Grantee>) -> Result<(), Rejection> {
         self.check_grants_to(role, &grants.policies, &grants.roles, DELEGATE)?;
         self.check_denials_kept(&grants.policies, &grants.roles, &self.check_federated_policies(role)?)?;
         self.check_login_limits(grants)
     }
 
-    /// As `check_giving`, but an issuer for browser logins may grant no policy: its users then have only those of their entities and groups.
+    /// Like `check_role_grants`, but an OIDC issuer need not grant any policy: its users then have only those of their entities
+    /// and groups.
     pub(super) fn check_issuer_grants(&self, issuer: &Issuer) -> Result<(), Rejection> {
         let (grants, role) = (&issuer.grants, Grantee::Issuer(issuer.name.clone()));
         if !(issuer.is_oidc_only() && grants.policies.is_empty() && grants.roles.is_empty()) {
@@ -152,7 +155,7 @@ impl RequestContext<'_> {
         self.check_login_limits(grants)
     }
 
-    /// The lifetime, networks and environments of a login.
+    /// Validates the TTL, networks and environments of a login.
     fn check_login_limits(&self, grants: &Grants) -> Result<(), Rejection> {
         if grants.ttl_ms == 0 || grants.ttl_ms.max(grants.ttl_ms_max) > limits::LOGIN_TTL_MS_MAX {
             return Err(Rejection::invalid(format!(
@@ -164,7 +167,7 @@ impl RequestContext<'_> {
         self.check_login_networks(&grants.networks)
     }
 
-    /// A token that counts from some networks only makes no login that counts from others.
+    /// A token that is bound to networks can only create logins that are bound to networks within them.
     pub(in crate::decide) fn check_login_networks(&self, networks: &[IpNet]) -> Result<(), Rejection> {
         if !self.token.terms.networks.is_empty() && networks.is_empty() {
             return Err(Rejection::invalid(
@@ -174,7 +177,7 @@ impl RequestContext<'_> {
         self.narrowed_networks(networks).map(drop)
     }
 
-    /// Networks and environments that a token is bound to.
+    /// Validates the networks and environments that a token is bound to.
     fn check_bindings(&self, networks: &[IpNet], environments: &[EnvironmentName]) -> Result<(), Rejection> {
         if networks.len() > limits::NETWORKS_MAX || environments.len() > limits::ENVIRONMENTS_MAX {
             return Err(Rejection::invalid(format!(
@@ -186,7 +189,8 @@ impl RequestContext<'_> {
         environments.iter().try_for_each(|name| self.state.environment(name).map(drop))
     }
 
-    /// When a token that the caller asks for ends, and its other terms: never more than the caller's own token has.
+    /// Returns the expiry and limits of a requested token. Its networks and environments never exceed the caller's, and a child
+    /// expires no later than its parent.
     pub(crate) fn new_token_limits(&self, spec: &TokenSpec) -> Result<(Option<Stamp>, TokenLimits), Rejection> {
         let (own, now) = (&self.token.terms, self.context.stamp);
         if own.uses_left.is_some() {
@@ -198,7 +202,7 @@ impl RequestContext<'_> {
         self.check_child_limits(spec.orphan)?;
         self.check_bindings(&spec.networks, &spec.environments)?;
         let explicit_max = (spec.ttl_ms_max > 0).then_some(spec.ttl_ms_max);
-        // What outlives its maker lasts as long as a login at most, unless root makes it.
+        // An orphan is limited to the maximum login TTL, unless root creates it.
         let orphan_max = (spec.orphan && !self.holds_root()).then_some(limits::LOGIN_TTL_MS_MAX);
         // As in Vault, root may create root tokens without an expiry and periodic tokens, whatever `auth/token` is tuned to.
         let is_endless_root = spec.ttl_ms == 0 && spec.policies.iter().any(|policy| policy.as_str() == ROOT);

@@ -46,7 +46,7 @@ impl RequestContext<'_> {
                 "{name} is disabled and could not accept an invitation: enable the user first"
             )));
         }
-        // An expired one is removed with the other expired wrapping tokens.
+        // Revoke the previous invitation if it is still valid. An expired one is swept with the other expired wrapping tokens.
         let earlier = user.invitation().and_then(|hash| self.state.identity.wrapped(hash));
         events.extend(earlier.filter(|link| self.context.stamp < link.expires).map(super::wrapping::removal_event));
         Ok(events)
@@ -57,7 +57,7 @@ impl RequestContext<'_> {
 pub(super) fn redeem(state: &State, context: &Context, hash: &TokenHash, acceptance: Option<&Acceptance>) -> DecideResult {
     let (link, user) = state.identity.invitation(hash).ok_or_else(not_valid)?;
     let looked_up = vec![Event::Observed { operation: Operation::WrapLookup, environment: None, subject: link.about.clone() }];
-    // Only the node that hashed this password knows its salt. It asks again because the answer was lost.
+    // A retry after a lost response: only the node that hashed this password knows its salt.
     if acceptance.is_some_and(|acceptance| user.password.as_ref() == Some(&acceptance.password)) {
         return Ok((looked_up, CommandReply::Done));
     }

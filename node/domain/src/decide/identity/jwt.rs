@@ -1,4 +1,4 @@
-//! Issuers of signed tokens (JWT): the door checks signature and claims, the state says what a token that fits gives.
+//! JWT logins and their issuers. The API layer verifies the signature and claims; this module decides what the login grants.
 
 use super::done;
 use super::login::{Authenticated, FailedLogin, LoginError};
@@ -13,7 +13,7 @@ use crate::rejection::Rejection;
 use crate::state::{AuthMount, State};
 use crate::token::{Login, is_within};
 
-/// The issuer, as the door knew it.
+/// Returns the issuer, if it is still at the version that the API layer verified against.
 fn issuer_at_version<'a>(state: &'a State, name: &IdentityName, version: u64) -> Result<&'a Issuer, LoginError> {
     let issuer = state.identity.issuer(name);
     let issuer = issuer.ok_or(LoginError::Failed(FailedLogin { user: None, cause: LoginFailure::Unknown }))?;
@@ -27,7 +27,7 @@ fn issuer_at_version<'a>(state: &'a State, name: &IdentityName, version: u64) ->
     }))
 }
 
-/// What the door found wrong is wrong, if it looked at the issuer as it stands.
+/// Confirms a failure that the API layer found, unless the issuer has changed since.
 pub(super) fn refuse(state: &State, name: &IdentityName, version: u64, cause: LoginFailure) -> LoginError {
     issuer_at_version(state, name, version).err().unwrap_or(LoginError::Failed(FailedLogin { user: None, cause }))
 }
@@ -43,7 +43,7 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &JwtLogin) -
     }
     let principal = jwt_principal(&issuer.name, &login.subject).map_err(|_| failed(LoginFailure::Unknown))?;
     let mut token = issuer.grants.token(login.token, principal, Login::Jwt, false, context);
-    // Nothing that was given for a signed token outlives it but by being given for a longer time on purpose.
+    // The token is not renewable unless the role explicitly allows that.
     if !state.token_limits(&token).role_has(AuthMount::RENEWABLE) {
         (token.terms.expires_latest, token.terms.renewal_ms) = (token.expires, 0);
     }
@@ -104,14 +104,14 @@ impl RequestContext<'_> {
         done(IdentityEvent::IssuerDeleted { name })
     }
 
-    /// Refuses a change by which people of a directory (LDAP) lose a denial, unless the caller could change that policy. `after` is the role as it is
-    /// to be.
+    /// Rejects a change that removes a deny rule from LDAP users, unless the caller could change that policy. `after` is the new
+    /// role, or `None` for a deletion.
     ///
-    /// They have the policies of several roles together. So a role can deny something and give nothing, and whoever is bound by it would log in
-    /// without it.
+    /// LDAP users combine the policies of several roles. A role may therefore only deny, and its users could still log in without
+    /// it.
     fn check_ldap_denials(&self, name: &IdentityName, after: Option<&Issuer>) -> Result<(), Rejection> {
         let Some(before) = self.state.identity.issuer(name).filter(|before| before.is_ldap()) else { return Ok(()) };
-        // A role about others takes its policies from those whom it was about.
+        // If the role now matches other users, its former users lose all its policies.
         let after = after.filter(|after| (&after.keys, &after.bound_claims) == (&before.keys, &before.bound_claims));
         let is_kept = |policy: &PolicyName| {
             let is_granted_by = |grants: &Grants| {

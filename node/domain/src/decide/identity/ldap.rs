@@ -1,5 +1,5 @@
-//! Logins of people whom a directory (LDAP) knows. The door asks it whether the password is somebody's and which groups he is in. The state says what
-//! that gives: what all of its people get, and the policies of each role that is about him or about one of his groups.
+//! LDAP logins. The API layer verifies the password and fetches the user's groups. The token gets the mount's base grants, plus
+//! those of each role that matches the user or one of their groups.
 
 use super::login::{Authenticated, FailedLogin, LoginError};
 use crate::decide::Context;
@@ -10,7 +10,7 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
 
-/// The name under which clients of Vault find who has logged in.
+/// The token metadata key in which Vault clients expect the user name.
 const USERNAME: &str = "username";
 
 pub(super) fn authenticate(state: &State, context: &Context, login: &LdapLogin) -> Result<Authenticated, LoginError> {
@@ -24,7 +24,7 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &LdapLogin) 
         grants.add(&role.grants);
     }
     (token.policies, token.roles) = (grants.policies, grants.roles);
-    // None is left out: it may be the one that denies something.
+    // Fails instead of truncating, because a dropped policy could contain a deny rule.
     if token.policies.len() > limits::TOKEN_POLICIES_MAX || token.roles.len() > limits::TOKEN_ROLES_MAX {
         let max = limits::TOKEN_POLICIES_MAX;
         return Err(LoginError::Rejected(Rejection::Limit(format!("this user's groups have more than {max} policies in total"))));
@@ -32,7 +32,7 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &LdapLogin) 
     Ok((event, token))
 }
 
-/// Whether a role is about this person or one of his groups. One that is about neither gives nothing here.
+/// Whether all of a role's bound claims match the user or their groups. A role without bound claims never matches.
 fn role_matches(role: &Issuer, login: &LdapLogin) -> bool {
     let is_match = |(claim, wanted): (&String, &String)| match claim.as_str() {
         PERSON => *wanted == login.person.subject,
@@ -42,7 +42,7 @@ fn role_matches(role: &Issuer, login: &LdapLogin) -> bool {
     !role.bound_claims.is_empty() && role.bound_claims.iter().all(is_match)
 }
 
-/// The token with the settings that only clients of Vault know, and a note of who logged in.
+/// Applies the Vault-specific token settings, and returns token attributes that contain the user name.
 pub(super) fn apply_settings(login: &LdapLogin, mut token: Token) -> (Token, Option<TokenAttributes>) {
     token.terms.uses_left = (login.uses > 0).then_some(login.uses);
     let name = limits::truncate(login.person.subject.clone(), limits::CERTIFICATE_NAME_BYTES_MAX);

@@ -1,4 +1,4 @@
-//! Logging in: requests that come without a token and lead to one.
+//! Decides unauthenticated requests: logins, unwrapping and invitations.
 
 use super::providers::apply_statement;
 use super::token_attributes::attach_attributes;
@@ -13,17 +13,17 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
 
-/// What was wrong with a login, and with whose.
+/// The cause of a failed login, and the user, if known.
 pub(super) struct FailedLogin {
     pub(super) user: Option<IdentityName>,
     pub(super) cause: LoginFailure,
 }
 
-/// Why a login did not come to a token.
+/// Why a login produced no token.
 pub(super) enum LoginError {
-    /// It is wrong.
+    /// Authentication failed.
     Failed(FailedLogin),
-    /// The door verified it against a state that has moved on: it may verify it again.
+    /// Rejected for another reason, usually because the API layer verified it against outdated state and may retry.
     Rejected(Rejection),
 }
 
@@ -33,10 +33,10 @@ impl From<FailedLogin> for LoginError {
     }
 }
 
-/// What a login that is right leads to: its own record, and the token.
+/// The audit event and token of a successful login.
 pub(super) type Authenticated = (IdentityEvent, Token);
 
-/// Judges a login, without the room for its token; `None` for what is no login.
+/// Authenticates a login, without checking the limits on the number of tokens. `None` for other commands.
 fn authenticate(state: &State, context: &Context, command: &LoginCommand) -> Option<Result<Authenticated, LoginError>> {
     Some(match command {
         LoginCommand::Password(login) => super::password::authenticate(state, context, login),
@@ -60,7 +60,7 @@ fn authenticate(state: &State, context: &Context, command: &LoginCommand) -> Opt
 /// Decides a request that comes without a token.
 pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -> DecideResult {
     if let Some(token) = command.token().and_then(|hash| state.token(hash)) {
-        // Only the node that made this token knows its hash. It asks again because it got no answer the first time.
+        // A retry after a lost response: only the node that generated this token knows its hash.
         let operation = command.describe().0.for_level(state.members().level());
         let event = Event::Observed { operation, environment: None, subject: token.accessor.to_string() };
         return Ok((vec![event], CommandReply::Done));
@@ -74,7 +74,7 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
         login => match authenticate(state, context, login) {
             Some(Ok((event, mut token))) => {
                 let person_records = match check_person(state, context, (login, report), &mut token) {
-                    // In the words of every other failure: a disabled user has not shown that they are meant to know it.
+                    // Uses the generic failure message, so as not to reveal that the user is disabled.
                     Err(Rejection::NotLoggedIn(_)) => return Err(refusal(state, login)),
                     checked => checked?,
                 };
@@ -111,7 +111,7 @@ fn check_person(
     }
 }
 
-/// An LDAP login is judged like a JWT of its mount's issuer, but recorded as what it is.
+/// An LDAP login is authenticated like a JWT of its mount's issuer, but recorded as an LDAP login.
 fn login_record(state: &State, login: &LoginCommand, event: IdentityEvent) -> Event {
     match (login, event) {
         (LoginCommand::Directory(_), IdentityEvent::JwtLoggedIn { subject, .. }) if state.members().level() >= RECOVERY_LEVEL => {
@@ -127,7 +127,7 @@ pub(crate) fn machine_of<'a>(state: &'a State, command: &LoginCommand) -> Option
     state.identity.machine_by_role_id(&login.role_id).map(|machine| &machine.name)
 }
 
-/// The same words whatever was wrong, known or unknown, locked or not.
+/// One message for each auth method, which does not reveal the cause, or whether the user exists or is locked out.
 fn refusal(state: &State, command: &LoginCommand) -> Rejection {
     let message = match command {
         LoginCommand::Password(_) => {
@@ -155,18 +155,18 @@ fn refusal(state: &State, command: &LoginCommand) -> Rejection {
     Rejection::NotLoggedIn(message.to_owned())
 }
 
-/// Whether one more failure of this user is the one that locks.
+/// Whether this failure locks the user out.
 pub(crate) fn triggers_lockout(state: &State, context: &Context, user: &IdentityName, cause: LoginFailure) -> bool {
     let failures = state.identity.user(user).map(|user| user.failures.clone()).filter(|_| cause.affects_lockout());
     failures.is_some_and(|mut failures| {
-        // It stands behind the record of the refusal.
+        // The failure's record follows that of the refusal.
         let at = Stamp(context.stamp.0 + 1);
         failures.add(at, state.areas.lockout.period_ms());
         failures.is_locked_at(at)
     })
 }
 
-/// What a refused login changes or raises: the count of failures, the sign of an interception.
+/// The events for a rejected login: the failure count and its cause, or an alert about a reused wrapping token.
 pub(crate) fn failure_events(state: &State, context: &Context, command: &LoginCommand) -> Vec<Event> {
     if let LoginCommand::Unwrap { hash } | LoginCommand::LookupWrapped { hash } = command {
         return super::wrapping::interception_alert(state, context, hash).into_iter().collect();
@@ -189,7 +189,7 @@ pub(crate) fn failure_events(state: &State, context: &Context, command: &LoginCo
     }
 }
 
-/// What a request changes of the token that it was asked with: the count of its uses.
+/// The event that consumes one use of a token, if it has a use limit.
 pub(crate) fn token_use_event(token: &Token) -> Option<Event> {
     let left = token.terms.uses_left?.saturating_sub(1);
     Some(Event::Identity(IdentityEvent::TokenUsed { accessor: token.accessor, principal: token.principal.clone(), left }))

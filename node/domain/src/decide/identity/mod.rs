@@ -1,4 +1,4 @@
-//! What a request about identities leads to.
+//! Decides identity commands: tokens, users, machines, certificate roles, issuers, cubbyholes and wrapping.
 
 mod approle;
 mod certificates;
@@ -84,12 +84,12 @@ impl RequestContext<'_> {
     }
 }
 
-/// A decision that is one event and says no more than that it is done.
+/// A decision with one event and an empty reply.
 fn done(event: IdentityEvent) -> DecideResult {
     Ok((vec![Event::Identity(event)], CommandReply::Done))
 }
 
-/// What the cluster asks of itself.
+/// Identity has no system commands.
 pub(crate) fn system_command(_state: &State, _context: &Context, command: &IdentitySystemCommand) -> DecideResult {
     match *command {}
 }

@@ -43,7 +43,7 @@ impl RequestContext<'_> {
     pub(in crate::decide) fn preserve_tokens(&self, event: IdentityEvent) -> IdentityEvent {
         use IdentityEvent as E;
         let identity = &self.state.identity;
-        // A token belongs to an entity by the word of its issuer, so it must not outlive the keys that verified it.
+        // A token's link to its entity rests on the issuer, so it must not outlive the keys that verified it.
         let has_same_keys =
             |new: &Issuer| identity.issuer(&new.name).is_some_and(|old| (&old.url, &old.keys) == (&new.url, &new.keys));
         match event {
@@ -55,8 +55,8 @@ impl RequestContext<'_> {
         }
     }
 
-    /// Refuses to renew a login by password or certificate whose policies have changed since, as Vault does. With `allow_added`, new policies
-    /// without deny rules are no obstacle, so that the token's leases last.
+    /// Rejects the renewal of a password or certificate login whose policies have changed since, as Vault does. With
+    /// `allow_added`, added policies without deny rules do not prevent it, so that the token's leases stay valid.
     pub(super) fn check_policies_unchanged(&self, token: &Token, allow_added: bool) -> Result<(), Rejection> {
         let grants = match (token.login, self.state.identity.login_source(&token.principal)) {
             (Login::Password, Some(LoginSource::User(user))) => &user.grants,
@@ -72,7 +72,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// The inverse of [`RoleUpdate::revoking`].
+/// The inverse of [`RoleUpdate::into_revoking_command`].
 fn as_update(command: IdentityCommand) -> Option<RoleUpdate> {
     use IdentityCommand as C;
     Some(match command {

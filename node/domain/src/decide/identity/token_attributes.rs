@@ -1,4 +1,4 @@
-//! Tokens with a note, and tokens that outlive the one that made them.
+//! Token attributes (metadata, entity alias, creators and Vault flags) and orphan tokens.
 
 use super::done;
 use crate::decide::{DecideResult, RequestContext};
@@ -54,8 +54,8 @@ impl RequestContext<'_> {
             && self.state.holder_of(own) == Some(&own.principal)
     }
 
-    /// Refuses a token with an alias to a caller who may make none in the name of that alias. Whoever has it can show other services that he is the
-    /// entity of the alias, however little the token may. Whoever belongs to that entity himself needs no right for this.
+    /// Requires `tokens` on an entity alias, unless the caller belongs to that entity. However few permissions the new token has,
+    /// it proves the entity's identity to other services.
     fn check_alias(&self, holder: &PrincipalName) -> Result<(), Rejection> {
         let own = self.state.entity_of(self.token).map(|(own, _)| own.id);
         let wanted = self.state.areas.entities.entity_for(holder).map(|(wanted, _)| wanted.id);
@@ -66,8 +66,8 @@ impl RequestContext<'_> {
         self.permit_system(Capability::Tokens, alias).map(drop)
     }
 
-    /// Adds a note to the records of a new token, if there is something to note. For a token without a parent that is who led to it: nothing
-    /// else says so.
+    /// Adds attributes to a new token's records, if it needs any. An orphan's attributes list its creators, because it has no
+    /// parent chain.
     pub(in crate::decide) fn add_attributes(
         &self,
         events: Vec<Event>,
@@ -79,7 +79,8 @@ impl RequestContext<'_> {
         Ok(attach_attributes(self.state, events, attributes.map(|attributes| TokenAttributes { makers: creators, ..attributes })))
     }
 
-    /// The note of a new token. A caller with Vault policies but without `default` passes it on only by `sudo` or by a token role.
+    /// Marks a new token as lacking the `default` policy if its creator has Vault policies and lacks `default` too. Such a caller
+    /// can grant `default` only with `sudo` or through a token role.
     pub(in crate::decide) fn inherit_no_default(&self, attributes: Option<TokenAttributes>) -> Option<TokenAttributes> {
         let is_bare = self.state.identity.token_attributes(&self.token.accessor).is_some_and(|own| own.is_bare);
         if !is_bare || !self.state.has_acl(self.token) || self.holds_root() {
@@ -94,7 +95,7 @@ impl RequestContext<'_> {
         Some(TokenAttributes { is_bare: true, ..attributes.unwrap_or_else(|| TokenAttributes::new(self.token.accessor)) })
     }
 
-    /// Everybody who leads to the tokens that `token` makes, for a note on one of these.
+    /// The principals who control the tokens that `token` creates, to be stored in those tokens' attributes.
     fn creators_to_record(&self, token: &Token) -> Result<Vec<PrincipalName>, Rejection> {
         let names: BTreeSet<_> = self.state.lineage_principals(token).into_iter().cloned().collect();
         if names.len() > limits::TOKEN_CREATORS_MAX {
@@ -103,7 +104,7 @@ impl RequestContext<'_> {
         Ok(names.into_iter().collect())
     }
 
-    /// Ends a token, but not the tokens that it made. These go on without a parent.
+    /// Revokes a token and orphans its children, like Vault's `revoke-orphan`.
     pub(super) fn revoke_orphan(&self, accessor: Accessor) -> DecideResult {
         self.state.check_feature(ENTITIES_LEVEL, "revoking a token without its child tokens")?;
         let token = self.find_token(accessor)?;
@@ -118,7 +119,7 @@ impl RequestContext<'_> {
                  with them";
             return Err(Rejection::invalid(why));
         }
-        // The tokens that it made would have ended with it. Now they must not last longer than a new login would.
+        // The children would have expired with it. As orphans they must not outlive a new login.
         let latest = self.context.stamp.plus_ms(limits::LOGIN_TTL_MS_MAX);
         let outlasts_logins = |token: &Token| {
             let end = if token.terms.renewal_ms > 0 { token.terms.expires_latest } else { token.expires };
@@ -131,21 +132,20 @@ impl RequestContext<'_> {
         done(IdentityEvent::TokenRevokedAlone { accessor, principal })
     }
 
-    /// Whether the caller may make tokens that outlive his own.
     pub(in crate::decide) fn may_create_orphans(&self) -> bool {
-        // Whoever has `identities` can make himself a new login, and so come back after his token has ended anyway.
+        // A caller with `identities` can already outlive their token by creating a new login.
         self.holds_root() || [ORPHANS, ORPHAN_ENDPOINT].iter().any(|path| self.may_use_token_path(Capability::Identities, path))
     }
 
-    /// Whether the caller has a right on a path of Vault that makes tokens, such as `token/create`. Rules name these paths in the environment
-    /// [`HOME`].
+    /// Whether the caller has a capability on one of Vault's token creation paths, such as `token/create`. Rules name these paths
+    /// in the environment [`VAULT_ENV`].
     pub(in crate::decide) fn may_use_token_path(&self, capability: Capability, path: &str) -> bool {
         let may =
             |environment: EnvironmentName| self.state.authorize(&self.access(), capability, Some(&environment), path).is_ok();
         self.state.members.level() >= ENTITIES_LEVEL && EnvironmentName::parse(VAULT_ENV).is_ok_and(may)
     }
 
-    /// Refuses a caller who may not make tokens that outlive his own.
+    /// Rejects a caller who may not create orphan tokens.
     pub(in crate::decide) fn check_orphans(&self, subject: &str) -> Result<(), Rejection> {
         if self.may_create_orphans() {
             return Ok(());
@@ -171,14 +171,15 @@ impl RequestContext<'_> {
         }
     }
 
-    /// Refuses a caller who may not look at the token that he shows, nor renew it. Without Vault's policy `default` it takes `tokens` on his
-    /// own name, as it does for tokens of others.
+    /// Checks that the caller may look up or renew their own token. Without Vault's `default` policy, that needs `tokens` on
+    /// their own name.
     pub(in crate::decide) fn check_own_token(&self) -> Result<(), Rejection> {
         let may = || self.permit_system(Capability::Tokens, self.token.principal.as_str());
         self.check_default_policy().or_else(|denied| may().map(drop).map_err(|_| denied))
     }
 
-    /// Refuses a token that was made without Vault's policy `default`. Other tokens may look at, renew and end themselves without any policy.
+    /// Rejects a token created without Vault's `default` policy. Other tokens need no policy to look up, renew or revoke
+    /// themselves.
     pub(in crate::decide) fn check_default_policy(&self) -> Result<(), Rejection> {
         let attributes = self.state.identity.token_attributes(&self.token.accessor);
         if !attributes.is_some_and(|attributes| attributes.is_bare) || self.delegation().is_some() {
@@ -194,12 +195,12 @@ impl RequestContext<'_> {
     }
 }
 
-/// Adds a note to the records of a new token. The last of them is the one that makes the token.
+/// Attaches the attributes to the last event, if that event creates a token.
 pub(super) fn attach_attributes(state: &State, mut events: Vec<Event>, attributes: Option<TokenAttributes>) -> Vec<Event> {
     let Some(attributes) = attributes else { return events };
     if let Some(Event::TokenCreated { mut token }) = events.pop_if(|event| matches!(event, Event::TokenCreated { .. })) {
         if attributes.is_bare {
-            // A token without any other policy has this one. It is taken away, unless somebody has written it and it denies something.
+            // A token without other policies has `default`. Remove it, unless it is a stored native policy with deny rules.
             token
                 .policies
                 .retain(|name| name.as_str() != DEFAULT || (state.has_denials(name) && state.areas.acl.get(DEFAULT).is_none()));

@@ -1,4 +1,4 @@
-//! Tokens that last longer, and tokens that are looked up.
+//! Token lookup and renewal.
 
 use super::done;
 use crate::decide::{CommandReply, DecideResult, RequestContext};
@@ -12,7 +12,7 @@ use crate::rejection::Rejection;
 use crate::token::Token;
 
 impl RequestContext<'_> {
-    /// A token of the caller's own, or of another on whom the caller has the capability.
+    /// Returns the caller's own token, or another whose principal the caller has `tokens` on.
     pub(in crate::decide) fn find_token(&self, accessor: Accessor) -> Result<&Token, Rejection> {
         if self.token.accessor == accessor {
             self.check_own_token()?;
@@ -20,7 +20,7 @@ impl RequestContext<'_> {
         }
         let found = self.state.token_by_accessor(&accessor);
         let subject = found.map_or("", |token| token.principal.as_str());
-        // The same words whether there is such a token or not, and whosever it is.
+        // The error reveals neither whether the token exists nor its owner.
         self.permit_system(Capability::Tokens, subject).map_err(|_| Rejection::Denied {
             principal: self.token.principal.to_string(),
             capability: Capability::Tokens.word().into(),
@@ -66,7 +66,7 @@ impl RequestContext<'_> {
         let run_expiry = self.state.areas.pipelines.run_of_token(&token.accessor).map(|run| run.expires_latest);
         let deadlines =
             [Some(now.plus_ms(increment)), token.terms.expires_latest, parent_expiry, limits.deadline(token.created), run_expiry];
-        // Never shorter than it is: what it has made would outlive it.
+        // Never shortens the token's life, or its children would outlive it.
         let expires = deadlines.into_iter().flatten().min().max(token.expires).unwrap_or(now);
         done(IdentityEvent::TokenRenewed { accessor: token.accessor, principal: token.principal.clone(), expires })
     }

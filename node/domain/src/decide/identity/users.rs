@@ -1,4 +1,4 @@
-//! Users: made by whoever may, changed by themselves in what is theirs.
+//! User management, including self-service changes of the password and second factor.
 
 use super::done;
 use crate::decide::{CommandReply, DecideResult, RequestContext, SYSTEM_PRINCIPAL};
@@ -40,7 +40,7 @@ impl RequestContext<'_> {
         Ok((std::iter::once(created).chain(unlinked).collect(), CommandReply::Done))
     }
 
-    /// That nothing has the name yet, and that there is room for one more.
+    /// Checks that the name is free and that the limit on identities is not reached.
     pub(super) fn check_can_create(&self, what: &str, count: usize, existing: Option<&IdentityName>) -> Result<(), Rejection> {
         if let Some(name) = existing {
             return Err(Rejection::Exists { what: what.into(), name: name.to_string() });
@@ -54,13 +54,14 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// The user, where the caller may change who logs in and how.
+    /// Returns the user, if the caller has `identities` on that name.
     fn user_to_change(&self, name: &IdentityName) -> Result<&User, Rejection> {
         self.permit_system(Capability::Identities, name.as_str())?;
         self.state.identity.user(name).ok_or_else(|| Rejection::not_found("user", name))
     }
 
-    /// The user that the caller has logged in as: what a token was made for somebody by another does not say so.
+    /// Returns the user if the caller logged in with that user's password. A token that merely has the user's name does not
+    /// qualify.
     fn own_user(&self, name: &IdentityName) -> Option<&User> {
         let own = self.token.login == Login::Password && self.token.principal == user_principal(name);
         self.state.identity.user(name).filter(|_| own)
@@ -105,7 +106,7 @@ impl RequestContext<'_> {
 
     pub(super) fn set_password(&self, change: PasswordChange) -> DecideResult {
         let PasswordChange { name, password, proven } = change;
-        // Whoever found a terminal left open does not know the old password.
+        // Self-service needs the old password, which protects an unattended session.
         match self.own_user(&name) {
             Some(user) if proven == Some(user.credential) => {}
             _ => {
@@ -121,7 +122,7 @@ impl RequestContext<'_> {
         let TotpSpec { name, sealed, recovery } = spec;
         let user = self.own_or_managed_user(&name)?;
         if self.own_user(&name).is_none() {
-            // Whoever chooses the second factor of another has half of what logs him in.
+            // Enrolling another user's second factor gives the caller one of that user's credentials.
             self.check_login_grants(&user.grants, &user_principal(&name))?;
         } else if user.totp.is_none() && !user.requires_totp {
             self.check_first_factor(user)?;
@@ -150,7 +151,7 @@ impl RequestContext<'_> {
             (None, Some(profile)) => format!("the break-glass profile {}", profile.name),
             (None, None) => return Ok(()),
         };
-        // Such an administrator could as well create another user with these grants.
+        // Allow it if the user may administer their own login, because they could equally create another user with these grants.
         let as_administrator = self.user_to_change(name).and_then(|_| self.check_login_grants(&user.grants, &token.principal));
         as_administrator.map_err(|denial| {
             denial.with_detail(&format!(

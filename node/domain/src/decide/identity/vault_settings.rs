@@ -1,4 +1,5 @@
-//! Settings of machines and users that only Vault knows. Clients of Vault write them, and they are kept as secrets.
+//! Applies the Vault-specific settings of auth mounts and roles to login tokens. Vault clients write them, and they are stored as
+//! secrets.
 
 use crate::identity::TokenAttributes;
 use crate::ids::EnvironmentName;
@@ -11,12 +12,12 @@ use crate::token::{Login, Token};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// These settings of the machine or user with this name. `folder` says which of both it is.
+/// The Vault settings of a machine or user. `folder` selects the kind.
 pub(super) fn login_settings<'a>(state: &'a State, folder: &str, name: &str) -> Option<&'a BTreeMap<String, String>> {
     state.custom_metadata(&EnvironmentName::parse(VAULT_ENV).ok()?, &format!("{folder}{name}"))
 }
 
-/// The token of a login with the number of uses that these settings allow.
+/// Sets a login token's use limit from its Vault settings.
 pub(super) fn apply_use_limit(state: &State, mut token: Token) -> Token {
     let name = token.principal.as_str();
     let settings = match token.login {

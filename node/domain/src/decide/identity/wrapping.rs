@@ -1,4 +1,4 @@
-//! Wrapping: something handed over to whoever has a token that opens it, once.
+//! Response wrapping: a payload that the holder of a wrapping token can unwrap once.
 
 use crate::decide::disclosure::{Gate, Recipient};
 use crate::decide::guard::alerts;
@@ -15,7 +15,7 @@ use crate::secret::VersionState;
 use crate::state::State;
 
 impl RequestContext<'_> {
-    /// Anybody with a token may wrap: what is in it, he has already.
+    /// Needs no permission, because the caller already has the payload.
     pub(super) fn wrap(&self, spec: WrapSpec) -> DecideResult {
         let identity = &self.state.identity;
         let now = self.context.stamp;
@@ -70,7 +70,8 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Done))
     }
 
-    /// Only by rewrapping can a caller wrap a secret that they may not read. It then stays wrapped on the authority of its first creator.
+    /// For a rewrap, returns the creator of the original wrapping, whose read access continues to authorize the new one. A caller
+    /// who may not read the secret can only be rewrapping it.
     fn rewrapped_from(&self, spec: &WrapSpec) -> Option<&PrincipalName> {
         let (environment, secret, _) = spec.of.as_ref()?;
         let path = self.state.environment(environment).ok()?.secret_by_id(*secret)?.path.as_str();
@@ -100,7 +101,8 @@ pub(super) fn removal_event(wrapped: &Wrapped) -> Event {
     })
 }
 
-/// What is wrapped and counts still. Whoever comes second is told so, and the record of it is the sign of an interception.
+/// Returns a wrapping that can still be unwrapped. A second attempt gets a distinct error, and its record is evidence of an
+/// interception.
 fn find_pending<'a>(state: &'a State, context: &Context, hash: &TokenHash) -> Result<&'a Wrapped, Rejection> {
     let wrapped = state.identity.wrapped(hash);
     let wrapped =
@@ -115,8 +117,8 @@ fn find_pending<'a>(state: &'a State, context: &Context, hash: &TokenHash) -> Re
     Ok(wrapped)
 }
 
-/// A copy of a value is no way around what was done to the value since: it does not open while its environment is sealed, nor when
-/// the version was deleted or destroyed, or has expired. It waits, as the value does.
+/// Keeps a wrapped copy from bypassing later changes: it cannot be unwrapped while its environment is sealed, or its version is
+/// deleted, destroyed or expired. The wrapping is not consumed.
 fn check_readable(state: &State, context: &Context, wrapped: &Wrapped) -> Result<(), Rejection> {
     let Some(source) = state.identity.wrap_source(&wrapped.hash) else { return Ok(()) };
     let gate = Gate::new(state, context.stamp, Recipient::Bearer(wrapped));
@@ -125,7 +127,7 @@ fn check_readable(state: &State, context: &Context, wrapped: &Wrapped) -> Result
         return Ok(());
     }
     let env = state.environment(&source.environment)?;
-    // Wherever it was moved to.
+    // Looked up by id, because the secret may have been moved.
     let found = env.secret_by_id(source.secret).and_then(|secret| Some((secret, secret.version(source.version)?)));
     found.map_or(Ok(()), |(secret, _)| gate.admit(&source.environment, &secret.path).map(drop))?;
     let status = found.map_or(VersionState::Destroyed, |(_, version)| version.state);
@@ -155,7 +157,7 @@ pub(super) fn look_up(state: &State, context: &Context, hash: &TokenHash) -> Dec
     Ok((vec![event], CommandReply::Identity(Box::new(IdentityReply::Unwrapped(Box::new(metadata))))))
 }
 
-/// The alert that goes with the refusal of whoever comes second.
+/// The alert for a wrapping token that is presented after it was unwrapped.
 pub(super) fn interception_alert(state: &State, context: &Context, hash: &TokenHash) -> Option<Event> {
     let wrapped =
         state.identity.wrapped(hash).filter(|wrapped| context.stamp < wrapped.expires && wrapped.unwrapped.is_some())?;
@@ -163,7 +165,7 @@ pub(super) fn interception_alert(state: &State, context: &Context, hash: &TokenH
         "the wrapping token that {} created ({}) was presented again after it had been unwrapped: it may have been intercepted",
         wrapped.created_by, wrapped.about
     );
-    // By who wrapped it: whoever wraps without end, to have it asked for again, has one alert that counts up.
+    // One subject for each creator, so that a caller cannot flood the sinks with alerts.
     let subject = format!("wrapped by {}", wrapped.created_by);
     alerts::alert(state, AlertKind::UnwrapTwice, Severity::Critical, &subject, text)
 }

@@ -7,7 +7,8 @@ use crate::secret::{Secret, VersionState};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Secrets with the same value that are returned. An answer names fewer, and says that there are more.
+/// The maximum number of secrets with the same value that are returned. API responses list fewer, and indicate that there are
+/// more.
 const EQUAL_MAX: usize = 4_000;
 
 /// One version of a secret.

@@ -1,8 +1,9 @@
-//! The one rule for replacing a value unattended.
+//! Decides whether Holdfast may replace a secret's value automatically. A secret's *custody* says who can replace its value.
 //!
-//! A random value is useless where another system has issued the old one, and destructive where data is encrypted with it. So every
-//! automatic trigger asks [`State::may_replace`], and every list or report that predicts a rotation asks the same rule. `rotate now` does
-//! not, because it is a person's request. It refuses only what is pulled from a store or has lost its connection.
+//! A random value is useless where another system has issued the old one, and destructive where data is encrypted with it. So
+//! every automatic trigger checks [`State::may_replace`], as does every list or report that predicts a rotation. `rotate now`
+//! does not, because it is an explicit request. Custody blocks it only for a secret that is pulled from a store or has lost its
+//! connection.
 
 use crate::decide::SYSTEM_PRINCIPAL;
 use crate::ids::EnvironmentName;
@@ -20,9 +21,9 @@ words! {
     Trigger, "the trigger of a rotation" {
         /// The secret's own schedule, or that of its folder or type.
         Schedule "schedule",
-        /// The date of its type.
+        /// The rotation due date for the secret's type.
         Expiry "expiry",
-        /// The clean-up after a grant.
+        /// The clean-up after a break-glass grant.
         BreakGlass "break-glass",
         /// A protective measure.
         Detection "detection",
@@ -47,7 +48,7 @@ pub enum Custody {
 /// Why a value belongs to another system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// A client wrote it, and nobody has asked for a generated one.
+    /// A client wrote it, and no schedule explicitly requests a generated replacement.
     Entered,
     /// It is used by a rotation target that its schedule no longer names.
     Disconnected,
@@ -138,11 +139,12 @@ impl State {
         crate::decide::areas::changes::check_rotation(self, environment, secret).is_err()
     }
 
-    /// Whether `rotate now` has to name this secret. A folder, a type or a reader does not select what `--ttl 0s` marks as permanent,
-    /// nor a value issued elsewhere that has its own `--never` schedule, nor a copy of a generated value.
+    /// Whether `rotate now` rotates this secret only if its path is given explicitly. Selecting secrets by folder, type or reader
+    /// skips those pinned by `--ttl 0s`, externally issued values with their own `--never` schedule, and copies of generated
+    /// values.
     ///
-    /// A selection by reader names no place at all, so it also spares canaries. It needs
-    /// `audit`, whereas a selection by folder would reveal a canary to every writer.
+    /// Selecting by reader also skips canaries, which is safe because it needs `audit`. Skipping them in a selection by folder
+    /// would reveal them to every writer.
     #[must_use]
     pub fn is_rotated_only_by_name(&self, environment: &EnvironmentName, secret: &Secret, is_by_reader: bool) -> bool {
         let Some(schedule) = self.rotation.environment(environment).schedule_on_request(secret) else { return false };
@@ -152,7 +154,7 @@ impl State {
         is_permanent || is_manual || (is_by_reader && self.areas.protection.is_canary(secret.id))
     }
 
-    /// The schedule that rotates a secret by itself.
+    /// The schedule that rotates a secret automatically.
     #[must_use]
     pub fn active_schedule(&self, environment: &EnvironmentName, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.rotation
@@ -186,8 +188,8 @@ impl State {
 }
 
 impl EnvironmentRotations {
-    /// The part of [`State::custody`] that follows from a secret and its schedule. The rest can only restrict it, so the leader's queue
-    /// leaves out what this excludes.
+    /// The part of [`State::custody`] that depends only on a secret and its schedule. The full check can only be stricter, so the
+    /// leader's rotation queue can omit the secrets that this one excludes.
     #[must_use]
     pub fn custody(&self, secret: &Secret) -> Custody {
         let schedule = self.schedule(secret);

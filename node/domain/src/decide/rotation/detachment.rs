@@ -10,8 +10,9 @@ use crate::state::State;
 use std::sync::Arc;
 
 impl State {
-    /// Refuses to replace a schedule by one without its connection, unless [`Home::belongs_to_target`] protects each of its values. The
-    /// schedule is the only record of where the others are used, and the API cannot tell a forgotten connection from a removed one.
+    /// Rejects removing a schedule's connection, unless [`EnvironmentRotations::belongs_to_target`] would still keep each of its
+    /// values from being regenerated. For any other value, the schedule is the only record that a rotation target uses it, and
+    /// the API cannot tell whether the connection was omitted by mistake.
     pub(super) fn check_detachment(&self, environment: &EnvironmentName, new: &Schedule) -> Result<(), Rejection> {
         let (rotation, secrets) = (self.rotation.environment(environment), self.environment(environment)?);
         let old = rotation.schedules.get(&new.target).and_then(|old| old.outside.as_ref());

@@ -1,5 +1,5 @@
-//! Emergencies that others have to approve. An emergency ends old values at once, so one person, or a thief of his token, could stop every
-//! service.
+//! Approval of emergency rotations. They revoke old values immediately, so without approval one person, or one stolen token,
+//! could stop every service.
 
 use super::done;
 use crate::decide::guard::alerts;
@@ -37,18 +37,18 @@ impl RequestContext<'_> {
         Ok((std::iter::once(set).chain(warning.flatten()).collect(), CommandReply::Done))
     }
 
-    /// Both numbers change by one record, or neither does.
+    /// Sets the approvals for promotions and emergency rotations atomically, in one record.
     pub(super) fn set_all_approvals(&self, environment: EnvironmentName, promotions: u32, emergencies: u32) -> DecideResult {
         let change = EnvironmentChange { approvals: Some(promotions) };
         let (promotion_events, _) = self.set_environment(environment.clone(), change)?;
         let (emergency_events, _) = self.set_emergency_approvals(environment.clone(), emergencies)?;
         let set = Event::Rotation(RotationEvent::AllApprovalsSet { environment, promotions, emergencies });
-        // This record stands for the first of each. What follows them are alerts.
+        // This record replaces the first event of each list. The rest are alerts.
         let alerts = promotion_events.into_iter().skip(1).chain(emergency_events.into_iter().skip(1));
         Ok((std::iter::once(set).chain(alerts).collect(), CommandReply::Done))
     }
 
-    /// Records an emergency that waits for approval. `versions` has a 0 for each secret that cannot change.
+    /// Records an emergency rotation that awaits approval. `versions` has a 0 for each secret that cannot be rotated.
     pub(super) fn request_approval(
         &self,
         environment: &EnvironmentName,
@@ -77,7 +77,7 @@ impl RequestContext<'_> {
         let subject = format!("emergency {id} in {environment}");
         let alert = alerts::alert(self.state, AlertKind::Rotation, Severity::Critical, &subject, text);
         let requested = RotationEvent::EmergencyAsked { environment: environment.clone(), emergency: Box::new(emergency) };
-        // The last approval records which secrets are to change. Now only refusals are recorded.
+        // The final approval records the rotation requests. Only refusals are recorded now.
         let refused = events.into_iter().filter(|event| matches!(event, Event::Refused { .. }));
         Ok((std::iter::once(Event::Rotation(requested)).chain(refused).chain(alert).collect(), CommandReply::Versions(versions)))
     }
@@ -110,8 +110,8 @@ impl RequestContext<'_> {
         let others = valid.into_iter().filter(|other| !is_same(other)).count();
         let needed = self.state.rotation.environment(environment).approvals as usize;
         let is_enough = others + 1 >= needed;
-        // A second approval by the same person is accepted if it is the last one needed. That happens if somebody else had approved too, lost
-        // the right to do so, and got it back.
+        // A repeated approval is accepted if it completes the required number. That happens if another approver lost the
+        // permission and then regained it.
         if !is_enough && emergency.approved_by.iter().any(is_same) {
             return Err(Rejection::Exists {
                 what: "approval of emergency".into(),
@@ -133,8 +133,8 @@ impl RequestContext<'_> {
         Ok((approved.chain(rotations).chain(alert).collect(), CommandReply::Versions(versions)))
     }
 
-    /// Why nobody can approve an emergency any more. Its secrets change in the name of the one who asked for it, too, so he must still be
-    /// allowed to change them.
+    /// Why a request can no longer be approved. The rotation also runs on behalf of the requester, who must still have `update`
+    /// on its secrets.
     fn why_lapsed(&self, environment: &EnvironmentName, emergency: &Emergency) -> Option<String> {
         let (requester, paths) = (&emergency.asked_by, emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>());
         let is_allowed = self.state.could_access(requester, Capability::Update, (environment, &paths), self.context.stamp);
@@ -144,7 +144,6 @@ impl RequestContext<'_> {
         })
     }
 
-    /// The alert that secrets change at once.
     pub(super) fn emergency_started_alert(&self, environment: &EnvironmentName, versions: &[u64], reason: &str) -> Option<Event> {
         let secrets = quantity::count(versions.iter().filter(|version| **version > 0).count(), "secret", "secrets");
         let text = format!("{} started an emergency rotation of {secrets} in {environment}: {reason}", self.token.principal);
@@ -162,14 +161,14 @@ impl RequestContext<'_> {
         done(RotationEvent::EmergencyRejected { environment, emergency: id, reason })
     }
 
-    /// Refuses a repeated approval if the caller may not see the emergency any more: the answer shows it as it is now.
+    /// Rejects a retried approval if the caller may no longer see the request, because the reply shows its current state.
     pub(super) fn check_emergency_visible(&self, environment: &EnvironmentName, id: u64) -> Result<(), Rejection> {
         let pending = self.state.rotation.environment(environment).emergencies.get(&id);
         let is_visible = pending.is_none_or(|pending| self.state.may_see_emergency(&self.access(), environment, pending));
         if is_visible { Ok(()) } else { Err(Rejection::not_found("emergency", id)) }
     }
 
-    /// The emergency that the caller wants to approve or reject. If he may not see it, he is told that it does not exist.
+    /// Looks up a request to approve or reject. One that the caller may not see is reported as not found.
     fn emergency_to_review(&self, environment: &EnvironmentName, id: u64) -> Result<&Arc<Emergency>, Rejection> {
         let permit = self.state.authorize_under(&self.access(), Capability::Approve, environment, String::new());
         permit.map_err(|rejection| self.classify_denial(environment, "", rejection))?;
@@ -182,7 +181,7 @@ impl RequestContext<'_> {
 }
 
 impl State {
-    /// Whether this caller may see an emergency that waits: he asked for it, or may approve all of it.
+    /// Whether the caller may see a pending emergency rotation: they requested it, or may approve all its paths.
     #[must_use]
     pub fn may_see_emergency(&self, access: &AccessContext<'_>, environment: &EnvironmentName, emergency: &Emergency) -> bool {
         let may_approve =
@@ -191,8 +190,8 @@ impl State {
         is_waiting && (is_own(access, environment, emergency) || emergency.paths.iter().all(may_approve))
     }
 
-    /// The emergency that `who` asked for by this request, if it still waits. The request id alone is not enough: the journal shows it to others,
-    /// and they can use it for a request of their own.
+    /// The pending emergency rotation that `who` requested under this request id. The id alone is not enough: others can see it
+    /// in the journal and reuse it.
     #[must_use]
     pub fn emergency_of(
         &self,

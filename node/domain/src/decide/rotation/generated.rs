@@ -1,4 +1,5 @@
-//! Values that a client generated. Holdfast knows that nothing outside issued them, so it may replace them on request without a schedule.
+//! Records how a client generated a value. No external system issued such a value, so Holdfast can rotate it on request without a
+//! schedule.
 
 use super::done;
 use crate::decide::{DecideResult, RequestContext};
@@ -50,7 +51,7 @@ impl RequestContext<'_> {
             grace_ms_max: limits::GRACE_MS_DEFAULT,
             outside: None,
             generator,
-            // Other schedules count from 1, so a rotation that was prepared for one is never taken for this one's.
+            // Stored schedules start at version 1, so a rotation prepared for one of them never matches this implicit schedule.
             version: 0,
             updated: self.context.stamp,
             updated_by: self.token.principal.clone(),

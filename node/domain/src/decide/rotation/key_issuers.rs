@@ -1,4 +1,5 @@
-//! What a connection that issues keys allows, and what it refuses because it would have no effect there.
+//! Validates connections whose target issues the new key itself, such as AWS IAM, and rejects schedule options that have no
+//! effect on them.
 
 use super::uses_connection;
 use crate::ids::EnvironmentName;
@@ -23,11 +24,12 @@ impl State {
         }
     }
 
-    /// Schedules and rotations were checked for the kind that their connection had.
+    /// Rejects changing a connection's kind to or from one that issues keys, because its schedules and rotations were validated
+    /// for the old kind. Also rejects changing the address while a rotation has keys to revoke there.
     pub(super) fn check_connection_kind(&self, environment: &EnvironmentName, new: &Connection) -> Result<(), Rejection> {
         self.check_connection_level(new)?;
         let rotation = self.rotation.environment(environment);
-        // A rotation that fails may do so because the target has moved.
+        // A failing rotation does not block the change: it may be failing because the target has a new address.
         let holds_keys = |run: &Run| uses_connection(run, &new.name) && run.phase != Phase::Waiting && run.failures == 0;
         match rotation.connections.get(&new.name) {
             Some(old) if old.kind != new.kind && (old.kind.issues_keys() || new.kind.issues_keys()) => {

@@ -1,4 +1,4 @@
-//! What a request about secrets that change by themselves leads to.
+//! Decides rotation commands: connections, schedules and on-demand rotations.
 
 pub(super) mod copies;
 pub(super) mod custody;
@@ -66,13 +66,13 @@ impl RequestContext<'_> {
         }
     }
 
-    /// Schedules and roles are the business of whoever governs what they are about.
+    /// Requires `governance` on `subject`, in an environment that exists and is unsealed.
     pub(in crate::decide) fn permit_governance(&self, environment: &EnvironmentName, subject: &str) -> Result<(), Rejection> {
         let permit = self.state.authorize(&self.access(), Capability::Governance, Some(environment), subject);
         self.check_governance(environment, subject, permit.map(drop))
     }
 
-    /// As `permit_governing`, for a connection.
+    /// Like `permit_governance`, for a connection.
     pub(in crate::decide) fn permit_connection(
         &self,
         environment: &EnvironmentName,
@@ -93,7 +93,7 @@ impl RequestContext<'_> {
         self.state.check_unsealed_at(environment, subject)
     }
 
-    /// Whoever governs anything there may ask for the list; the door shows him what he governs.
+    /// Needs `governance` on any path in the environment. The API layer filters the list.
     fn list_governed(&self, environment: EnvironmentName, operation: Operation) -> DecideResult {
         let permit = self.state.authorize_under(&self.access(), Capability::Governance, &environment, String::new());
         permit.map_err(|rejection| self.classify_denial(&environment, "", rejection))?;
@@ -107,7 +107,7 @@ impl RequestContext<'_> {
         existing.ok_or_else(|| Rejection::not_found("connection", name))
     }
 
-    /// The node that asks logs in by what it is answered: that is a read of whoever wants it.
+    /// Returns the administrator's secret, with which the node tests the login. It is recorded as the caller's read.
     fn check_connection(&self, environment: EnvironmentName, name: &ConnectionName, admin: Option<SecretPath>) -> DecideResult {
         self.permit_connection(&environment, name)?;
         let (mut events, mut readable) = (Vec::new(), Vec::new());
@@ -121,7 +121,7 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Readable(readable)))
     }
 
-    /// `is_paused` says that nobody has logged in there: then a connection that waits for that waits on.
+    /// `connection.is_paused` means that the login was not tested, so a paused connection stays paused.
     fn put_connection(&self, environment: EnvironmentName, connection: Connection) -> DecideResult {
         self.permit_connection(&environment, &connection.name)?;
         connection.check()?;
@@ -132,7 +132,8 @@ impl RequestContext<'_> {
             ));
         }
         let read = connection.admin.clone().map(|admin| self.read_one(environment.clone(), admin, None, 0)).transpose()?;
-        // The password will go to an address that the caller chose. Where a check has logged in there, that read is on record already.
+        // Record the read, because the password will go to an address that the caller chose. If the login was tested,
+        // `check_connection` has already recorded it.
         let read = read.filter(|_| connection.is_paused).map(|(event, _)| event);
         let connections = &self.state.rotation.environment(&environment).connections;
         let old = connections.get(&connection.name);
@@ -169,7 +170,7 @@ impl RequestContext<'_> {
         }
         self.permit_rotation(&environment, &schedule.target, schedule.outside.is_some())?;
         if let Some(authority) = &schedule.generator.authority {
-            // Whoever has certificates signed by it could as well sign them himself.
+            // Having the CA sign certificates is equivalent to holding its key.
             self.permit(Capability::Read, &environment, authority.clone())?;
         }
         self.state.check_detachment(&environment, &schedule)?;
@@ -182,8 +183,8 @@ impl RequestContext<'_> {
         done(RotationEvent::SchedulePut { environment, schedule: Box::new(Schedule { version, ..schedule }) })
     }
 
-    /// A schedule writes in the name of whoever made it: so may only somebody who could write all of it himself. Where new values are sent
-    /// somewhere, he has to read them, too.
+    /// A schedule writes on behalf of its author, who needs `update` on all its secrets, and `read` if new values are sent to a
+    /// rotation target.
     fn permit_rotation(&self, environment: &EnvironmentName, target: &Target, is_sent: bool) -> Result<(), Rejection> {
         for capability in [Some(Capability::Update), is_sent.then_some(Capability::Read)].into_iter().flatten() {
             if let Target::Secret(path) = target {
@@ -196,7 +197,8 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// Another type may bring a secret under another schedule, which then replaces its value. A TTL of 0 exempts it from one.
+    /// Requires `update` for a metadata change that affects automatic rotation: a new type can change the schedule or due date,
+    /// and a TTL of 0 exempts a secret from a folder's or type's schedule.
     pub(in crate::decide) fn permit_rescheduling(
         &self,
         environment: &EnvironmentName,
@@ -220,10 +222,10 @@ impl RequestContext<'_> {
         self.permit(Capability::Update, environment, secret.path.clone()).map(drop).map_err(with_hint)
     }
 
-    /// Whoever changes a connection in use chooses where the values go that it is used for, those of today among them.
+    /// Changing a connection redirects the values that use it, including current ones, so the caller needs access to all of them.
     fn permit_redirect(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<(), Rejection> {
         let rotation = self.state.rotation.environment(environment);
-        // Another system in its place would say that users of leases are gone who are still there.
+        // A substitute system would report leased users as removed while they still exist.
         if let Some(existing) =
             rotation.connections.get(name).filter(|_| self.state.areas.leases.dependent_of(environment, name).is_some())
         {
@@ -241,7 +243,7 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// Each secret is answered by itself: with the version that it changes from, or 0 where it does not.
+    /// Replies with each secret's current version, or 0 if it is not rotated.
     fn rotate_now(
         &self,
         environment: &EnvironmentName,
@@ -266,8 +268,8 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Versions(versions)))
     }
 
-    /// The records that secrets are to change now, and the version that each of them changes from. A secret that cannot change, or on which the
-    /// caller lacks `capability`, has a refusal and a 0 instead.
+    /// Returns the rotation request events, and each secret's current version. A secret that cannot be rotated, or on which the
+    /// caller lacks `capability`, gets a refusal and a 0 instead. Fails if all do.
     fn request_rotations(
         &self,
         environment: &EnvironmentName,
@@ -339,13 +341,12 @@ impl RequestContext<'_> {
     }
 }
 
-/// Whether a rotation changes something outside by this connection.
 fn uses_connection(run: &Run, name: &ConnectionName) -> bool {
     run.beginning.account.as_ref().is_some_and(|account| account.connection == *name)
 }
 
 impl State {
-    /// What keeps a connection from being deleted, in words.
+    /// Describes what uses a connection, and so prevents its deletion.
     pub(in crate::decide) fn user_of_connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Option<String> {
         let rotation = self.rotation.environment(environment);
         let uses = |remote: &Option<TargetBinding>| remote.as_ref().is_some_and(|remote| remote.connection == *name);
@@ -358,15 +359,15 @@ impl State {
         self.areas.leases.dependent_of(environment, name)
     }
 
-    /// Refuses what members of an older release could not read the records of.
+    /// Rejects rotation commands while members of an older release could not read their records.
     fn check_rotation_level(&self) -> Result<(), Rejection> {
         self.check_level(Operation::SchedulePut)
     }
 
-    /// Refuses what not every member understands yet.
+    /// Checks that all members support an operation.
     ///
     /// # Errors
-    /// When the cluster has not come to the feature level of the operation.
+    /// If the cluster has not reached the operation's feature level.
     pub fn check_level(&self, operation: Operation) -> Result<(), Rejection> {
         self.check_feature(operation.level(), operation.word())
     }
@@ -387,11 +388,12 @@ impl State {
         })
     }
 
-    /// The end of a rotation whose value somebody has replaced since: what he asks for now is another one.
+    /// Abandons a rotation whose secret has since been overwritten, so that the new request starts a fresh one.
     fn abandon_stale_run(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Event> {
         let run = self.rotation.environment(environment).runs.get(&secret.id)?;
         let step = RunStep::GivenUp { why: format!("v{} was written during the rotation", secret.newest) };
-        // Below that level a wish joins a rotation that is given up, and ends with it. So only one is given up here that goes at once.
+        // Below `ROTATION_CANCEL_LEVEL`, a new request joins an abandoned rotation and is dropped with it. So at those levels,
+        // abandon only a run that is removed immediately.
         let may_end = run.phase == Phase::Waiting || self.members.level() >= ROTATION_CANCEL_LEVEL;
         let is_stale = may_end && run.beginning.from != secret.newest && run.allows(&step);
         is_stale.then(|| {
@@ -400,11 +402,11 @@ impl State {
         })
     }
 
-    /// Whether a secret can be changed now, whoever asks.
+    /// Checks that a secret can be rotated now, regardless of the caller's permissions.
     ///
     /// # Errors
-    /// When there is no value or no schedule that says how, it has lost its connection, its last change has not ended, or an ordinary change
-    /// would replace an emergency.
+    /// If it has no value or schedule, is pulled from a store or protected, or has lost its connection. For a normal rotation,
+    /// also during a grace period or an emergency rotation.
     pub fn may_rotate_now(
         &self,
         environment: &EnvironmentName,

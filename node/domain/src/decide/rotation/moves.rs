@@ -1,4 +1,4 @@
-//! Schedules and connections know secrets by their paths. A move must not take a secret from them unnoticed.
+//! Schedules and connections refer to secrets by path. A move must not silently detach a secret from them.
 
 use crate::decide::RequestContext;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
@@ -11,7 +11,7 @@ fn connection_of(schedule: &Schedule) -> Option<&ConnectionName> {
 }
 
 impl RequestContext<'_> {
-    /// Refuses to move the administrator of a connection, and a secret that would lose its own schedule or its outside system.
+    /// Rejects moving a connection's administrator secret, or a secret that would lose its own schedule or its rotation target.
     pub(in crate::decide) fn check_movable(
         &self,
         environment: &EnvironmentName,

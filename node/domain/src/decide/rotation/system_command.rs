@@ -1,5 +1,5 @@
-//! What the node that leads does for secrets that change by themselves. It has decided on an older state, and perhaps for the second time:
-//! what it took for granted is looked at again.
+//! Decides the leader's rotation steps. The leader planned them on an older state and may repeat them, so every precondition is
+//! checked again.
 
 use crate::decide::disclosure::{Gate, Recipient};
 use crate::decide::guard::Incoming;
@@ -15,7 +15,7 @@ use crate::secret::{MetadataPatch, Secret, VersionState};
 use crate::state::State;
 use std::sync::Arc;
 
-/// A secret as it stands, and what is about to happen to it.
+/// The secret that a rotation step applies to, with the current state and time.
 struct RunContext<'a> {
     state: &'a State,
     environment: &'a EnvironmentName,
@@ -30,7 +30,7 @@ pub(in crate::decide) fn system_command(state: &State, context: &Context, comman
         RotationSystemCommand::Begin { environment, secret, schedule, beginning: start, failure } => {
             ctx(environment, *secret)?.begin(schedule, start, failure)?
         }
-        // Whatever has happened since the request, this key exists and belongs to the secret.
+        // Skips the staleness checks: the target has already issued this key, so it must be recorded for the secret.
         RotationSystemCommand::Step { environment, secret, run, step: step @ RunStep::KeyIssued { label, .. }, .. } => {
             let ctx = ctx(environment, *secret)?;
             ctx.step(ctx.run_awaiting_key(*run, label)?, step)?
@@ -38,7 +38,7 @@ pub(in crate::decide) fn system_command(state: &State, context: &Context, comman
         RotationSystemCommand::Step { environment, secret, run, turn, newest, step } => {
             let ctx = ctx(environment, *secret)?;
             let run = ctx.run(*run, *turn)?;
-            // Somebody put a value while the outside system got the one before it: the step rests on that.
+            // The step is based on the previous value, which was overwritten while it was being sent to the target.
             if ctx.secret.newest != *newest {
                 return Err(ctx.conflict(format!("v{}", ctx.secret.newest), format!("v{newest}")));
             }
@@ -91,7 +91,7 @@ impl<'a> RunContext<'a> {
         }
     }
 
-    /// The rotation whose request with this label has no answer yet.
+    /// Returns the rotation if it has requested a key under this label and has not recorded one yet.
     fn run_awaiting_key(&self, id: u64, label: &str) -> Result<&'a Run, Rejection> {
         let rotation = self.state.rotation.environment(self.environment);
         let is_open =
@@ -100,7 +100,8 @@ impl<'a> RunContext<'a> {
         run.map(Arc::as_ref).ok_or_else(|| Rejection::not_found("open request for a key of rotation", id))
     }
 
-    /// A deleted version passes too: a rotation tries it to find out what its target accepts.
+    /// Records a read of a version by an integration. Deleted versions are allowed, because a rotation tries them to find out
+    /// which value its target accepts.
     fn disclose(&self, number: u64) -> DecideResult {
         let admitted = Gate::new(self.state, self.now, Recipient::Integration).admit(self.environment, &self.secret.path)?;
         let version = self.state.stored_version(self.environment, self.secret.id, number);
@@ -165,7 +166,7 @@ impl<'a> RunContext<'a> {
         let run = self.state.revision.0 + 1;
         match immediate {
             Some(sealed) => events.extend(self.add_checked_version(run, sealed, events.len())?),
-            // The target is asked for the value in a step of its own.
+            // The target issues the new key in a later step.
             None if failure.is_empty() && rotation.issuer_of(start).is_some() => {}
             None if start.candidate.is_none() => {
                 let step = RunStep::Failed { why: truncate(failure) };
@@ -207,7 +208,7 @@ impl<'a> RunContext<'a> {
         }
         self.check_newest(run.beginning.from)?;
         match (&run.beginning.candidate, given) {
-            // The outside system has it: no rule can take it back any more.
+            // The target has already accepted the value, so it is too late for a value rule to reject it.
             (Some(candidate), None) => Ok(vec![self.version_event(run.id, Sealed::clone(candidate), 0)]),
             (None, Some(sealed)) => self.add_checked_version(run.id, sealed, 0),
             _ => Err(Rejection::invalid(
@@ -216,7 +217,7 @@ impl<'a> RunContext<'a> {
         }
     }
 
-    /// The old version, where it can be read still and readers get another one.
+    /// Soft-deletes a version if it is still live and not the newest.
     fn delete_old_version(&self, number: u64) -> Option<Event> {
         let is_live = self.secret.version(number).is_some_and(|version| version.state == VersionState::Live);
         let (environment, path, secret) = self.names();
@@ -237,7 +238,7 @@ impl<'a> RunContext<'a> {
         Event::Rotation(RotationEvent::RunStepped { environment, path, secret, run, step })
     }
 
-    /// A new value obeys the rules for values, as one that somebody puts; what goes with it.
+    /// Checks a new value against the size limit and the value rules, like a written one. Returns a rule's alert, if any.
     fn check_candidate(&self, sealed: &Sealed) -> Result<Option<Event>, Rejection> {
         check_sealed(sealed, &self.state.environment(self.environment)?.metadata.keys)?;
         if sealed.payload_bytes() > limits::CANDIDATE_BYTES_MAX {
@@ -255,7 +256,7 @@ impl<'a> RunContext<'a> {
         self.state.check_value_rules(SYSTEM_PRINCIPAL, &incoming)
     }
 
-    /// A new version that no outside system had to accept.
+    /// Validates and adds a version that no rotation target had to accept.
     fn add_checked_version(&self, run: u64, sealed: &Sealed, event_index: usize) -> Result<Vec<Event>, Rejection> {
         let alert = self.check_candidate(sealed)?;
         Ok(std::iter::once(self.version_event(run, sealed.clone(), event_index)).chain(alert).collect())
@@ -266,7 +267,7 @@ impl<'a> RunContext<'a> {
         let env = self.state.environment(&environment).expect("the secret was found in its environment");
         let (version, own_stamp) = (env.next_version(&path), Stamp(self.now.0 + event_index as u64));
         let oldest = (version + 1).saturating_sub(self.secret.about.versions_kept());
-        // It pushes out nothing that was in use lately, however often it comes.
+        // However frequent, rotations never prune a recently used version.
         let cluster = PrincipalName::parse(SYSTEM_PRINCIPAL).into_iter().collect();
         let spared = self.secret.protected_below(oldest, &cluster, own_stamp);
         Event::SecretVersionAdded {
@@ -283,7 +284,7 @@ impl<'a> RunContext<'a> {
     }
 }
 
-/// What the rules said is only on the way to the leader.
+/// Drops the result of the value rule check, which only the leader needs.
 fn without_rule_check(start: RunStart) -> RunStart {
     let candidate = start.candidate.map(|sealed| Box::new(Sealed { checked: None, ..*sealed }));
     RunStart { candidate, ..start }

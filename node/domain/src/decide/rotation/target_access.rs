@@ -1,4 +1,4 @@
-//! Who says whose password changes in an outside system, and by which password somebody gets in.
+//! Permission checks for choosing the accounts and passwords of a rotation target.
 
 use crate::decide::RequestContext;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
@@ -9,15 +9,16 @@ use crate::secret::Secret;
 use std::sync::Arc;
 
 impl RequestContext<'_> {
-    /// The connection, for somebody who says whom the system behind it lets in: so may only somebody who could let himself in. A webhook may have
-    /// no administrator: then whoever governs it.
+    /// Returns a connection for a caller who manages accounts in its target. That needs `read` on the administrator's secret or,
+    /// for a webhook without one, `governance` on the connection.
     pub(in crate::decide) fn permit_connection_admin(
         &self,
         environment: &EnvironmentName,
         name: &ConnectionName,
     ) -> Result<&Arc<Connection>, Rejection> {
         let connection = self.state.rotation.environment(environment).connections.get(name);
-        // A caller with neither right gets the same refusal whether the connection exists or not. It does not name the administrator's path.
+        // A caller with neither permission gets the same error whether or not the connection exists. It does not name the
+        // administrator's path.
         let govern = || self.permit_connection(environment, name);
         match connection.and_then(|connection| connection.admin.clone()) {
             Some(admin) => {
@@ -29,9 +30,10 @@ impl RequestContext<'_> {
         connection.ok_or_else(|| Rejection::not_found("connection", name))
     }
 
-    /// An outside system gets the value that stands there when it does not take a new one, or when somebody writes while the secret changes.
-    /// So whoever writes there may read it: others would log in by a password that they chose. Where a schedule leaves the user to the value,
-    /// nothing begins with a value that does not log in already.
+    /// Requires `read` to write a value that may be sent to a rotation target, because the writer could log in with it.
+    ///
+    /// A target gets the stored value if it rejects a new one, or if the secret is written during a rotation. A schedule that
+    /// takes the user name from the value is exempt until a rotation runs, because that starts only if the value already logs in.
     pub(in crate::decide) fn permit_target_value(
         &self,
         environment: &EnvironmentName,

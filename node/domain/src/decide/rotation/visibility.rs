@@ -1,4 +1,4 @@
-//! Who may see what about rotations.
+//! Controls what callers can learn from rotations: account names, and secrets that share a value.
 
 use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::ids::{EnvironmentName, SecretPath};
@@ -9,11 +9,11 @@ use crate::secret::Secret;
 use crate::state::State;
 use std::sync::Arc;
 
-/// Of secrets with one value, so many are looked at: each may need a look at all tokens.
+/// How many secrets with the same value are examined. Each may need a scan of all tokens.
 const SAME_VALUES_MAX: usize = 32;
 
 impl RequestContext<'_> {
-    /// Refuses a repeated request if the caller may not see any more what it changed: the answer shows how that is now.
+    /// Rejects a retry if the caller may no longer see the changed object, because the reply shows its current state.
     pub(in crate::decide) fn check_rotation_visible(&self, command: &RotationCommand) -> Result<(), Rejection> {
         use RotationCommand as C;
         match command {
@@ -23,27 +23,27 @@ impl RequestContext<'_> {
             C::Resume { environment, path } | C::Cancel { environment, path } => {
                 self.permit(Capability::Update, environment, path.clone()).map(drop)
             }
-            // All other answers show nothing of the state, or the node checks the right to each thing that it shows.
+            // The other replies show no state, or the node checks the permission for each item that it shows.
             _ => Ok(()),
         }
     }
 }
 
 impl State {
-    /// Whether this caller may see whose password changes in an outside system. If the schedule does not name the user, the name comes from the
-    /// value, and only callers who may read the value see it.
+    /// Whether the caller may see the name of the account being rotated. If the schedule does not name it, it comes from the
+    /// value, and so needs `read`.
     #[must_use]
     pub fn may_see_user(&self, access: &AccessContext<'_>, environment: &EnvironmentName, path: &SecretPath, user: &str) -> bool {
         let secret = self.environments.get(environment).and_then(|env| env.secrets.get(path));
         let schedule = secret.and_then(|secret| self.rotation.environment(environment).schedule(secret));
         let remote = schedule.and_then(|schedule| schedule.outside.as_ref());
-        // While nobody has found out yet whose it is, a schedule that leaves that to the value does not name him.
+        // An empty user (not yet known) must not match a schedule that leaves the user unset.
         remote.is_some_and(|remote| !user.is_empty() && (remote.user == user || remote.second_user == user))
             || self.authorize(access, Capability::Read, Some(environment), path.as_str()).is_ok()
     }
 
-    /// Other secrets of an environment that have the same value as this one, as far as fingerprints tell. A rotation stops because of them and says
-    /// which they are. So one counts only if whoever put each of the two values may read the other one: nobody learns that he guessed right.
+    /// Other secrets of the environment with the same value fingerprint. A rotation stops and names them, so one is included only
+    /// if the writer of each value may read the other. Otherwise this would confirm a guess.
     #[must_use]
     pub fn same_values(&self, environment: &EnvironmentName, secret: &Secret) -> Vec<&Arc<Secret>> {
         let value = secret.live().and_then(|newest| newest.reuse.whole());
@@ -55,8 +55,8 @@ impl State {
         others.filter_map(|other| env.secret_by_id(other)).filter(is_no_guess).collect()
     }
 
-    /// Other secrets, in any environment, that hold the current key of `ledger`: by their own ledger, or by an equal value as in
-    /// [`same_values`](State::same_values).
+    /// Returns the other secrets, in any environment, that hold the same issued key as `secret`. They are found through their own
+    /// key ledgers, or by an equal value as in [`same_values`](State::same_values).
     #[must_use]
     pub fn holders_of_key(
         &self,
@@ -84,7 +84,8 @@ impl State {
         holders
     }
 
-    /// Whether whoever put the newest value of `secret` may read what stands at `path`. Holdfast itself draws values and guesses none.
+    /// Whether the writer of `secret`'s newest value may read `path`. Always true for root, and for Holdfast itself, which
+    /// generates values and guesses none.
     fn writer_may_read(&self, path: &SecretPath, environment: &EnvironmentName, secret: &Secret) -> bool {
         let writer = secret.live().map(|newest| &newest.created_by);
         writer.is_some_and(|writer| {

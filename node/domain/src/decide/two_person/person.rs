@@ -1,7 +1,8 @@
-//! When two participants of an approval count as one person. Break-glass, promotions and emergency rotations all ask this.
+//! Decides whether two participants in an approval are treated as one person. Used by break-glass, promotions and emergency
+//! rotations.
 //!
-//! They are one if they are logins of one entity or likely duplicates, if one created the other's login or token, or if a reset of credentials ties them.
-//! A common creator alone does not make them one: in most teams, one administrator has created every account.
+//! They are one person if they are logins of one entity or likely duplicates, if one created the other's login or token, or if a
+//! credential reset links them. A common creator is not enough: in most teams, one administrator has created every account.
 
 use crate::decide::SYSTEM_PRINCIPAL;
 use crate::ids::{PrincipalName, Stamp};
@@ -16,7 +17,7 @@ pub(crate) struct Person<'a> {
     pub(crate) name: &'a PrincipalName,
     /// The name itself, and the principals of the tokens from which its tokens derive.
     logins: BTreeSet<&'a PrincipalName>,
-    /// Those, their creators, and all other logins of the same entities.
+    /// The principals in `logins`, their creators, and all other logins of the same entities.
     controllers: BTreeSet<PrincipalName>,
     /// Resets that were undone after this time still apply.
     since: Option<Stamp>,
@@ -28,7 +29,7 @@ impl State {
         Person { state: self, name, logins: [name].into(), controllers: self.creators(name), since: None }
     }
 
-    /// Who may have created this user through a login or token that they had created or reset.
+    /// The principals who may have created this user indirectly, by using a login or token that they had created or reset.
     pub(crate) fn created_under(&self, user: &PrincipalName) -> &[PrincipalName] {
         self.areas.credentials.history(user).map(|history| history.created_under.as_slice()).unwrap_or_default()
     }
@@ -49,9 +50,10 @@ impl State {
         self.person(one).with_tokens(now).why_same(&self.person(other).with_tokens(now)).is_some()
     }
 
-    /// Who holds a user's credentials through a reset, or did at some time after `since`.
+    /// The principals who may know a user's credentials because they reset them, now or at any time after `since`.
     ///
-    /// `root` is left out. It can change every rule of approval anyway, and its reset is how a team makes a login independent again.
+    /// `root` is excluded. It can change every approval rule anyway, and a reset by `root` is how a team makes a login
+    /// independent again.
     #[must_use]
     pub fn resetters<'a>(&'a self, user: &'a PrincipalName, since: Option<Stamp>) -> Vec<&'a PrincipalName> {
         let mut names: Vec<_> = match self.areas.credentials.history(user) {
@@ -85,7 +87,8 @@ impl<'a> Person<'a> {
         self
     }
 
-    /// For a person who has acted at `since` or later.
+    /// Also considers credential resets that were still in effect at `since`, the earliest time at which the person may have
+    /// acted.
     pub(crate) fn since(self, since: Stamp) -> Person<'a> {
         Person { since: Some(self.since.map_or(since, |earlier| earlier.min(since))), ..self }
     }
@@ -112,7 +115,8 @@ impl<'a> Person<'a> {
             .or_else(|| self.why_same_by_reset(other))
     }
 
-    /// Whether the other is probably this person, or someone who controls this person's login.
+    /// Explains why `other` is a likely duplicate of this person, or of a principal who controls this person's login. `None` if
+    /// it is neither.
     pub(crate) fn why_duplicate_of(&self, other: &Person<'a>) -> Option<String> {
         let state = self.state;
         self.controllers.iter().find_map(|own| {
@@ -139,7 +143,7 @@ impl<'a> Person<'a> {
 
     fn why_reset_by(&self, other: &Person<'a>) -> Option<String> {
         let state = self.state;
-        // A login behind both is their common creator, whoever has reset it.
+        // A login that both derive from is a common creator, no matter who reset it.
         let other_resets: Vec<_> = other.resets_apart_from(self).collect();
         self.resets_apart_from(other).find_map(|(login, by)| {
             let names = state.areas.entities.all_logins_of(by);
@@ -156,7 +160,7 @@ impl<'a> Person<'a> {
         })
     }
 
-    /// Each reset login that only this person has, with who reset it.
+    /// The logins of this person that `other` does not share, each paired with a principal who reset its credentials.
     fn resets_apart_from(&self, other: &Person<'a>) -> impl Iterator<Item = (&'a PrincipalName, &'a PrincipalName)> {
         let own = self.logins.iter().copied().filter(move |login| !other.logins.contains(login));
         own.flat_map(move |login| self.state.resetters(login, self.since).into_iter().map(move |by| (login, by)))

@@ -1,6 +1,7 @@
-//! The author of an unconfirmed change of an identity provider may be behind every login since.
+//! Applies the two-person rule to changes of an identity provider. Until such a change is confirmed, its author could impersonate
+//! anyone who logs in through that provider, so those logins are not independent of the author.
 //!
-//! The tie belongs to tokens, not names: a session from before the change is independent, and can confirm it.
+//! This applies to tokens, not principals: a session from before the change is independent, and can confirm it.
 
 use crate::areas::administration::Grantee;
 use crate::areas::people::ProviderChange;
@@ -11,12 +12,12 @@ use crate::token::{Login, Token};
 use std::collections::BTreeSet;
 
 impl State {
-    /// The change to which the next login through this role is tied.
+    /// The unconfirmed provider change that would affect a new login through this role.
     pub(crate) fn unconfirmed_change(&self, role: &Grantee) -> Option<&ProviderChange> {
         self.areas.people.provider_change(role).filter(|change| change.undone.is_none())
     }
 
-    /// The changes of all roles that have the provider of this one.
+    /// The provider changes of all roles that use the same identity provider as `role`.
     pub(crate) fn changes_of_provider(&self, role: &Grantee) -> Vec<&ProviderChange> {
         let provider = self.provider_fingerprint(role);
         self.areas.people.provider_changes().filter(|change| self.provider_fingerprint(&change.role) == provider).collect()
@@ -36,12 +37,13 @@ impl State {
         change.since <= first.created && change.undone.is_none_or(|undone| first.created < undone || self.outlives_resets(token))
     }
 
-    /// Who may have obtained this token by changing a provider.
+    /// The principals who could have obtained this token by changing an identity provider.
     pub(crate) fn provider_authors(&self, token: &Token) -> Vec<&PrincipalName> {
         self.provider_changes_behind(token).into_iter().flat_map(|change| &change.authors).collect()
     }
 
-    /// Why a provider ties the holder of `token` to another participant, to whose token `makers` led.
+    /// Why a provider change ties the holder of `token` to another participant. `creators` is the creator chain of that
+    /// participant's token.
     pub(super) fn why_tied_by_provider(
         &self,
         token: &Token,
@@ -63,7 +65,7 @@ impl State {
         Some(format!("you and {} count as one person, because {}", self.label(other), self.explain_provider_change(change)))
     }
 
-    /// Who made the change, and how its tie ends.
+    /// Explains who made the change, and how logins become independent of its authors again.
     pub(crate) fn explain_provider_change(&self, change: &ProviderChange) -> String {
         let authors = change.authors.iter().map(|name| self.label(name)).collect::<Vec<_>>().join(" or ");
         let role = if let Grantee::Issuer(name) = &change.role { name.to_string() } else { change.role.to_string() };
@@ -77,7 +79,8 @@ impl State {
         format!("{authors} changed who can log in through {role}. {advice}")
     }
 
-    /// What to tell an administrator who has configured the auth mount at this path.
+    /// The warning for an administrator who has configured this auth mount, if it has an unconfirmed change and the cluster uses
+    /// approvals.
     #[must_use]
     pub fn unconfirmed_provider_warning(&self, mount: &str) -> Option<String> {
         let roles = self.identity.issuers().filter(|role| role.is_interactive());
@@ -91,9 +94,11 @@ impl State {
         ))
     }
 
-    /// Whether a folder, a break-glass profile or emergency rotations were set up to need a second person, or promotions a third.
+    /// Whether approvals have been configured: a protected folder, a break-glass profile, approval of emergency rotations, or
+    /// more than the default number of approvals for promotions.
     ///
-    /// The default for promotions is left out: it applies from installation on, when nobody could confirm a provider.
+    /// The default for promotions is ignored, because it already applies to a new cluster, which has no approver who could
+    /// confirm a provider.
     pub(crate) fn requires_approvals(&self) -> bool {
         self.areas.changes.has_rules()
             || self.areas.break_glass.profiles().next().is_some()

@@ -1,4 +1,4 @@
-//! What all records so far amount to, as far as identities go.
+//! The replicated state of identities, wrapping tokens and cubbyholes.
 
 mod snapshot;
 
@@ -18,33 +18,33 @@ use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
 
-/// The part of the state that is about identities. A persistent structure: a clone costs nothing.
+/// The identity tables and their indexes. They are persistent collections, so cloning is cheap.
 #[derive(Clone, Debug)]
 pub struct IdentityState {
     users: Table<IdentityName, User>,
     machines: Table<IdentityName, Machine>,
     secret_ids: Table<TokenHash, SecretId>,
     wrapped: Table<TokenHash, Wrapped>,
-    /// Invariant: each of `wrapped`.
+    /// Invariant: every key is in `wrapped`.
     wrap_sources: Table<TokenHash, WrapSource>,
     cert_roles: Table<IdentityName, CertRole>,
     issuers: Table<IdentityName, Issuer>,
-    /// Invariant: each of `issuers`.
+    /// Invariant: every key is in `issuers`.
     groups_claims: Table<IdentityName, GroupsClaim>,
-    /// Invariant: each of `secret_ids`.
+    /// Invariant: every key is in `secret_ids`.
     secret_id_options: Table<TokenHash, SecretIdOptions>,
     cubbyholes: Cubbyholes,
-    /// Invariant: each is on a token that exists.
+    /// Invariant: every key is the accessor of an existing token.
     token_attributes: Table<Accessor, TokenAttributes>,
-    /// Invariant: follows from `machines`.
+    /// Derived from `machines`.
     role_ids: OrdMap<[u8; 16], IdentityName>,
-    /// Invariant: follows from `secret_ids`.
+    /// Derived from `secret_ids`.
     secret_id_index: OrdMap<(IdentityName, Accessor), TokenHash>,
-    /// Invariant: follows from `secret_ids`.
+    /// Derived from `secret_ids`.
     secret_id_expiries: OrdSet<(Stamp, TokenHash)>,
-    /// Invariant: follows from `wrapped`.
+    /// Derived from `wrapped`.
     wrap_accessors: OrdMap<Accessor, TokenHash>,
-    /// Invariant: follows from `wrapped`.
+    /// Derived from `wrapped`.
     wrap_expiries: OrdSet<(Stamp, TokenHash)>,
     /// Invariant: the sum of all payloads in `wrapped`.
     wrapped_bytes: usize,
@@ -109,35 +109,35 @@ impl IdentityState {
         self.secret_ids.find(hash).map(|secret| &**secret)
     }
 
-    /// What the secret id with this hash says beyond its end and its uses, where it says more.
+    /// The networks and metadata of the secret id with this hash, if it has any.
     #[must_use]
     pub fn secret_id_options(&self, hash: &TokenHash) -> Option<&SecretIdOptions> {
         self.secret_id_options.find(hash).map(|options| &**options)
     }
 
-    /// What the holder of a token keeps under this path.
+    /// The entry at this path in a token's cubbyhole.
     #[must_use]
     pub fn cubbyhole_entry(&self, token: Accessor, path: &SecretPath) -> Option<&CubbyholeEntry> {
         self.cubbyholes.find(token, path)
     }
 
-    /// What the holder of a token keeps, by path.
+    /// The entries in a token's cubbyhole, ordered by path.
     pub fn cubbyhole(&self, token: Accessor) -> impl Iterator<Item = &CubbyholeEntry> {
         self.cubbyholes.list(token)
     }
 
-    /// What the holders of all tokens keep.
+    /// The entries of all cubbyholes.
     pub(crate) fn cubbyhole_entries(&self) -> impl Iterator<Item = &CubbyholeEntry> {
         self.cubbyholes.all().map(|entry| &**entry)
     }
 
-    /// How much that is: values, and their bytes.
+    /// The number of entries in all cubbyholes, and their total size in bytes.
     #[must_use]
     pub fn cubbyhole_usage(&self) -> (usize, usize) {
         self.cubbyholes.counts()
     }
 
-    /// The note on a token, if it has one.
+    /// The extra attributes of a token, if it has any.
     #[must_use]
     pub fn token_attributes(&self, token: &Accessor) -> Option<&TokenAttributes> {
         self.token_attributes.find(token).map(|attributes| &**attributes)
@@ -147,14 +147,14 @@ impl IdentityState {
         self.token_attributes.add(attributes.token, attributes, digest)
     }
 
-    /// Notes who led to a token that has lost its parent.
+    /// Records the creators of a token that has lost its parent.
     pub(crate) fn record_creators(&mut self, token: Accessor, creators: &BTreeSet<PrincipalName>, digest: &mut Digest) {
         let mut attributes = self.token_attributes(&token).cloned().unwrap_or_else(|| TokenAttributes::new(token));
         attributes.makers = creators.iter().chain(&attributes.makers).cloned().collect::<BTreeSet<_>>().into_iter().collect();
         self.token_attributes.put(token, attributes, digest);
     }
 
-    /// Removes what ends with a token: its cubbyhole, and the note on it.
+    /// Removes a token's cubbyhole and extra attributes.
     pub(crate) fn remove_token_data(&mut self, token: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
         self.token_attributes.remove_if_present(&token, digest);
         self.cubbyholes.clear(token, digest)
@@ -179,18 +179,18 @@ impl IdentityState {
         self.wrapped(self.wrap_accessors.get(accessor)?).filter(|wrapped| wrapped.unwrapped.is_none() && now < wrapped.expires)
     }
 
-    /// Everything that is wrapped, what was handed over included.
+    /// All wrapping tokens, including those already unwrapped.
     pub(crate) fn all_wrapped(&self) -> impl Iterator<Item = &Wrapped> {
         self.wrapped.values().map(|wrapped| &**wrapped)
     }
 
-    /// Which version of a secret the wrapping token with this hash wraps, if it is one.
+    /// The origin of the payload of the wrapping token with this hash, if it came from an environment.
     #[must_use]
     pub fn wrap_source(&self, hash: &TokenHash) -> Option<&WrapSource> {
         self.wrap_sources.find(hash).map(|source| &**source)
     }
 
-    /// What is wrapped by the wrapping token with this hash.
+    /// The wrapping token with this hash.
     #[must_use]
     pub fn wrapped(&self, hash: &TokenHash) -> Option<&Wrapped> {
         self.wrapped.find(hash).map(|wrapped| &**wrapped)
@@ -213,7 +213,7 @@ impl IdentityState {
         named.and_then(|name| self.cert_role(name)).into_iter().chain(all.into_iter().flatten())
     }
 
-    /// The issuers whose names start with `prefix`, by name.
+    /// The issuers with this name prefix, ordered by name.
     pub fn issuers_with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Issuer> {
         let issuers = self.issuers.starting_at(prefix).map(|issuer| &**issuer);
         issuers.take_while(move |issuer| issuer.name.as_str().starts_with(prefix))
@@ -236,8 +236,8 @@ impl IdentityState {
         self.issuers.values().map(|issuer| &**issuer)
     }
 
-    /// Whose tokens, made by logging in, end because what logs them in, or what that gives, becomes another; to be asked before the
-    /// event is folded.
+    /// The prefix of the principals that lose their login tokens because the event changes their certificate role or issuer. Call
+    /// it before applying the event.
     pub(crate) fn revoked_prefix(&self, event: &IdentityEvent) -> Option<PrincipalName> {
         match event {
             IdentityEvent::CertRolePut { role } => {
@@ -254,20 +254,20 @@ impl IdentityState {
         }
     }
 
-    /// Users, machines, secret ids, wrappings and their bytes, certificate roles, issuers: what is bounded.
+    /// The totals that have limits: users, machines, secret ids, wrapping tokens, wrapped bytes, certificate roles and issuers.
     #[must_use]
     pub fn counts(&self) -> [usize; 7] {
         let Self { users, machines, secret_ids, wrapped, cert_roles, issuers, .. } = self;
         [users.len(), machines.len(), secret_ids.len(), wrapped.len(), self.wrapped_bytes, cert_roles.len(), issuers.len()]
     }
 
-    /// Secret ids that have ended at `now`, those first that ended first.
+    /// The secret ids that have expired at `now`, earliest expiry first.
     pub(crate) fn expired_secret_ids(&self, now: Stamp) -> impl Iterator<Item = &SecretId> {
         let expired = self.secret_id_expiries.iter().take_while(move |(end, _)| *end <= now);
         expired.filter_map(|(_, hash)| self.secret_id(hash))
     }
 
-    /// Wrappings that have ended at `now`, those first that ended first.
+    /// The wrapping tokens that have expired at `now`, earliest expiry first.
     pub(crate) fn expired_wrappings(&self, now: Stamp) -> impl Iterator<Item = &Wrapped> {
         let expired = self.wrap_expiries.iter().take_while(move |(end, _)| *end <= now);
         expired.filter_map(|(_, hash)| self.wrapped(hash))
@@ -283,7 +283,7 @@ impl IdentityState {
         }
     }
 
-    /// Folds an event. Those about tokens are folded where the tokens are.
+    /// Applies an event. Token events are rejected, because tokens are not stored here.
     pub(crate) fn fold(
         &mut self,
         event: &IdentityEvent,
@@ -320,7 +320,7 @@ impl IdentityState {
                 Some(0) => self.remove_secret_id(machine, *accessor, digest),
                 left => {
                     let hash = self.secret_id_index.get(&(machine.clone(), *accessor)).ok_or("its secret id does not exist")?;
-                    // Most are good for any number of logins: nothing changes then, and no row is hashed.
+                    // Most secret ids have unlimited uses. Nothing changes then, so skip rehashing the row.
                     if self.secret_ids.find(hash).is_some_and(|secret| secret.uses_left == *left) {
                         return Ok(());
                     }
@@ -460,7 +460,7 @@ impl IdentityState {
         self.secret_id_expiries.extend(secret.expires.map(|end| (end, secret.hash)));
     }
 
-    /// Ends all that waits for its hand-over.
+    /// Removes all wrapping tokens and their payloads.
     pub(crate) fn clear_wrappings(&mut self, digest: &mut Digest) -> Result<(), &'static str> {
         for (_, hash) in std::mem::take(&mut self.wrap_accessors) {
             self.wrapped.remove(&hash, digest)?;

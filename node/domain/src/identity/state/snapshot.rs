@@ -1,4 +1,4 @@
-//! The identities in a snapshot.
+//! Converts the identity state to and from snapshot rows.
 
 use super::IdentityState;
 use crate::identity::{
@@ -8,7 +8,7 @@ use crate::record::Digest;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// One piece of it in a snapshot.
+/// One row of this state in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum IdentityRow {
@@ -18,9 +18,9 @@ pub enum IdentityRow {
     Wrapped(Arc<Wrapped>),
     CertRole(Arc<CertRole>),
     Issuer(Arc<Issuer>),
-    /// Comes after what is wrapped.
+    /// The origin of a wrapped payload. Follows the `Wrapped` rows.
     WrappedOf(Arc<WrapSource>),
-    /// Comes after the secret ids.
+    /// The networks and metadata of a secret id. Follows the `SecretId` rows.
     SecretIdTerms(Arc<SecretIdOptions>),
     Kept(Arc<CubbyholeEntry>),
     Note(Arc<TokenAttributes>),
@@ -28,7 +28,7 @@ pub enum IdentityRow {
 }
 
 impl IdentityState {
-    /// All pieces, lazily.
+    /// Iterates over all snapshot rows.
     pub(crate) fn rows(&self) -> impl Iterator<Item = IdentityRow> + '_ {
         let users = self.users.values().cloned().map(IdentityRow::User);
         users
@@ -44,7 +44,7 @@ impl IdentityState {
             .chain(self.groups_claims.values().cloned().map(IdentityRow::GroupsClaim))
     }
 
-    /// Takes in one piece of a snapshot.
+    /// Loads one snapshot row.
     pub(crate) fn load_row(&mut self, row: IdentityRow) {
         match row {
             IdentityRow::User(user) => self.users.load_row(user.name.clone(), user),
@@ -70,7 +70,7 @@ impl IdentityState {
         }
     }
 
-    /// Adds all rows to a digest that is computed anew.
+    /// Adds all rows to a digest that is being recomputed.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
         self.users.add_rows(digest);
         self.machines.add_rows(digest);

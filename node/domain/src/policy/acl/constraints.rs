@@ -5,7 +5,7 @@ use crate::token_text::contains_token;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// As the name of a parameter, it stands for all of them.
+/// The wildcard that matches any parameter name.
 const ANY: &str = "*";
 
 /// The restrictions of a rule. Parameter names are in lower case, and an empty list of values stands for every value.

@@ -1,11 +1,11 @@
-//! The policy `default` until somebody writes their own. It has the rules of OpenBao's.
+//! The built-in `default` policy, which applies until it is overwritten. It has the same rules as OpenBao's.
 
 use super::rule::AclCapability::{self, Create, Delete, List, Read, Update};
 use super::rule::{AclPolicy, AclRule};
 use crate::ids::PolicyName;
 use std::sync::{Arc, LazyLock};
 
-/// The policy that Vault attaches to every token unless it is told not to.
+/// The policy that Vault attaches to every token, unless the request opts out.
 pub const DEFAULT_POLICY: &str = "default";
 
 const RULES: [(&str, &[AclCapability]); 16] = [

@@ -20,7 +20,7 @@ pub(crate) struct RuleSet {
     pub(crate) index: Arc<RuleIndex>,
 }
 
-/// Why a token has some rules. Rules are merged in this order.
+/// How a token obtained a rule set. Rules are merged in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Origin {
     /// The token, its roles, its entity or its groups name the policy.
@@ -33,7 +33,7 @@ pub(crate) enum Origin {
 pub(crate) struct RuleIndex {
     /// Invariant: sorted by key.
     rules: Vec<IndexedRule>,
-    /// The rules whose pattern contains a `+`.
+    /// The rules with a `+` in their pattern.
     pub(crate) with_plus: Vec<IndexedRule>,
     /// For each sequence of template parameters, the last rule that has it.
     pub(crate) templates: Vec<IndexedRule>,
@@ -44,7 +44,7 @@ pub(crate) struct IndexedRule {
     pub(crate) policy: Arc<AclPolicy>,
     /// The position of the policy among those of the same origin, and of the rule in the policy.
     pub(crate) position: (u32, u32),
-    /// For a pattern with templates, one without them that matches at least the same paths.
+    /// For a templated pattern: the pattern with `+` in place of each templated segment, which matches at least the same paths.
     widened: Option<Box<str>>,
 }
 
@@ -99,8 +99,9 @@ impl RuleIndex {
         &self.rules
     }
 
-    /// At least all rules that match `path` with `namespace` before their patterns, some of them twice. With `is_prefix`, also those that
-    /// match a path that starts with it. `namespace` is empty or ends in a slash.
+    /// Returns a superset of the rules that match `path` when their patterns are prefixed with `namespace`. It may contain
+    /// duplicates. With `is_prefix`, it includes rules that match any path that starts with `path`. `namespace` is empty or ends
+    /// in a slash.
     pub(crate) fn candidates(&self, namespace: &str, path: &str, is_prefix: bool) -> Vec<&[IndexedRule]> {
         let mut found = Vec::new();
         if namespace.is_empty() || pattern::may_match_below(&format!("{namespace}*"), path) {
@@ -155,7 +156,7 @@ fn descend<'a>(
     }
 }
 
-/// The rules whose key has `wanted` at `depth`, or ends there.
+/// The rules with the byte `wanted` at `depth` in their key. `None` selects keys of exactly that length.
 fn with_byte(rules: &[IndexedRule], depth: usize, wanted: Option<u8>) -> &[IndexedRule] {
     let byte = |rule: &IndexedRule| rule.key().get(depth).copied();
     match rules.first().map(byte).zip(rules.last().map(byte)) {

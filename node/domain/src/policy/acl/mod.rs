@@ -1,4 +1,4 @@
-//! Vault's ACL policies, and the requests that they decide about. `state::acl` evaluates them.
+//! Vault ACL policies, and the requests that they authorize. `state::acl` evaluates them.
 
 mod constraints;
 mod default;

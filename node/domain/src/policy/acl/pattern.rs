@@ -1,4 +1,5 @@
-//! Path patterns of Vault: `+` matches one segment, even an empty one, and a final `*` matches any rest. Elsewhere both are plain characters.
+//! Vault's path patterns: `+` matches one segment, even an empty one, and a final `*` matches any suffix. In other positions both
+//! are literal.
 
 use std::cmp::Reverse;
 
@@ -48,8 +49,8 @@ pub(crate) fn may_match_below(pattern: &str, prefix: &str) -> bool {
     true
 }
 
-/// Of two patterns with wildcards that match a path, the one with the greater rank decides: a later first wildcard, then no final `*`, then
-/// fewer `+`, then the longer one, then the one that sorts last.
+/// The priority of a wildcard pattern. If several match a path, the highest rank wins: a later first wildcard, then no final `*`,
+/// then fewer `+`, then the longer pattern, then the one that sorts last.
 pub(crate) fn rank(pattern: &str) -> impl Ord + '_ {
     let (stem, is_glob) = split(pattern);
     let first_wildcard = stem.find('+').filter(|_| has_plus(stem)).unwrap_or(stem.len());

@@ -1,22 +1,22 @@
-//! A request to the Vault API, as far as policies decide about it.
+//! The parts of a Vault API request that policies evaluate.
 
 use super::constraints::Constraints;
 use super::rule::AclCapability;
 use crate::ids::EnvironmentName;
 use serde::{Deserialize, Serialize};
 
-/// What a client asked for. Only a node's own Vault API creates one: no message of gRPC or REST contains it.
+/// A Vault API request to authorize. Only a node's Vault API creates it: clients cannot supply one through gRPC or REST.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AclRequest {
     /// The capability that the request needs.
     pub operation: AclCapability,
     /// Whether the path is root-protected, so that it also needs `sudo`.
     pub needs_sudo: bool,
-    /// The request's own path, followed by other paths that lead to the same thing. Each begins with its namespace.
+    /// The requested path, followed by its aliases. Each begins with its namespace.
     pub paths: Vec<AclPath>,
     /// The namespace that the request stays in. `None` if it can affect the whole cluster.
     pub namespace: Option<EnvironmentName>,
-    /// What kind of work it is.
+    /// The category of the request.
     pub scope: Scope,
     /// The constraints that its parameters satisfy. Parameters can be secret, so they stay on the node that received them.
     pub satisfied: Constraints,
@@ -42,7 +42,7 @@ pub enum AclPathKind {
     Normalized,
 }
 
-/// What kind of work a request is. It limits the capabilities that an allowed request has.
+/// The category of a request. It limits the capabilities that an allowed request has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Scope {
     /// It concerns only the caller's own token, and means the same in every namespace. Its path has no namespace.

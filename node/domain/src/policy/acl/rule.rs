@@ -155,7 +155,7 @@ impl AclRule {
 }
 
 impl AclPolicy {
-    /// About how many bytes it takes.
+    /// Its approximate size in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.text.len() + self.rules.iter().map(|rule| rule.pattern.len() + rule.constraints.bytes() + 16).sum::<usize>()
     }

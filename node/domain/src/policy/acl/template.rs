@@ -36,10 +36,10 @@ pub(crate) fn is_never_filled(pattern: &str) -> bool {
     parts(pattern).is_ok_and(|(_, parts)| parts.iter().any(|(_, field, _)| is_unknown(field)))
 }
 
-/// A template, with the text up to the next one.
+/// One `{{…}}` placeholder, and the literal text up to the next one.
 pub(crate) type Placeholder<'a> = (Owner<'a>, Field<'a>, &'a str);
 
-/// The text before the first template, and each template.
+/// Splits a pattern into its leading literal text and its placeholders.
 pub(crate) fn parts(pattern: &str) -> Result<(&str, Vec<Placeholder<'_>>), String> {
     let unbalanced = || "unbalanced templating characters".to_owned();
     let mut pieces = pattern.split("{{");

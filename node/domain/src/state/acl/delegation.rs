@@ -1,7 +1,7 @@
-//! The capabilities that a token has while it makes a request that its Vault policies allow.
+//! Delegation: the native capabilities that a token gets for one request that its Vault policies allow.
 //!
-//! Vault lets an administrator of auth methods or policies grant any policy. Here that covers Vault policies only: native policies, and the
-//! logins and tokens that have them, stay with native administrators.
+//! Vault lets an administrator of auth methods or policies grant any policy. Here they can grant only Vault policies. Native
+//! policies, and the logins and tokens that have them, are managed by native administrators.
 
 use super::evaluation::AclDecision;
 use crate::identity::{LoginSource, machine_principal, user_principal};
@@ -13,7 +13,7 @@ use crate::secret::VersionState;
 use crate::state::State;
 use crate::token::Token;
 
-/// Which paths a question about a subject covers.
+/// Which paths an authorization check on a subject covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
     /// The subject itself.
@@ -87,7 +87,7 @@ impl State {
             (Scope::OwnToken, _) | (Scope::Secrets, Capability::Governance) => false,
             // In Vault, a policy for secrets never reaches what the database engine stores.
             (Scope::Secrets, _) if self.is_database_path(environment, subject) => false,
-            // The node that took the request may not have known of the secret yet.
+            // The receiving node may have classified the write as a create because its state did not have the secret yet.
             (Scope::Secrets, Capability::Update) if request.operation == AclCapability::Create => {
                 let update = || AclRequest { operation: AclCapability::Update, ..request.clone() };
                 let may_update = |request: AclRequest| {
@@ -104,7 +104,7 @@ impl State {
         let request = delegation.request;
         match (&request.scope, capability) {
             (Scope::OwnToken, _) => false,
-            // The first setting that anybody stores creates this environment.
+            // Storing the first setting creates this environment.
             (_, Capability::Environments) if subject == VAULT_ENV => true,
             (Scope::Secrets, _) => false,
             (Scope::NewToken { alias, .. }, Capability::Tokens) => {
@@ -191,7 +191,7 @@ impl State {
             && grants.into_iter().flatten().all(|grants| self.manages(token, request, (&grants.policies, &grants.roles)))
     }
 
-    /// Whether a new token may have this name: nobody who logs in has it, and no token that the request may not manage.
+    /// Whether a new token may have this name: no login uses it, nor any token that the request may not manage.
     pub(crate) fn is_free_principal(&self, token: &Token, request: &AclRequest, name: &str) -> bool {
         let is_managed = |other: &Token| self.manages(token, request, (&other.policies, &other.roles));
         PrincipalName::parse(name).is_ok_and(|name| name.as_str() != ROOT && self.identity.login_source(&name).is_none())
@@ -217,7 +217,7 @@ impl State {
 }
 
 /// Whether a token that is bound to environments acts within one of them. The policies and auth methods of a namespace are system objects,
-/// and its settings are stored in [`HOME`].
+/// and its settings are stored in [`VAULT_ENV`].
 fn is_in_own_namespace(token: &Token, request: &AclRequest) -> bool {
     let bound = &token.terms.environments;
     request.namespace.as_ref().is_some_and(|namespace| bound.contains(namespace))

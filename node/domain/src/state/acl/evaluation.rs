@@ -1,4 +1,4 @@
-//! The merged Vault policies of a token, and which of their rules decides about a request.
+//! The merged Vault policies of a token, and the rule that decides a request.
 
 use super::rules::Rules;
 use crate::ids::{EnvironmentName, PolicyName};
@@ -15,11 +15,12 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct Acl<'a> {
     pub(crate) rules: Rules<'a>,
-    /// A rule whose template would get a wildcard. As in OpenBao, the token is then denied everything: dropping the rule could allow more.
+    /// A rule whose template would be filled with a value that contains `*`, `+` or `/`. As in OpenBao, the token is then denied
+    /// everything, because ignoring the rule could allow more.
     poisoned: Option<MatchedRule>,
     /// Whether the token also has native rules that allow something.
     has_native_rules: bool,
-    /// Whether the question is what some request could do, so that constraints count as satisfied.
+    /// Whether to assume that constraints are satisfied, to find out what any request could do.
     pub(super) ignores_constraints: bool,
 }
 
@@ -37,14 +38,14 @@ pub(crate) struct MatchedRule {
 pub(super) enum Outcome {
     Allowed(MatchedRule),
     Denied(MatchedRule),
-    /// No rule allows it and none says `deny`. This one decides about the request's own path.
+    /// No rule allows it and none says `deny`. Contains the rule that matches the request's own path, if any.
     NotAllowed(Option<MatchedRule>),
 }
 
-/// What a token's Vault policies mean for a request to the Vault API.
+/// The decision of a token's Vault policies on a request to the Vault API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AclDecision {
-    /// They allow it, and the token has the capabilities that the request needs.
+    /// The policies allow the request, so the token gets the capabilities that the request needs.
     Delegated {
         /// The rule that allows it.
         rule: RuleRef,
@@ -53,7 +54,7 @@ pub enum AclDecision {
     },
     /// Only the policy `default` allows it. The token has the capabilities that it has through gRPC.
     Default,
-    /// They neither allow nor deny it. The token's native policies decide.
+    /// The Vault policies neither allow nor deny the request. The token's native policies decide.
     NativeRules,
     /// It is refused, for this reason.
     Refused(String),
@@ -101,7 +102,7 @@ impl State {
 }
 
 impl Acl<'_> {
-    /// What the policies mean for the request.
+    /// Evaluates the request against the policies.
     #[must_use]
     pub fn evaluate(&self, request: &AclRequest) -> AclDecision {
         if let Some(MatchedRule { policy, pattern, .. }) = &self.poisoned {
@@ -112,7 +113,7 @@ impl Acl<'_> {
             |rule: &MatchedRule| has_capability(rule) && (rule.constraints.is_empty() || rule.constraints == request.satisfied);
         let why = match self.decide(&request.paths, request.operation.is_listing(), passes) {
             Outcome::Denied(rule) => return AclDecision::Refused(format!("policy {} denies {}", rule.policy, rule.pattern)),
-            // As a namespace, it would show the settings and the contents of all mounts.
+            // Used as a namespace, `VAULT_ENV` would expose the settings and the contents of all mounts.
             _ if request.namespace.as_ref().is_some_and(|name| name.as_str() == VAULT_ENV) => {
                 format!("Vault policies do not apply in the namespace {VAULT_ENV}")
             }
@@ -206,7 +207,7 @@ impl MatchedRule {
         !self.capabilities.is_deny() && has(operation) && (!needs_sudo || has(AclCapability::Sudo))
     }
 
-    /// The rule in the form in which verdicts name it.
+    /// Converts the rule to the form that verdicts cite.
     pub(super) fn to_rule_ref(&self, capability: Capability) -> RuleRef {
         let rule = Rule {
             environment: None,

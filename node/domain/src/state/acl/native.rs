@@ -37,7 +37,8 @@ impl State {
         }
     }
 
-    /// Whether the caller may also make this request to `part` of a secret, such as `undelete`. `capability` covers several such requests.
+    /// Whether the caller may use one specific KV endpoint on a secret, such as `undelete`. The native `capability` covers
+    /// several endpoints, so it is not a sufficient check.
     pub(crate) fn may_use_endpoint(
         &self,
         access: &AccessContext<'_>,
@@ -51,7 +52,7 @@ impl State {
         else {
             return true;
         };
-        // Version 1 has no parts: there, `update` means writing the secret.
+        // KV v1 has no endpoints such as `undelete`. There, `update` means writing the secret, so it must not grant this request.
         let exists = found.is_versioned || operation != AclCapability::Update;
         match acl.evaluate_routes(capability, &[Route { grants: exists, ..found.secret(endpoint, operation) }]) {
             Verdict::NoRule => grants.evaluate(capability, Some(environment), path, &access.condition_context()).is_allowed(),
@@ -98,7 +99,8 @@ impl Acl<'_> {
         if is_granted { verdict } else { Verdict::NoRule }
     }
 
-    /// `list` shows a secret's name and its metadata, which Vault shows with its value too.
+    /// Evaluates native `list`, which shows a secret's name and metadata. That needs `list` on its folder, and `read` on either
+    /// its metadata or its data, because Vault returns metadata with the data.
     fn evaluate_list(&self, found: &MountedPath) -> Verdict {
         let names = found.folder();
         match self.evaluate_routes(Capability::List, &[names.clone(), found.secret("metadata", AclCapability::Read)]) {
@@ -112,7 +114,7 @@ impl Acl<'_> {
         }
     }
 
-    /// For a prefix. Any rule below it can allow something or deny something, and none can promise everything.
+    /// Evaluates a prefix. Any rule below it can allow or deny something, but none can guarantee access to all of it.
     fn evaluate_prefix(&self, capability: Capability, routes: &[Route], extent: Extent) -> Verdict {
         let find = |route: &Route| {
             let is_wanted = |has: AclCapabilities| {

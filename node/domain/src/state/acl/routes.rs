@@ -1,4 +1,4 @@
-//! Which request to the Vault API does the same work as a capability on a path of an environment.
+//! Maps a native capability on a path to the equivalent Vault API requests.
 
 use crate::ids::EnvironmentName;
 use crate::policy::Capability;
@@ -32,7 +32,8 @@ impl MountedPath {
         Route { paths: self.mounts.iter().map(|mount| AclPath::granting(format!("{mount}{rest}"))).collect(), operation, grants }
     }
 
-    /// The request for a secret. `part` is `data`, `metadata` and so on, which only version 2 has.
+    /// The request for a secret. `endpoint` is `data`, `metadata` and so on. It is ignored for KV v1, whose paths have no such
+    /// segment.
     pub(super) fn secret(&self, endpoint: &str, operation: Vault) -> Route {
         let rest = if self.is_versioned { format!("{endpoint}/{}", self.name) } else { self.name.clone() };
         self.route(&rest, operation, true)
@@ -69,19 +70,19 @@ impl State {
         mounts
     }
 
-    /// The paths of a secret in the Vault API, one for each mount that shows it, and whether those mounts have versions. `part` is `data`,
-    /// `metadata` and so on.
+    /// The Vault API paths of a secret, one for each mount that exposes it, and whether those mounts are KV v2. `endpoint` is
+    /// `data`, `metadata` and so on.
     #[must_use]
     pub fn vault_paths_of(&self, environment: &EnvironmentName, path: &str, endpoint: &str) -> Option<(Vec<AclPath>, bool)> {
         self.mounted_secret(environment, path).map(|found| (found.secret(endpoint, Vault::Read).paths, found.is_versioned))
     }
 
-    /// The requests that a token must all be allowed to have the capability.
+    /// The requests that must all be allowed for a token to have the capability.
     pub(super) fn routes(&self, capability: Capability, environment: &EnvironmentName, subject: &str) -> Vec<Route> {
         let kv_routes =
             || self.mounted_secret(environment, subject).map(|found| routes_for_secret(capability, &found)).unwrap_or_default();
         let Some(mut routes) = self.engine_routes(capability, environment, subject) else { return kv_routes() };
-        // A secret can have the same path as a key or a role. Those of databases are what their routes return.
+        // A secret can have the same path as a key or a role. Database secrets are exactly what the engine's routes return.
         let is_secret = self.environments.get(environment).is_some_and(|env| env.secrets.contains_key(subject));
         let is_database_path = [STATIC_ROLES, "~"].iter().any(|start| subject.starts_with(start));
         if is_secret && !is_database_path && environment.as_str() != VAULT_ENV {
@@ -93,7 +94,7 @@ impl State {
         routes
     }
 
-    /// Whether the engine in whose folder a secret lies has anything in this environment.
+    /// Whether the engine that owns the subject's folder has any object in this environment.
     fn has_engine_object(&self, environment: &EnvironmentName, subject: &str) -> bool {
         match subject.split('/').next().unwrap_or_default() {
             TRANSIT => self.areas.transit.keys(environment).next().is_some(),
@@ -144,7 +145,7 @@ impl State {
         let (first, rest) = subject.split_once('/')?;
         let (engine, action, name) = match first {
             TRANSIT | SSH => {
-                // What is done with a key comes before its name, in two words for these.
+                // The action precedes the key name, and has two segments for these.
                 let segments = 1 + usize::from(rest.starts_with("datakey/") || rest.starts_with("export/"));
                 let (action, name) =
                     rest.split_at(rest.match_indices('/').nth(segments - 1).map_or(rest.len(), |(at, _)| at + 1));
@@ -175,7 +176,8 @@ fn routes_for_secret(capability: Capability, found: &MountedPath) -> Vec<Route> 
     vec![route]
 }
 
-/// Using a key, a role or an authority carries over to gRPC. Configuring them does not, because one capability covers several requests.
+/// Vault permissions to use a key, role or CA also apply through gRPC. Permissions to configure them do not, because one native
+/// capability covers several Vault requests.
 fn routes_for_engine(capability: Capability, (engine, action): (&str, &str), found: &MountedPath) -> Vec<Route> {
     use Capability::{Create, Delete, Destroy, Governance, List, Read, Update};
     let name = found.name.as_str();

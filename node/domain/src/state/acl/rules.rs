@@ -1,4 +1,4 @@
-//! Finds the Vault rules of a token that are about a path. Only these get their namespace and their templates filled in.
+//! Finds the Vault rules of a token that match a path. Only these get their namespace and their templates filled in.
 
 use super::evaluation::MatchedRule;
 use super::templates::{self, FillError};
@@ -17,7 +17,8 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct Rules<'a> {
     sets: Arc<[RuleSet]>,
-    /// The namespace path of each set that applies. A token without `default` has none for the last sets.
+    /// The namespace prefix of each applicable set. For a token without the `default` policy, the trailing default sets have no
+    /// entry, and so are skipped.
     namespaces: Vec<String>,
     entities: &'a Entities,
     entity: Option<EntityId>,

@@ -1,6 +1,7 @@
 //! Policies that earlier releases translated into native rules, and what changes when their text is evaluated instead.
 //!
-//! The comparison asks both states about a sample path for each rule and for each overlap of two rules, as each set of policies that somebody holds.
+//! The comparison evaluates both states on a sample path for each rule and each overlap of two rules, for every set of policies
+//! in use.
 
 use super::evaluation::AclDecision;
 use super::routes::Route;
@@ -15,7 +16,7 @@ use crate::state::State;
 use crate::token::{Token, synthetic_token};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Paths that stand for the system where a pattern such as `*` or `sys/*` reaches it.
+/// Representative system paths, for patterns such as `*` that reach them.
 const SYSTEM_PATHS: [&str; 7] = [
     "auth/+/role/+",
     "auth/token/create",
@@ -64,7 +65,7 @@ pub struct Difference {
     pub is_native: bool,
     /// A pattern.
     pub path: String,
-    /// The words of the capabilities.
+    /// The names of the capabilities.
     pub capabilities: BTreeSet<&'static str>,
 }
 
@@ -72,7 +73,8 @@ pub struct Difference {
 type Change = (bool, bool, String, &'static str);
 
 impl State {
-    /// The policies that wait for a confirmation or for being written again, by name.
+    /// The policies that are still enforced as translations, until their upgrade is confirmed or they are rewritten. Ordered by
+    /// name.
     pub fn translated_policies(&self) -> impl Iterator<Item = TranslatedPolicy<'_>> {
         self.policies().filter_map(PolicyView::native).filter(|policy| self.is_translated(policy)).map(|policy| {
             let text_path = format!("{POLICY_TEXTS}{}", policy.name);
@@ -94,7 +96,7 @@ impl State {
         })
     }
 
-    /// What changes if these policies are evaluated as Vault does, and whether that is all of it.
+    /// Returns what changes if these policies are evaluated as Vault does, and whether the list is complete.
     #[must_use]
     pub fn upgrade_differences(&self, upgraded: &[AclPolicy]) -> (Vec<Difference>, bool) {
         if upgraded.is_empty() {
@@ -116,7 +118,7 @@ impl State {
         (differences, is_complete)
     }
 
-    /// The sets of several policies that tokens and logins have, of those with an upgraded one.
+    /// The combinations of several policies that tokens and logins hold, and that include an upgraded policy.
     fn held_sets(&self, is_upgraded: impl Fn(&PolicyName) -> bool) -> BTreeSet<Vec<PolicyName>> {
         let identity = &self.identity;
         let logins = identity.users().map(|user| &user.grants).chain(identity.machines().map(|machine| &machine.grants));
@@ -191,7 +193,8 @@ impl State {
         })
     }
 
-    /// Changes on system paths, and on paths for which the translation has no rule. `compared` are the requests that its rules stand for.
+    /// Changes on system paths, and on paths for which the translation has no rule. `compared` has the Vault requests that
+    /// correspond to the translation's rules.
     fn changes_of_patterns(&self, after: &State, access: &AccessContext<'_>, compared: &[AclRequest]) -> Vec<Change> {
         let mut changes = Vec::new();
         for (prefix, rule) in after.rules_with_prefix(&access.token.policies) {
@@ -278,7 +281,7 @@ impl State {
         is_granted || self.allowed_system_area(access, path)
     }
 
-    /// Whether they allowed the whole area that a system path is in.
+    /// Whether the translated rules allowed the whole API area (such as `auth/` or `identity/`) that contains a system path.
     fn allowed_system_area(&self, access: &AccessContext<'_>, path: &str) -> bool {
         let (capability, subject) = match path.split('/').next() {
             Some("auth") => (Capability::Identities, "any"),
@@ -290,7 +293,7 @@ impl State {
     }
 }
 
-/// The parts of a native pattern about which one of these Vault patterns may decide. `requests` are for its sample path.
+/// The parts of a native pattern that overlap one of these Vault patterns. `requests` are for its sample path.
 fn overlapping_parts(glob: &str, requests: &[AclRequest], patterns: &[String]) -> BTreeSet<String> {
     let mut parts = BTreeSet::new();
     for spelling in requests.iter().flat_map(|request| &request.paths) {
@@ -307,7 +310,7 @@ fn overlapping_parts(glob: &str, requests: &[AclRequest], patterns: &[String]) -
     parts
 }
 
-/// Whether a rule of the translation stood for this operation on a path that the pattern matches.
+/// Whether a translated rule corresponded to this operation on a path that the pattern matches.
 fn was_granted(pattern: &str, operation: AclCapability, compared: &[AclRequest]) -> bool {
     let counterpart = match operation {
         AclCapability::Patch => AclCapability::Update,

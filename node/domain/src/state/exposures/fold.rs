@@ -18,7 +18,7 @@ use crate::rotation::RotationEvent;
 use crate::state::State;
 
 impl State {
-    /// It runs before the record itself is folded.
+    /// Updates the exposures for a record. Runs before the record itself is folded.
     pub(in crate::state) fn fold_exposures(&mut self, event: &Event, ctx: &RecordContext<'_>) {
         if ctx.level < MAINTENANCE_LEVEL {
             if matches!(event, Event::Members(MembersEvent::LevelRaised { level }) if *level >= MAINTENANCE_LEVEL) {
@@ -57,7 +57,8 @@ impl State {
                 self.areas.exposures.reopen_account(&history.user, ctx.actor, &mut self.digest);
             }
             Event::Area(AreaEvent::BreakGlass(BreakGlassEvent::Stepped { id, step, .. })) => self.follow_grant(*id, step, ctx),
-            // The viewer may have left since the request was created, when no search could find this version.
+            // The viewer may have been offboarded since the request was created. This version did not exist then, so the audit
+            // log search could not find it.
             Event::Area(AreaEvent::Changes(ChangesEvent::Seen { id, viewer, version, .. })) => {
                 self.record_fact(&Fact::Known(*version, viewer.clone(), Access::Read), Some(Revision(*id)), ctx);
             }
@@ -91,7 +92,8 @@ impl State {
         }
     }
 
-    /// A sign-off covers what is open in its secret. Below feature level 16, it covers the version that it names.
+    /// The exposures that a sign-off covers: all open ones of its secret with one of `causes`. Below feature level 16, only those
+    /// of the named version.
     fn covered_by_sign_off(&self, version: VersionId, causes: &[ExposureCause]) -> Vec<(ValueId, ExposureCause)> {
         if self.members.level() < CREDENTIALS_LEVEL {
             return causes.iter().filter_map(|cause| Some((self.kept_values(version).pop()?, cause.clone()))).collect();
@@ -107,7 +109,7 @@ impl State {
     }
 
     fn expose(&mut self, version: VersionId, cause: &ExposureCause, access: Access, reopens: bool, ctx: &RecordContext<'_>) {
-        // An emergency is about the credential that it rotates.
+        // An emergency exposes only the primary credentials, which it rotates.
         let rotated = self.kept_version(version).filter(|_| *cause == ExposureCause::Emergency);
         let count = rotated.map_or(usize::MAX, |kept| kept.reuse.primary().len().max(1));
         for value in self.values_of(version).into_iter().take(count) {
@@ -146,7 +148,7 @@ impl State {
         !name.as_str().contains('/') || self.areas.people.profile(name).is_some()
     }
 
-    /// Links a new version to the earlier ones with the same value, and to its source. Records below feature level 16 are folded so.
+    /// Links a new version to earlier ones with the same value, and to its source. Used for records below feature level 16.
     fn link_version(&mut self, event: &Event) {
         let Event::SecretVersionAdded { environment, path, secret, version, sealed, .. } = event else { return };
         let value = ValueId { secret: *secret, fingerprint: sealed.reuse.whole().unwrap_or(sealed.seal.value_id) };
@@ -175,7 +177,8 @@ impl State {
         self.areas.exposures.set_departure(principal, Some(Departure { record: ctx.seq, is_searched: false }), &mut self.digest);
     }
 
-    /// Someone who is enabled again has not left. What an earlier user of the same name knows stays exposed.
+    /// Withdraws the departure and exposures of a re-enabled principal. Exposures caused by an earlier user of the same name
+    /// remain.
     fn record_return(&mut self, principal: &PrincipalName) {
         let Some(created) = self.login_exists_since(principal) else { return };
         self.areas.exposures.set_departure(principal, None, &mut self.digest);
@@ -197,7 +200,8 @@ impl State {
         }
     }
 
-    /// For a root token, the reviewer decides what has to be replaced.
+    /// Opens the exposures of a break-glass grant when it closes. For a root token, the review withdraws them, because the
+    /// reviewer decides what must be replaced.
     fn follow_grant(&mut self, id: u64, step: &Step, ctx: &RecordContext<'_>) {
         let is_root = self.areas.break_glass.incident(id).is_some_and(|incident| incident.request.kind == RequestKind::Root);
         match step {
@@ -209,7 +213,7 @@ impl State {
         }
     }
 
-    /// What was read under a grant, and what its requester replaced that with before it ended.
+    /// Exposes the values read under a grant, and the replacements that its requester wrote before it ended.
     fn expose_grant(&mut self, id: u64, ended: Stamp, ctx: &RecordContext<'_>) {
         let Some((incident, activity)) = self.areas.break_glass.incident(id).zip(self.areas.break_glass.activity(id)) else {
             return;

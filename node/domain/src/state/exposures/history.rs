@@ -1,6 +1,7 @@
-//! Remembers which versions had a credential, where that still matters after they are replaced or pruned.
+//! Records which versions contained a credential, if that still matters after they are replaced or pruned.
 //!
-//! The audit log names versions, and is searched only when someone leaves. A unique value that nobody is known to have leaves no row.
+//! The audit log refers to versions, not credentials, and is searched only when a person leaves, so the mapping must outlive the
+//! versions. No row is kept for a unique value without a known reader.
 
 use crate::areas::exposures::{Revocation, ValueId};
 use crate::event::Event;
@@ -11,7 +12,7 @@ use crate::secret::{Secret, Version, VersionState};
 use crate::state::State;
 
 impl State {
-    /// It runs after each change of a secret.
+    /// Updates the credential history after each change of a secret.
     pub(in crate::state) fn track_credentials(&mut self, environment: &EnvironmentName, old: &Secret, new: &Secret) {
         let newest = |secret: &Secret| secret.versions.last().map(|version| (version.number, version.state));
         let is_tracked = self.members.level() >= CREDENTIALS_LEVEL && newest(old) != newest(new);
@@ -36,7 +37,7 @@ impl State {
         }
     }
 
-    /// It runs before a version is added.
+    /// Carries the generator and history of a value's origin over. Runs before the version is added.
     pub(super) fn track_origin(&mut self, event: &Event) {
         let Event::SecretVersionAdded { environment, path, secret, version, sealed, .. } = event else { return };
         let Some(origin) = sealed.reuse.origin() else { return };

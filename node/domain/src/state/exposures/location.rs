@@ -34,7 +34,8 @@ impl<'a> ValueLocation<'a> {
         self.secret.versions.iter().filter(move |version| version.credentials().contains(&self.value.fingerprint))
     }
 
-    /// Whether one was copied from the other, or both from a third. Then nobody has guessed it.
+    /// Whether one secret's credential was copied from the other, or both from a third. Their equality then cannot come from a
+    /// guess.
     pub(super) fn has_common_origin(self, other: ValueLocation<'_>) -> bool {
         let comes_from = |to: ValueLocation<'_>, from: &Secret| {
             to.versions().any(|version| version.reuse.origin().is_some_and(|origin| origin.source.0 == from.id))
@@ -45,7 +46,8 @@ impl<'a> ValueLocation<'a> {
             || created(self).is_some_and(|at| Some(at) == created(other))
     }
 
-    /// Whether knowing the value from another secret matters here. It does not for a shared host or port. `None` if no version has it.
+    /// Whether the value is confidential in this secret, so that learning it from another secret is an exposure. A shared host or
+    /// port is not. `None` if no retained version has it.
     pub(super) fn is_confidential(self, is_copy: bool) -> Option<bool> {
         let kind = self.versions().next_back()?.reuse.kind();
         Some(match (kind, classify(self.secret.path.as_str())) {

@@ -1,4 +1,5 @@
-//! Which secrets have an exposed value. Posture, reports and offboarding all ask here.
+//! Tracks exposures: credentials that may be known to someone who should not have them, for example after a leak, a break-glass
+//! grant or a person's departure (a leaver). Used by posture, reports and offboarding.
 
 mod fold;
 mod history;
@@ -50,7 +51,7 @@ impl State {
         }
     }
 
-    /// The credentials in a version. For one that is no longer kept: those that it may have had.
+    /// The credentials in a version. For a pruned version, the credentials that it may have had.
     #[must_use]
     pub fn values_of(&self, version: VersionId) -> Vec<ValueId> {
         if let Some(kept) = self.kept_version(version) {
@@ -63,7 +64,7 @@ impl State {
         self.areas.exposures.possible_values(version).into_iter().chain(forgotten).collect()
     }
 
-    /// A version by which a record can name this credential: if possible, one with nothing in it but what `is_known`.
+    /// A version by which a record can refer to this credential, preferably one in which every credential satisfies `is_known`.
     pub fn version_naming(&self, value: ValueId, is_known: impl Fn(&ValueId) -> bool) -> Option<VersionId> {
         let is_excluded = self.find_secret(value.secret).is_some() && self.locate(value).is_none();
         if self.members.level() < CREDENTIALS_LEVEL || is_excluded {
@@ -155,7 +156,7 @@ impl State {
         self.secrets_with_credential(credential).map(|(_, secret)| secret.id).chain(self.areas.exposures.secrets_with(credential))
     }
 
-    /// Of the Vault API's settings, only credentials can be exposed.
+    /// Finds the secret that `value` refers to. Vault API settings are excluded, unless they store credentials.
     fn locate(&self, value: ValueId) -> Option<ValueLocation<'_>> {
         let (environment, secret) = self.find_secret(value.secret)?;
         let is_credential = self.members.level() >= EVIDENCE_LEVEL

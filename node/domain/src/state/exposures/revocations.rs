@@ -60,7 +60,7 @@ impl State {
         }
     }
 
-    /// It runs before the step is folded.
+    /// Marks the revocations that a step proves as confirmed. Runs before the step is folded.
     pub(super) fn confirm_revocations(&mut self, environment: &EnvironmentName, id: SecretId, step: &RunStep) {
         let (rotations, exposures) = (self.rotation.environment(environment), &self.areas.exposures);
         let (Some(run), Some((_, secret))) = (rotations.runs.get(&id), self.find_secret(id)) else { return };
@@ -87,7 +87,8 @@ impl State {
         }
     }
 
-    /// What the versions from before the upgrade show. They do not show whether a key that a person had stored was adopted and revoked.
+    /// Infers revocations from versions that predate the upgrade. These do not show whether a manually stored key was adopted and
+    /// revoked.
     pub(super) fn adopt_revocations(&mut self, environment: &EnvironmentName, secret: &Secret) {
         let (rotations, exposures) = (self.rotation.environment(environment), &mut self.areas.exposures);
         let (replaced, run) = (rotations.in_target.get(&secret.id), rotations.runs.get(&secret.id));

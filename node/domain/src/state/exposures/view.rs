@@ -1,7 +1,8 @@
-//! Which exposures are open, as far as one caller may know.
+//! Lists exposures (credentials that may be compromised), limited to what one caller may learn.
 //!
-//! An exposure applies to every secret with the same credential. A writer could use that to confirm a guess, so what a caller wrote is
-//! compared only with secrets that they may read. `governance` on the system lifts that, as it does for the report of reused values.
+//! An exposure applies to every secret with the same credential. A caller could exploit that by writing a guessed value and
+//! checking whether it is reported as exposed. So values that a caller wrote are compared only with secrets that they may read.
+//! `governance` on the system removes this limit, as it does for the report of reused values.
 
 use super::location::ValueLocation;
 use crate::areas::exposures::{Exposure, ExposureCause, Revocation, SignOff, ValueId};
@@ -23,13 +24,13 @@ pub struct ExposureView<'a> {
 #[derive(Debug, Default)]
 struct Restriction<'a> {
     access: Option<&'a AccessContext<'a>>,
-    /// All that the caller may have written as.
+    /// All principals under which the caller may have written values.
     names: BTreeSet<PrincipalName>,
-    /// Others see only copies, and equal values of which they may read both.
+    /// Non-auditors see only copies, and equal values of which they may read both.
     is_auditor: bool,
 }
 
-/// What has become of a credential in one secret.
+/// The status of a credential in one secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CredentialStatus {
     /// Readers get it.
@@ -70,7 +71,7 @@ impl ExposedCredential<'_> {
 }
 
 impl<'a> ExposureView<'a> {
-    /// Everything. It must not be shown to a caller.
+    /// A view of all exposures. It must not be shown to a caller.
     #[must_use]
     pub fn unrestricted(state: &'a State) -> ExposureView<'a> {
         ExposureView { state, restriction: None }
@@ -134,7 +135,8 @@ impl<'a> ExposureView<'a> {
         counts
     }
 
-    /// Why an auditor's list for these causes may lack entries that another one sees. It does not depend on any value.
+    /// Why this auditor's list for these causes may be incomplete. The result does not depend on any secret value, so it cannot
+    /// confirm a guess.
     pub fn gap(&self, wanted: impl Fn(&ExposureCause) -> bool) -> Option<&'static str> {
         let caller = self.restriction.as_ref().filter(|caller| caller.is_auditor)?;
         let may_write = self.may_be_guess(caller, None);
@@ -158,7 +160,7 @@ impl<'a> ExposureView<'a> {
         exposures.any(|exposed| exposed.is_open() && *exposed.cause == ExposureCause::Emergency)
     }
 
-    /// What has become of a credential.
+    /// Returns the status of a credential, as far as the caller may know it.
     #[must_use]
     pub fn status(&self, location: ValueLocation<'_>) -> CredentialStatus {
         if !location.is_current() {
@@ -168,7 +170,8 @@ impl<'a> ExposureView<'a> {
                 _ => CredentialStatus::Unrevoked,
             };
         }
-        // Writing it again must look like writing another value.
+        // If the caller wrote this credential again and may not read the secret, report it as if they had written a different
+        // value. Otherwise the status would confirm a guess.
         let is_rewritten = self.restriction.as_ref().is_some_and(|caller| {
             let is_rollback =
                 |version: &Version| version.reuse.origin().is_some_and(|origin| origin.source.0 == location.secret.id);
@@ -202,7 +205,7 @@ impl<'a> ExposureView<'a> {
         all.collect()
     }
 
-    /// Whether knowing `source` is shown as knowing the equal credential at `place`.
+    /// Whether an exposure of `source` is also reported for the equal credential at `location`.
     fn applies(&self, source: ValueId, location: ValueLocation<'_>) -> bool {
         if source == location.value {
             return true;

@@ -24,7 +24,7 @@ impl State {
     /// Why the people with these logins are probably one. `None` if nothing suggests it, they are linked, or someone has separated them.
     #[must_use]
     pub fn duplicate_reason(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
-        // Before this level, nobody could separate them.
+        // Below this level, false matches could not be marked as distinct people.
         if self.members.level() < PEOPLE_LEVEL {
             return None;
         }
@@ -115,7 +115,8 @@ impl State {
     }
 }
 
-/// Former names count too. Otherwise changing an address would end the rule, and a reused address would hide its first owner.
+/// The names to compare, including former ones. Otherwise a user could evade detection by changing their email address, and a
+/// reused address would hide its first owner.
 fn account_names(names: LoginNames<'_>) -> impl Iterator<Item = &str> {
     [names.email, names.account, names.username].into_iter().chain(names.former.iter().map(String::as_str))
 }

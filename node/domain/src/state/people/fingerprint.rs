@@ -1,4 +1,5 @@
-//! A digest of all that decides who a login through a role is. Client secrets, lifetimes, scopes and policies are not part of it.
+//! A digest of the settings that determine the identity of a login through a role. It excludes client secrets, lifetimes, scopes
+//! and policies.
 
 use crate::areas::administration::Grantee;
 use crate::identity::{CertRole, Issuer, IssuerKeys};

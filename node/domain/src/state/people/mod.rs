@@ -1,4 +1,5 @@
-//! People, however they log in: finding one by a name, showing one by name, and telling when two logins are probably one person.
+//! Resolves people by name across auth methods, formats their display names, and detects logins that probably belong to one
+//! person.
 
 mod duplicates;
 mod fingerprint;

@@ -1,4 +1,4 @@
-//! Finds the person whom a name means. Every command that takes a person asks this, so that all accept the same names.
+//! Resolves a name to a person. Every command that takes a person uses this, so that all accept the same names.
 
 use super::names::LoginNames;
 use crate::areas::entities::EntityId;
@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Most candidates that the error about an ambiguous name lists.
 const CANDIDATES_MAX: usize = 5;
 
-/// A person, a machine, or whatever else a principal stands for.
+/// The person, machine or other principal that a name resolves to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundPerson {
-    /// A name with a slash that is a principal selects that one alone. Any other selects all logins of the person.
+    /// All logins of the person, or only one if the name was a principal that contains a slash.
     pub principals: BTreeSet<PrincipalName>,
     /// Their entity.
     pub entity: Option<EntityId>,
@@ -52,7 +52,7 @@ impl State {
             return Ok(Some(found));
         }
         let mut found = self.find_by_other_name(name)?;
-        // Anyone who may create tokens can give them any name, so those never hide a person.
+        // Token creators can choose any principal name, so a token's name is added to the match and never replaces a person.
         if let Some(principal) = principal.filter(|principal| self.tokens_named(principal).next().is_some()) {
             let token_only = || FoundPerson { principals: BTreeSet::new(), entity: None, matched: NameMatch::Principal };
             found.get_or_insert_with(token_only).principals.insert(principal);
@@ -60,18 +60,18 @@ impl State {
         Ok(found)
     }
 
-    /// As `find_person`.
+    /// Like `find_person`, but fails if there is no match.
     ///
     /// # Errors
-    /// Also if nobody has the name.
+    /// If the name is unknown or ambiguous.
     pub fn person_named(&self, name: &str) -> Result<FoundPerson, Rejection> {
         self.find_person(name)?.ok_or_else(|| FoundPerson::unknown(name))
     }
 
-    /// As `person_named`, for a command that gives the person a right or a duty.
+    /// Like `person_named`, for a command that gives the person a permission or a duty.
     ///
     /// # Errors
-    /// Also if someone else could have given themselves the name.
+    /// If the name is unknown or ambiguous, or is one that users can choose themselves.
     pub fn person_to_trust(&self, name: &str) -> Result<FoundPerson, Rejection> {
         let found = self.person_named(name)?;
         if found.matched == NameMatch::SelfAsserted {

@@ -1,4 +1,4 @@
-//! Calls of the node's own services with messages that are known by their description alone.
+//! Calls the node's own gRPC services with dynamic (reflection-based) messages.
 
 use crate::in_process::Requester;
 use axum::body::Bytes;
@@ -16,12 +16,12 @@ use tonic::codegen::http;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Status, Streaming};
 
-/// What stands before a message: whether it is compressed, and how many bytes it has.
+/// Length of a gRPC frame header: the compression flag and the message length.
 const HEADER_BYTES: usize = 5;
-/// The method that [`Asker::read`] stands for.
+/// The method for which [`Requester::read`] is a fast path.
 const READ: &str = "holdfast.v1.Secrets.Get";
 
-/// A call of the contract, and where the services find it.
+/// A gRPC method and its request path.
 pub(crate) struct Rpc {
     pub(crate) method: MethodDescriptor,
     path: PathAndQuery,
@@ -40,7 +40,7 @@ impl Rpc {
         self.path.path()
     }
 
-    /// Calls a method with one answer. It has no use for the streams that a client makes of both: they cost more than the rest of this way.
+    /// Calls a unary method. Bypasses tonic's client, whose request and response streams cost more than the rest of this path.
     pub(crate) async fn unary(&self, mut requester: Requester, message: DynamicMessage) -> Result<RpcResponse, Status> {
         if self.method.full_name() == READ {
             return Ok((self.read(requester, &message).await?, Vec::new()));
@@ -64,7 +64,7 @@ impl Rpc {
         DynamicMessage::decode(self.method.output(), Bytes::from(response.encode_to_vec())).map_err(internal)
     }
 
-    /// Calls a method with many.
+    /// Calls a server-streaming method.
     pub(super) async fn stream(
         &self,
         requester: Requester,
@@ -77,7 +77,7 @@ impl Rpc {
     }
 }
 
-/// The refusal that headers or trailers tell of.
+/// Fails if the headers or trailers contain a gRPC error status.
 fn check_status(headers: &HeaderMap) -> Result<(), Status> {
     match Status::from_header_map(headers) {
         Some(status) if status.code() != Code::Ok => Err(status),
@@ -102,13 +102,13 @@ fn decode_frame(descriptor: MessageDescriptor, mut frame: Bytes) -> Result<Dynam
 }
 
 async fn grpc_client(requester: Requester) -> Grpc<Requester> {
-    // The service bounds what it answers.
+    // The service already limits the size of its responses.
     let mut client = Grpc::new(requester).max_decoding_message_size(usize::MAX);
     let Ok(()) = client.ready().await;
     client
 }
 
-/// Messages of this kind.
+/// A codec for dynamic messages, which decodes them with this descriptor.
 #[derive(Clone)]
 struct DynamicCodec(MessageDescriptor);
 

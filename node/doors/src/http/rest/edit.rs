@@ -24,13 +24,13 @@ pub(super) fn is_parameter(method: &str, name: &str) -> bool {
     PARAMETERS.iter().any(|(known, ..)| *known == name) && ObjectMethods::edited_by(method).is_some()
 }
 
-/// For the OpenAPI description.
+/// Returns the OpenAPI descriptions of the parameters that the method accepts.
 pub(super) fn openapi_parameters(method: &str) -> impl Iterator<Item = serde_json::Value> {
     let accepted = PARAMETERS.into_iter().filter(|(name, ..)| is_parameter(method, name));
     accepted.map(|(name, kind, description)| json!({ "name": name, "in": "query", "description": description, "schema": { "type": kind } }))
 }
 
-/// `None` if no report is wanted.
+/// Parses the edit options from the query string. Returns `None` if no report is requested.
 pub(super) fn parse_options(method: &str, query: &str) -> Result<Option<v1::EditOptions>, HttpError> {
     let mut options = None::<v1::EditOptions>;
     for (name, text) in url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| is_parameter(method, name)) {

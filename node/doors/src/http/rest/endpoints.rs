@@ -1,11 +1,11 @@
-//! Every operation of the REST API: its method and address, and the call of the contract that it is.
+//! The route table of the REST API: each operation's HTTP method and path, and the gRPC method that it calls.
 //!
-//! A name in braces is a field of the request's message. So is each parameter behind `?`, where there is no body, and each member of the
-//! body, where there is one. What has been released stays: new operations get new lines.
+//! A name in braces is a field of the request message. So is each member of the body, or each query parameter if there is no
+//! body. Released operations never change: add new ones instead.
 
 use axum::http::Method;
 
-/// One operation.
+/// One REST operation.
 pub(super) struct Operation {
     pub(super) method: Method,
     pub(super) path: &'static str,
@@ -14,31 +14,30 @@ pub(super) struct Operation {
     pub(super) body: Body,
 }
 
-/// What the body of a request is.
+/// What the request body maps to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Body {
-    /// There is none.
+    /// The operation takes no body.
     None,
-    /// The message of the call.
+    /// The whole request message.
     Message,
     /// This field of the message.
     Field(&'static str),
 }
 
 impl Operation {
-    /// The names in its address.
     pub(super) fn path_parameters(&self) -> impl Iterator<Item = &'static str> {
         let names = self.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
         names.map(|name| name.trim_start_matches('*'))
     }
 
-    /// Whether its address says what this field of the message is.
+    /// Whether the URL path determines this field of the request message.
     pub(super) fn is_set_by_path(&self, field: &str) -> bool {
         self.path_parameters().any(|name| name == field) || field == "accessor" && self.path.starts_with(OWN_TOKEN)
     }
 }
 
-/// Calls that REST has no address for, each with what does the same.
+/// gRPC methods without a REST endpoint, each with its REST equivalent.
 #[cfg(test)]
 const WITHOUT_ENDPOINT: [(&str, &str); 2] =
     [("Edits.Apply", "query parameters of each edit"), ("Secrets.GetStream", "many requests over one connection of HTTP/2")];
@@ -63,12 +62,12 @@ const fn put(path: &'static str, rpc: &'static str) -> Operation {
     Operation { method: Method::PUT, path, rpc, body: Body::Message }
 }
 
-/// As `put`, where the body is one field of the message.
+/// Like `put`, but the body maps to one field of the message.
 const fn put_field(path: &'static str, rpc: &'static str, field: &'static str) -> Operation {
     Operation { method: Method::PUT, path, rpc, body: Body::Field(field) }
 }
 
-/// Below `/api/v1`.
+/// All operations. Paths are relative to `/api/v1`.
 pub(super) static OPERATIONS: &[Operation] = &[
     get("/environments", "Environments.List"),
     post("/environments", "Environments.Create"),
@@ -412,9 +411,9 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/seal/root-token", "Seal.RootToken"),
 ];
 
-/// Below this address is the caller's own token: no other is named.
+/// Path prefix of the operations on the caller's own token, which cannot name another token.
 pub(super) const OWN_TOKEN: &str = "/tokens/self";
-/// Below this address is what a node answers in every phase of its seal.
+/// Path prefix of the operations that a node serves in every seal state.
 pub(super) const SEAL: &str = "/seal";
 
 #[cfg(test)]

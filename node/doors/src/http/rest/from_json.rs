@@ -1,4 +1,4 @@
-//! Messages from JSON and from parameters. What is wrong is said by name; no text of a value is ever repeated.
+//! Parses JSON bodies and URL parameters into protobuf messages. Errors name the field, and never quote its value.
 
 use super::json_mapping::{self, BASE64_KEY, FIELDS, Format, VALUE, WRAPPERS};
 use super::raw_json::{compact, elements, has_lone_surrogate, members};
@@ -11,15 +11,15 @@ use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
 use std::collections::HashMap;
 
-/// Items of one list: more than any request may have. Each takes a hundred times the memory of its text.
+/// Maximum number of items in a list. A parsed item can take a hundred times the memory of its text.
 const ITEMS_MAX: usize = 1_000;
 
 type ParseResult<T> = Result<T, String>;
 
-/// Reads a document into a message.
+/// Parses a JSON document into a message.
 ///
 /// # Errors
-/// What is wrong with it, for people.
+/// If the JSON is malformed or does not match the message's schema.
 pub(crate) fn parse_document(text: &str, target: &mut DynamicMessage) -> ParseResult<()> {
     if let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(text) {
         return Err(format!("the body is not valid JSON: {error}"));
@@ -30,10 +30,10 @@ pub(crate) fn parse_document(text: &str, target: &mut DynamicMessage) -> ParseRe
     parse_message(text, target)
 }
 
-/// Sets the field of a parameter: `limit` to `10`, `custom[team]` to `payments`.
+/// Sets a field from a URL parameter, such as `limit=10` or `custom[team]=payments`.
 ///
 /// # Errors
-/// When there is no such field, or it takes something else.
+/// If the field does not exist, or the value has the wrong type.
 pub(super) fn set_parameter(message: &mut DynamicMessage, name: &str, text: &str) -> ParseResult<()> {
     let (name, key) = match name.strip_suffix(']').and_then(|name| name.split_once('[')) {
         Some((name, key)) => (name, Some(key)),
@@ -57,7 +57,7 @@ pub(super) fn set_parameter(message: &mut DynamicMessage, name: &str, text: &str
     Ok(())
 }
 
-/// The field with this name in JSON.
+/// Finds a field by its JSON name.
 pub(super) fn find_field(message: &MessageDescriptor, name: &str) -> ParseResult<FieldDescriptor> {
     message.fields().find(|field| json_mapping::name(field) == name).ok_or_else(|| {
         let known: Vec<String> = message.fields().map(|field| json_mapping::name(&field).to_owned()).collect();
@@ -66,13 +66,13 @@ pub(super) fn find_field(message: &MessageDescriptor, name: &str) -> ParseResult
     })
 }
 
-/// The text of a parameter as it would stand in a document.
+/// Converts a parameter to JSON text, quoting it if the field is a string in JSON.
 fn as_json(kind: &Kind, format: Format, text: &str) -> String {
     let is_quoted = matches!(kind, Kind::String | Kind::Bytes | Kind::Enum(_)) || matches!(format, Format::Time { .. });
     if is_quoted { serde_json::Value::from(text).to_string() } else { text.to_owned() }
 }
 
-/// The members of an object, each there once.
+/// Returns the members of an object, rejecting duplicate names.
 fn parse_object(text: &str) -> ParseResult<Vec<(String, &str)>> {
     let members = members(text).ok_or("expected an object")?;
     let mut names: Vec<&str> = members.iter().map(|(name, _)| name.as_str()).collect();
@@ -86,7 +86,7 @@ fn parse_object(text: &str) -> ParseResult<Vec<(String, &str)>> {
 fn parse_message(text: &str, target: &mut DynamicMessage) -> ParseResult<()> {
     let descriptor = target.descriptor();
     for (name, text) in parse_object(text)? {
-        // A response can be sent back as it is.
+        // Accept `warnings`, so that a response can be sent back unchanged.
         if name == warnings::MEMBER && warnings::is_added_to(&descriptor) {
             serde_json::from_str::<Vec<String>>(text).map_err(|_| "warnings: expected a list of strings")?;
             continue;
@@ -125,7 +125,7 @@ fn parse_field(field: &FieldDescriptor, text: &str) -> ParseResult<Value> {
     }
 }
 
-/// `3.0` is a whole number in JSON, too: some languages write all numbers so.
+/// Accepts `3.0` as an integer, because some languages write all numbers that way.
 fn strip_zero_fraction(text: &str) -> &str {
     text.split_once('.').filter(|(_, rest)| rest.bytes().all(|digit| digit == b'0')).map_or(text, |(integer, _)| integer)
 }
@@ -167,7 +167,7 @@ fn parse_timestamp(text: &str, per_second: i64) -> Option<u64> {
 
 fn parse_bytes(format: Format, text: &str) -> ParseResult<Vec<u8>> {
     if format == Format::Text {
-        // A number or a list says too little of what is meant.
+        // A number or a list would be ambiguous.
         return if text.starts_with(['"', '{']) { text_or_bytes(text) } else { Err("expected a string or an object".to_owned()) };
     }
     let string = serde_json::from_str::<String>(text).map_err(|_| "expected a string")?;
@@ -195,7 +195,7 @@ fn parse_nested(descriptor: &MessageDescriptor, text: &str) -> ParseResult<Dynam
     Ok(inner)
 }
 
-/// The value of a secret: an object is its fields, everything else the text that it is.
+/// Parses a secret value. An object other than a `$base64` wrapper becomes a structured value, and anything else becomes bytes.
 fn parse_secret_value(text: &str, target: &mut DynamicMessage) -> ParseResult<()> {
     match members(text) {
         Some(members) if !is_base64_wrapper(&members) => {

@@ -1,6 +1,7 @@
 //! `If-Match` with `*`, a list of entity tags, or weak tags (RFC 9110, 13.1.1).
 //!
-//! A change can only expect one version. So the node picks the version that it knows, if the header allows it, and the leader compares as usual.
+//! A check-and-set write can expect only one version. This node therefore looks up the current version in its local state and, if
+//! the header matches it, sends it as the expected version for the leader to check.
 
 use super::call::Rpc;
 use super::edit::{self, EditResponse};
@@ -12,7 +13,7 @@ use node_services::request::ATTEMPTS_MAX;
 use prost_reflect::{DynamicMessage, Value};
 use tonic::Status;
 
-/// A version that no secret has. A change that expects it is refused, after the permission check and with a record.
+/// A version that no secret has. A write that expects it passes through the permission check, and is then refused and recorded.
 const NO_VERSION: u64 = u64::MAX;
 
 /// The versions that a change may replace.
@@ -48,11 +49,12 @@ impl IfMatch {
         }
     }
 
-    /// Sends the change. It is sent again if the secret was at another matching version than this node knew. If the request has an
-    /// idempotency key, a mismatch is sent again too, which makes it final.
+    /// Sends the write, and retries after a conflict if the new current version also matches the header. If the request has an
+    /// idempotency key (`has_key`) and the version does not match, it is sent once more so that the refusal becomes the final
+    /// outcome for that key.
     ///
     /// # Errors
-    /// The refusal of the change.
+    /// If the write is refused.
     pub(super) async fn send(
         &self,
         call: &'static Rpc,
@@ -64,7 +66,8 @@ impl IfMatch {
         let environment =
             message.get_field_by_name("environment").and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default();
         let path = subject(message.get_field_by_name("policy").as_deref().and_then(Value::as_message).unwrap_or(&message));
-        // Two attempts may expect different versions, and still be one request.
+        // Hash the request without its expected version, so that attempts with different versions are recognized as the same
+        // request.
         let condition = format!("{} {self:?} {options:?}", call.method.full_name());
         let requester = requester.with_request_hash(&[condition.as_bytes(), &canonical(&message)]);
         let current = || match call.method.parent_service().name() {

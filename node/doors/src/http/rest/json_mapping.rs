@@ -1,31 +1,31 @@
-//! How a field of the contract stands in JSON: under which name, and in which form.
+//! How protobuf fields map to JSON: their names and formats.
 
 use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind};
 
-/// Messages that stand for what is in them.
+/// Messages with a custom JSON representation.
 pub(super) const VALUE: &str = "holdfast.v1.Value";
 pub(super) const FIELDS: &str = "holdfast.v1.Fields";
 pub(super) const REFUSAL: &str = "holdfast.v1.Refusal";
-/// Each has one field, which stands in its place.
+/// Single-field messages, which are represented by that field alone.
 pub(super) const WRAPPERS: [&str; 2] = ["holdfast.v1.Tags", "holdfast.v1.Custom"];
-/// Bytes that are not text stand below this name.
+/// The JSON key that holds binary data.
 pub(super) const BASE64_KEY: &str = "$base64";
 
-/// The form of one field.
+/// The JSON format of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
-    /// As JSON has it: text, numbers, true and false, other messages.
+    /// The natural JSON type: a string, number, boolean or nested message.
     Plain,
-    /// RFC 3339; in the contract a count of so many since 1970 in each second, and 0 where there is none.
+    /// RFC 3339. In protobuf it is a Unix time with `per_second` units per second, or 0 if unset.
     Time {
         per_second: i64,
     },
     Uuid,
-    /// Digests and ids, as people see them elsewhere.
+    /// Hexadecimal, in which digests and ids are usually displayed.
     Hex,
-    /// A document within the document.
+    /// Embedded JSON.
     Document,
-    /// Text where it is text, as for values of secrets.
+    /// A string if the bytes are text, as for secret values.
     Text,
     Base64,
 }
@@ -42,7 +42,7 @@ pub(super) fn format(field: &FieldDescriptor) -> Format {
     }
 }
 
-/// The name of a field. That of a time is without its unit.
+/// Returns the JSON name of a field. Timestamps lose their unit suffix.
 pub(super) fn name(field: &FieldDescriptor) -> &str {
     match field.kind() {
         Kind::Uint64 => timestamp_field(field.name()).map_or(field.name(), |(name, _)| name),
@@ -50,7 +50,7 @@ pub(super) fn name(field: &FieldDescriptor) -> &str {
     }
 }
 
-/// The name without its unit, where it is that of a point in time and not of a duration.
+/// For a timestamp field (not a duration), returns its name without the unit suffix, and its units per second.
 fn timestamp_field(name: &str) -> Option<(&str, i64)> {
     let is_timestamp = |name: &str| {
         name == "at"
@@ -61,13 +61,13 @@ fn timestamp_field(name: &str) -> Option<(&str, i64)> {
     in_ms.or_else(|| name.strip_suffix("_us").filter(|name| matches!(*name, "stamp" | "at_time")).map(|name| (name, 1_000_000)))
 }
 
-/// What the values of an enumeration begin with: `VERSION_STATE_`.
+/// Returns the common prefix of an enum's values, such as `VERSION_STATE_`.
 pub(super) fn enum_prefix(kind: &EnumDescriptor) -> String {
     let first = kind.default_value();
     first.name().trim_end_matches("UNSPECIFIED").to_owned()
 }
 
-/// `VERSION_STATE_LIVE` as `live`.
+/// Converts `VERSION_STATE_LIVE` to `live`.
 pub(super) fn enum_name(prefix: &str, name: &str) -> String {
     name.strip_prefix(prefix).unwrap_or(name).to_lowercase().replace('_', "-")
 }

@@ -1,4 +1,4 @@
-//! The REST API, `/api/v1`: every operation of the contract, made from its description and one [`table`].
+//! The REST API, `/api/v1`. Its endpoints are generated from the protobuf descriptors and the route table ([`endpoints`]).
 
 pub(crate) mod call;
 mod edit;
@@ -36,16 +36,17 @@ use stream::Framing;
 use tonic::Status;
 use uuid::Uuid;
 
-/// What stands before each address of the table.
+/// The prefix of every path in the route table.
 const BASE: &str = "/api/v1";
-/// What names a request. `x-request-id` does not, as proxies send the same with all requests that one leads to.
+/// The header that identifies a request across retries. `x-request-id` is unsuitable: proxies send the same one with all
+/// downstream requests.
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
-/// Bytes of a body that are read on a thread that serves others.
+/// Largest body, in bytes, that is parsed on the async runtime. Larger ones are parsed on a blocking thread.
 const INLINE_PARSE_MAX: usize = 64 << 10;
-/// What an answer says it was.
+/// The response header that carries the request id.
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
-/// The operations, each with its call.
+/// Each REST operation with its gRPC method.
 static CALLS: LazyLock<Vec<(&'static Operation, Rpc)>> = LazyLock::new(|| {
     let call = |operation: &'static Operation| {
         let method = descriptors::method(operation.rpc).expect("a test holds the table against the contract");
@@ -54,12 +55,12 @@ static CALLS: LazyLock<Vec<(&'static Operation, Rpc)>> = LazyLock::new(|| {
     OPERATIONS.iter().map(call).collect()
 });
 
-/// All of it.
+/// Returns all REST routes.
 pub(super) fn all_routes(in_process: InProcess) -> Router {
     routes(in_process, |_| true)
 }
 
-/// What a node answers in every phase of its seal.
+/// Returns only the seal routes, which a node serves in every seal state.
 pub(super) fn seal_routes(in_process: InProcess) -> Router {
     routes(in_process, |operation| operation.path.starts_with(endpoints::SEAL))
 }
@@ -75,9 +76,9 @@ fn routes(in_process: InProcess, is_served: impl Fn(&Operation) -> bool) -> Rout
     router.with_state(in_process)
 }
 
-/// Answers, whatever comes of it, with the id of the request: who has no answer asks again by it.
+/// Serves a request. Every response, including an error, carries the request id, which the client can use to retry.
 async fn respond(operation: &'static Operation, call: &'static Rpc, requester: Requester, request: Request) -> Response {
-    // A variable that is not set makes an empty header, which names no request.
+    // An unset shell variable produces an empty header, which is treated as absent.
     let key =
         request.headers().get(IDEMPOTENCY_KEY).filter(|key| !key.is_empty()).map(|key| requester.idempotent_id(key.as_bytes()));
     let id = key.unwrap_or_else(Uuid::new_v4);
@@ -86,7 +87,7 @@ async fn respond(operation: &'static Operation, call: &'static Rpc, requester: R
         let may_be_applied = error.status.metadata().contains_key(OUTCOME);
         let mut response = error.into_response();
         if key.is_none() && may_be_applied {
-            // Programs that take this for an invitation would have it done twice.
+            // Without an idempotency key, a client that retries automatically could apply the change twice.
             response.headers_mut().remove(RETRY_AFTER);
         }
         response
@@ -111,7 +112,7 @@ async fn dispatch(
         let text = read_json_text(&parts.headers, body).await?;
         let json_limits = body_limits(operation);
         message = if let Err(excess) = json_limits.check(text.as_bytes()) {
-            // The service gets the names in the address, for the record.
+            // The service still receives the names from the URL, for the audit record.
             requester = requester.with_rejection(limits::refusal(json_limits, excess));
             Ok(message)
         } else if text.len() > INLINE_PARSE_MAX {
@@ -164,7 +165,7 @@ fn json_response(message: &mut DynamicMessage, warnings: Vec<String>, report: Op
     response
 }
 
-/// The text of a body, which is JSON or nothing.
+/// Reads the body as text. Its content type must be JSON, unless there is no body.
 async fn read_json_text(headers: &HeaderMap, body: axum::body::Body) -> Result<String, HttpError> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let is_json = kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json"));
@@ -174,12 +175,12 @@ async fn read_json_text(headers: &HeaderMap, body: axum::body::Body) -> Result<S
         return Err(HttpError { status, code: StatusCode::UNSUPPORTED_MEDIA_TYPE });
     }
     let bytes: Vec<u8> = body::read(body).await?.into();
-    // PowerShell and Notepad put a mark before what they save.
+    // PowerShell and Notepad write a byte order mark.
     let text = if has_bom(&bytes) { decode(&bytes).ok().map(|text| text.to_string()) } else { String::from_utf8(bytes).ok() };
     text.ok_or_else(|| HttpError::invalid("the body is not valid JSON: it is not UTF-8"))
 }
 
-/// The message that a body is about: that of the call, or one in it.
+/// Returns the message that the body maps to: the request itself, or one of its fields.
 fn body_message<'a>(operation: &Operation, message: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
     let Body::Field(name) = operation.body else { return message };
     let field = message.get_field_by_name_mut(name).and_then(Value::as_message_mut);
@@ -192,7 +193,7 @@ fn parse_body(operation: &Operation, text: &str, mut message: DynamicMessage) ->
     Ok(message)
 }
 
-/// Sets what stands in the address: names in its path, and what follows `?`.
+/// Sets fields from the URL's path parameters and query string.
 async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut DynamicMessage) -> Result<(), HttpError> {
     let path = RawPathParams::from_request_parts(parts, &()).await;
     for (name, text) in &path.map_err(|error| HttpError::invalid(error.body_text()))? {
@@ -222,7 +223,8 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
     Ok(())
 }
 
-/// A name of the address. A body that was read somewhere and comes back has it, too: then it is the same.
+/// Sets a field from a path parameter. A body that a client has read and sent back may contain it too; the values must then
+/// match.
 fn set_path_parameter(message: &mut DynamicMessage, name: &str, text: &str) -> Result<(), String> {
     let from_body = message.take_field_by_name(name);
     from_json::set_parameter(message, name, text)?;

@@ -1,4 +1,4 @@
-//! The description of the API for programs: OpenAPI 3.1, from the table and the contract with its comments.
+//! Generates the OpenAPI 3.1 document from the route table and the protobuf descriptors with their comments.
 
 use super::endpoints::{Body, OWN_TOKEN, Operation};
 use super::json_mapping::{self, BASE64_KEY, FIELDS, Format, REFUSAL, VALUE, WRAPPERS};
@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 
 static TEXT: LazyLock<Bytes> = LazyLock::new(|| build_document().to_string().into());
 
-/// The document.
+/// Returns the document as JSON.
 pub(super) fn text() -> Bytes {
     TEXT.clone()
 }
@@ -54,7 +54,7 @@ const UNAUTHENTICATED: [&str; 9] = [
     "Pipelines.Begin",
 ];
 
-/// What programs call an operation. One that is about the caller's own token says so.
+/// Returns the `operationId`. It ends in `Self` for operations on the caller's own token.
 fn operation_id(operation: &Operation, method: &MethodDescriptor) -> String {
     let id = format!("{}{}", method.parent_service().name(), method.name());
     let is_own = operation.path.starts_with(OWN_TOKEN) && !id.ends_with("Self");
@@ -87,7 +87,7 @@ fn describe_operation(operation: &Operation, method: &MethodDescriptor) -> Value
     object
 }
 
-/// What a body holds, and what that is called: its message, without what the address says.
+/// Returns the name and schema of the request body: its message, without the fields that the URL path sets.
 fn body_schema(operation: &Operation, method: &MethodDescriptor) -> Option<(String, Value)> {
     let message = match operation.body {
         Body::None => return None,
@@ -155,7 +155,7 @@ fn reference(name: &str) -> Value {
     json!({ "$ref": format!("#/components/schemas/{name}") })
 }
 
-/// Alternatives, because OpenAPI Generator does not support a list of types.
+/// Returns the alternatives for a `oneOf`, because OpenAPI Generator does not support a list of types.
 fn string_or_object() -> Value {
     json!([{ "type": "string" }, { "type": "object", "additionalProperties": true }])
 }
@@ -195,7 +195,7 @@ fn message_schema(message: &MessageDescriptor) -> Value {
     }
 }
 
-/// Members that are never there together, two by two.
+/// Returns each pair of mutually exclusive (`oneof`) fields.
 fn exclusions(message: &MessageDescriptor) -> Vec<Value> {
     let mut pairs = Vec::new();
     for oneof in message.oneofs() {
@@ -207,7 +207,7 @@ fn exclusions(message: &MessageDescriptor) -> Vec<Value> {
     pairs
 }
 
-/// A field, with what is said of it.
+/// Returns a field's schema, with its doc comment as the description.
 fn field_schema(field: &FieldDescriptor) -> Value {
     let single = value_schema(&field.kind(), json_mapping::format(field));
     let mut schema = match field.kind() {

@@ -1,4 +1,4 @@
-//! Versions as HTTP knows them: `ETag` says one, `If-Match` and `If-None-Match` say what must be true of it.
+//! Conditional requests. `ETag` carries a version, and `If-Match` and `If-None-Match` state conditions on it.
 
 use super::if_match::IfMatch;
 use crate::http::body::HttpError;
@@ -9,22 +9,22 @@ use axum::response::Response;
 use prost_reflect::{DynamicMessage, Value};
 use tonic::{Code, Status};
 
-/// What the headers of a request say.
+/// The precondition in a request's headers.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Precondition {
     None,
-    /// It is part of the message: a change that it does not hold for is refused.
+    /// A conditional write whose expectation is already set in the request message.
     Write,
-    /// As `OfChange`, where several versions or none would meet it: the message gets its version when it is sent.
+    /// A conditional write that matches several versions, or none. The expected version is chosen when the request is sent.
     WriteIfMatch(IfMatch),
-    /// The caller has this version already.
+    /// A conditional read, with the entity tags that the client already has.
     IfNoneMatch(String),
 }
 
-/// Puts the condition of a change into its message.
+/// Parses the precondition headers. For a write, sets the message's `expect` field.
 ///
 /// # Errors
-/// When it cannot be one, or the call takes none.
+/// If the precondition is invalid or also given in the body, or the method supports none.
 pub(super) fn parse(method: &Method, headers: &HeaderMap, message: &mut DynamicMessage) -> Result<Precondition, HttpError> {
     // Several lines of one header are one list (RFC 9110, 5.3).
     let text = |name| {
@@ -62,7 +62,7 @@ pub(super) fn parse(method: &Method, headers: &HeaderMap, message: &mut DynamicM
 }
 
 impl Precondition {
-    /// A change that was refused for its condition has a status of its own.
+    /// Converts a gRPC error, reporting a conflict on a conditional write as 412.
     pub(super) fn to_http_error(&self, status: Status) -> HttpError {
         let is_failed = matches!(status.code(), Code::FailedPrecondition | Code::AlreadyExists);
         let error = HttpError::from(status);
@@ -74,7 +74,7 @@ impl Precondition {
         }
     }
 
-    /// Adds the version; who has it gets nothing else.
+    /// Adds the `ETag`, and responds with 304 if the client already has that version.
     pub(super) fn add_etag(&self, message: &DynamicMessage, mut response: Response) -> Response {
         let Some(version) = version(message) else { return response };
         let tag = format!("\"{version}\"");
@@ -88,7 +88,7 @@ impl Precondition {
     }
 }
 
-/// The number of a version stands in an answer itself, or in what is said of it.
+/// Returns the response's version number, from `version` or `version.version`.
 fn version(message: &DynamicMessage) -> Option<u64> {
     match message.get_field_by_name("version")?.as_ref() {
         Value::U64(version) => Some(*version),

@@ -1,8 +1,8 @@
-//! JSON taken apart by one level, each part as the text that it was: numbers keep every digit.
+//! Splits JSON one level deep, keeping each value as its original text so that numbers lose no precision.
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-/// The members of an object; `None` where the text is none.
+/// Returns the members of an object, or `None` if the text is not an object.
 pub(super) fn members(text: &str) -> Option<Vec<(String, &str)>> {
     split_items(text, ['{', '}'], |text| {
         let (name, rest) = parse_first::<String>(text)?;
@@ -11,12 +11,12 @@ pub(super) fn members(text: &str) -> Option<Vec<(String, &str)>> {
     })
 }
 
-/// The elements of a list; `None` where the text is none.
+/// Returns the elements of an array, or `None` if the text is not an array.
 pub(super) fn elements(text: &str) -> Option<Vec<&str>> {
     split_items(text, ['[', ']'], split_value)
 }
 
-/// The same JSON without blanks between its parts.
+/// Removes whitespace outside strings.
 pub(super) fn compact(text: &str) -> String {
     let (mut is_quoted, mut is_escaped) = (false, false);
     let keep = |character: &char| {
@@ -28,7 +28,7 @@ pub(super) fn compact(text: &str) -> String {
     text.chars().filter(keep).collect()
 }
 
-/// Whether text in valid JSON names half of a character (`\\ud800` alone): no text can hold that.
+/// Whether valid JSON contains an unpaired surrogate escape such as `\ud800`, which UTF-8 cannot represent.
 pub(super) fn has_lone_surrogate(json: &str) -> bool {
     let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
     let mut rest = json;
@@ -61,7 +61,7 @@ fn split_items<'a, T>(
     Some(items)
 }
 
-/// The text of the value that stands first, and what comes after it.
+/// Returns the text of the first value, and the remaining input.
 fn split_value(text: &str) -> Option<(&str, &str)> {
     let (_, rest) = parse_first::<IgnoredAny>(text)?;
     Some((text[..text.len() - rest.len()].trim(), rest))

@@ -1,4 +1,4 @@
-//! Answers that go on: a line of JSON for each message, or server-sent events for callers who ask for those.
+//! Streaming responses: newline-delimited JSON, or server-sent events if the client accepts them.
 
 use super::to_json;
 use crate::http::body::HttpError;
@@ -13,12 +13,12 @@ use std::convert::Infallible;
 use std::time::Duration;
 use tonic::{Status, Streaming};
 
-/// The field of a request that says where its stream goes on.
+/// The request field that holds the index after which a stream resumes.
 pub(super) const RESUME_FIELD: &str = "after_index";
-/// How often a silent stream of events shows that it is open.
+/// How often an idle event stream sends a keep-alive comment.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// How messages are told apart.
+/// How messages are delimited.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Framing {
     Lines,
@@ -26,7 +26,7 @@ pub(super) enum Framing {
 }
 
 impl Framing {
-    /// What the caller asks for.
+    /// Chooses the framing from the `Accept` header.
     pub(super) fn negotiate(headers: &HeaderMap) -> Framing {
         let accepted = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
         if accepted.contains("text/event-stream") { Framing::Events } else { Framing::Lines }
@@ -57,15 +57,15 @@ impl Framing {
     }
 }
 
-/// Where a watch goes on after this event. Other streams cannot go on from a place.
+/// Returns the index from which a watch resumes after this event. Other streams cannot be resumed.
 fn event_id(message: &DynamicMessage) -> Option<u64> {
     message.get_field_by_name("index")?.as_u64()
 }
 
-/// A watch goes on where the last event came from that the caller has seen.
+/// Resumes a watch after the event named in `Last-Event-ID`.
 ///
 /// # Errors
-/// When that is no id of an event: to go on from now would miss changes.
+/// If the header is not an event id: starting from the present would miss changes.
 pub(super) fn apply_last_event_id(headers: &HeaderMap, message: &mut DynamicMessage) -> Result<(), HttpError> {
     let Some(last) = headers.get("last-event-id").filter(|last| !last.is_empty()) else { return Ok(()) };
     let Some(after) = message.get_field_by_name_mut(RESUME_FIELD) else { return Ok(()) };
@@ -74,7 +74,7 @@ pub(super) fn apply_last_event_id(headers: &HeaderMap, message: &mut DynamicMess
     Ok(())
 }
 
-/// The answer that carries them.
+/// Builds the response that streams `messages`.
 pub(super) fn into_response(messages: Streaming<DynamicMessage>, framing: Framing) -> Response {
     let frames = stream::unfold(Some(messages), move |messages| async move {
         let mut messages = messages?;

@@ -1,4 +1,5 @@
-//! Messages as JSON. Every field without presence is there, so that answers always look the same; a time is left out where there is none.
+//! Serializes protobuf messages as JSON. Fields without presence tracking are always written, so that responses have a stable
+//! shape. Unset timestamps are omitted.
 
 use super::descriptors;
 use super::json_mapping::{self, BASE64_KEY, FIELDS, Format, REFUSAL, VALUE, WRAPPERS};
@@ -13,19 +14,19 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use tonic::{Code, Status};
 
-/// The members of each message of the contract, by its name.
+/// The JSON members of each message type, by its full name.
 static MEMBERS: LazyLock<BTreeMap<String, Vec<Member>>> = LazyLock::new(|| {
     descriptors::messages().map(|message| (message.full_name().to_owned(), message.fields().map(Member::new).collect())).collect()
 });
 
-/// How a field is written. To find that out takes longer than to write it.
+/// How to serialize one field. Cached, because computing it takes longer than writing the field.
 struct Member {
     field: FieldDescriptor,
     /// Its name as JSON, with the colon.
     label: Vec<u8>,
     format: Format,
     may_be_absent: bool,
-    /// Of an enumeration: `live` for the number of `VERSION_STATE_LIVE`.
+    /// For an enum, the JSON name of each number: `live` for `VERSION_STATE_LIVE`.
     enum_names: BTreeMap<i32, String>,
 }
 
@@ -43,7 +44,7 @@ impl Member {
 
     fn is_present(&self, message: &DynamicMessage) -> bool {
         match self.format {
-            // One that is farther away than years have four digits is none either.
+            // A timestamp beyond the year 9999 is also treated as unset.
             Format::Time { per_second } => {
                 message.get_field(&self.field).as_u64().is_some_and(|count| count > 0 && timestamp(count, per_second).is_some())
             }
@@ -52,7 +53,6 @@ impl Member {
     }
 }
 
-/// Writes a message.
 pub(super) fn write_message(message: &DynamicMessage, out: &mut Vec<u8>) {
     let descriptor = message.descriptor();
     let members =
@@ -77,7 +77,6 @@ pub(super) fn add_member(name: &str, json: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// Writes anything that JSON has a form for.
 fn write_json(value: impl Serialize, out: &mut Vec<u8>) {
     serde_json::to_writer(out, &value).expect("text and numbers are JSON, and a vector takes every byte");
 }
@@ -116,7 +115,7 @@ fn write_field(value: &Value, member: &Member, out: &mut Vec<u8>) {
     }
 }
 
-/// The contract has maps by text alone.
+/// All maps in the API have string keys.
 fn key_text(key: &MapKey) -> &str {
     key.as_str().unwrap_or_default()
 }
@@ -153,7 +152,7 @@ fn timestamp(count: u64, per_second: i64) -> Option<Timestamp> {
     Timestamp::from_microsecond(us).ok()
 }
 
-/// Text that is JSON, as it is.
+/// Embeds the bytes verbatim if they are valid JSON, otherwise as a string or base64.
 fn write_raw_json(bytes: &[u8], out: &mut Vec<u8>) {
     match serde_json::from_slice::<IgnoredAny>(bytes) {
         Ok(_) => out.extend_from_slice(bytes),
@@ -168,7 +167,7 @@ fn write_text_or_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// The value of a secret, as people write it: text, or an object of its fields.
+/// Writes a secret value: a string, a `$base64` wrapper, or an object of its fields.
 fn write_secret_value(message: &DynamicMessage, out: &mut Vec<u8>) {
     let kind = message.fields().next();
     match kind.as_ref().map(|(_, kind)| kind) {
@@ -178,7 +177,7 @@ fn write_secret_value(message: &DynamicMessage, out: &mut Vec<u8>) {
     }
 }
 
-/// Each field holds JSON text, which keeps every digit.
+/// Writes a structured value. Each field holds JSON text, so numbers lose no precision.
 fn write_structured(message: &DynamicMessage, out: &mut Vec<u8>) {
     let entries = message.get_field_by_name("json");
     let entries = entries.as_deref().and_then(Value::as_map);
@@ -191,7 +190,7 @@ fn write_structured(message: &DynamicMessage, out: &mut Vec<u8>) {
     });
 }
 
-/// A refusal among answers says what that of a whole request does.
+/// Writes the error of one item with the same `status` and `detail` members as the error of a whole request.
 fn write_refusal(message: &DynamicMessage, out: &mut Vec<u8>) {
     let code = message.get_field_by_name("code").and_then(|code| code.as_i32()).unwrap_or_default();
     let text = message.get_field_by_name("message");

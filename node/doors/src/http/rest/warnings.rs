@@ -1,4 +1,4 @@
-//! The member `warnings` in the response to a write: every warning as a sentence, wherever gRPC has it.
+//! The `warnings` member of a write's response. It collects every warning as a sentence, from gRPC metadata and response fields.
 
 use super::{CALLS, to_json};
 use axum::http::Method;
@@ -7,7 +7,7 @@ use proto::v1;
 
 pub(super) const MEMBER: &str = "warnings";
 
-/// Whether this message answers a write and has no such field of its own.
+/// Whether this message is the response to a write and has no `warnings` field of its own.
 pub(super) fn is_added_to(message: &MessageDescriptor) -> bool {
     message.get_field_by_name(MEMBER).is_none()
         && CALLS.iter().any(|(operation, call)| operation.method != Method::GET && call.method.output() == *message)
@@ -48,7 +48,7 @@ pub(crate) fn in_fields(response: &DynamicMessage, subject: &str) -> Vec<String>
     }
 }
 
-/// Writes a response as JSON, with these warnings after its own.
+/// Writes a response as JSON, with `warnings` appended to any that it already contains.
 pub(super) fn write(response: &mut DynamicMessage, mut warnings: Vec<String>, out: &mut Vec<u8>) {
     if !warnings.is_empty()
         && let Some(Value::List(own)) = response.get_field_by_name_mut(MEMBER)

@@ -1,5 +1,5 @@
-//! Whom logins belong to. A mount knows everybody by one name: a user by his own, a machine by its role id, others by what their token or
-//! certificate says. Under that name there is an entity from the first login on.
+//! Links logins to entities. Each login has one alias name at its mount: a user's name, a machine's role id, or a name from the
+//! JWT or certificate. The first login creates an entity with that alias.
 
 use super::{Mount, is_from_login, token_policies};
 use crate::vault::Vault;
@@ -19,18 +19,18 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use uuid::Uuid;
 
-/// How long the cluster may take to remember a name.
+/// Timeout for committing the link to an entity.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Mount<'_> {
-    /// The text by which aliases name the mount.
+    /// Returns the mount accessor, by which aliases refer to the mount.
     pub(super) fn accessor(&self) -> String {
         accessor(self.kind, &format!("auth/{}/", self.path))
     }
 }
 
-/// Makes sure that somebody who has just logged in belongs to the entity with his alias: `name` at `mount`. This is the mount of
-/// his user, machine or role, which need not be the one in the path of the request.
+/// Links a new login to the entity with the alias `name` at `mount`, creating it if needed. `mount` is the one that owns the
+/// user, machine or role, which may differ from the request's path.
 pub(super) async fn link_entity(vault: &Vault, mount: &Mount<'_>, token: &v1::Token, name: &str) -> Result<(), Refusal> {
     match PrincipalName::parse(&token.principal) {
         Ok(principal) => link_principal(vault, mount, principal, name).await,
@@ -38,7 +38,7 @@ pub(super) async fn link_entity(vault: &Vault, mount: &Mount<'_>, token: &v1::To
     }
 }
 
-/// As `meet`, for somebody by his name in the journal.
+/// Like `link_entity`, for a principal.
 pub(super) async fn link_principal(
     vault: &Vault,
     mount: &Mount<'_>,
@@ -46,7 +46,7 @@ pub(super) async fn link_principal(
     name: &str,
 ) -> Result<(), Refusal> {
     let view = vault.services.view();
-    // A login with a profile was tied to its entity by its own decision.
+    // A login with a profile was already linked to its entity by the login command.
     if name.is_empty() || view.state.members().level() < ENTITIES_LEVEL || view.state.areas().people.profile(&principal).is_some()
     {
         return Ok(());
@@ -56,7 +56,8 @@ pub(super) async fn link_principal(
     let (current, wanted) = (entities.alias_for(&principal), entities.alias_at(false, &mount, name));
     if let Some((entry, alias)) = current {
         let is_same = wanted.is_some_and(|(wanted, _)| wanted.id == entry.id);
-        // While the settings of a mount change, its issuers lack its keys for a moment, and give nobody a name there. Whoever has one keeps it.
+        // While a mount is being reconfigured, its issuers briefly lack its keys and yield no alias names. Keep the existing
+        // alias.
         let is_nameless = wanted.is_none() && name == principal.as_str() && name.starts_with("jwt/");
         if is_same || (alias.mount == mount && (is_nameless || is_cert_principal(&principal, &alias.name))) {
             return Ok(());
@@ -67,22 +68,22 @@ pub(super) async fn link_principal(
     let command = Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(link))));
     let outcome = vault.services.submit_system("login", command, TIMEOUT).await.map_err(Refused::from)?;
     match outcome.0.answer {
-        // Another node was faster; or there is no room for one more, or none for such a name: he goes without.
+        // If another node was faster, a limit is reached or the name is invalid, the login proceeds without a new link.
         Ok(_) | Err(Rejection::Exists { .. } | Rejection::Limit(_) | Rejection::Invalid(_)) => Ok(()),
         Err(rejection) => Err(Refused::from(rejection).into()),
     }
 }
 
-/// Whether `principal` is the journal's name for a certificate with the name `shown`. The journal changes names that are too long
-/// or have signs that it does not allow.
+/// Whether `principal` is the principal for a certificate with this name. Names that are too long or contain invalid characters
+/// are rewritten in principals.
 fn is_cert_principal(principal: &PrincipalName, name: &str) -> bool {
     let role = principal.as_str().strip_prefix("cert/").and_then(|rest| rest.split('/').next());
     let role = role.and_then(|role| IdentityName::parse(role).ok());
     role.and_then(|role| certificate_principal(&role, name).ok()).is_some_and(|derived| derived == *principal)
 }
 
-/// What Vault shows of a token and [`v1::Token`] does not have: the entity of its holder, the policies of that entity, and the
-/// note of its maker.
+/// Token details that Vault returns and [`v1::Token`] lacks: the holder's entity, that entity's policies, and the attributes set
+/// at creation.
 pub(super) struct TokenDetails {
     pub(super) entity: String,
     pub(super) policies: Vec<String>,
@@ -113,7 +114,7 @@ impl TokenDetails {
         TokenDetails { entity: Uuid::from_bytes(entry.id.0).to_string(), policies, attrs, is_periodic, needs_new_login }
     }
 
-    /// Adds what counts for a token to what it names itself.
+    /// Adds these details to an `auth` object or a lookup response.
     pub(super) fn add_to(self, data: &mut Value, token: &v1::Token) {
         data["entity_id"] = self.entity.into();
         if self.needs_new_login {
@@ -135,8 +136,7 @@ impl TokenDetails {
     }
 }
 
-/// Adds the note of a token to what clients are shown of it. The fields have other names in the answer to a login than in a
-/// lookup.
+/// Adds a token's attributes to a response. Login and lookup responses use different field names.
 fn add_attributes(data: &mut Value, attrs: &TokenAttributes) {
     let has = |data: &Value, name: &str| data.get(name).is_some();
     for name in ["meta", "metadata"] {

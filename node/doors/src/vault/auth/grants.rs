@@ -1,4 +1,4 @@
-//! What a login gives: how clients of Vault write it in roles and users, and how they are shown it.
+//! Converts between Holdfast's login grants and the token parameters of Vault's roles and users.
 
 use super::ROOT;
 use super::lifetimes::Lifetimes;
@@ -10,7 +10,7 @@ use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// The policies and networks of a login, as a client says them. What the client leaves out stays as it was `before`.
+/// Parses the policies and networks in a request. Omitted values are taken from `before`.
 pub(super) fn parse_grants(call: &Call, before: Option<&Grants>) -> Result<v1::Grants, Refusal> {
     let before = before.map(identity::grants_to_proto).unwrap_or_default();
     Ok(v1::Grants {
@@ -20,14 +20,14 @@ pub(super) fn parse_grants(call: &Call, before: Option<&Grants>) -> Result<v1::G
     })
 }
 
-/// What a login gives by a role that has all its settings in `role`.
+/// Returns the grants, including lifetimes, of a role whose complete settings are in `role`.
 pub(super) fn role_grants(role: &Call) -> Result<v1::Grants, Refusal> {
     let mut grants = parse_grants(role, None)?;
     Lifetimes::default().merge(role)?.apply(&mut grants, period_ms(role)?.unwrap_or(0));
     Ok(grants)
 }
 
-/// The token settings of such a role, as they were written.
+/// Returns the token settings in `role` for a read, as they were written.
 pub(super) fn token_fields(role: &Call) -> Result<Value, Refusal> {
     let mut data = grants_to_json(&parse_grants(role, None)?);
     Lifetimes::default().merge(role)?.add_to(&mut data);
@@ -36,7 +36,7 @@ pub(super) fn token_fields(role: &Call) -> Result<Value, Refusal> {
     Ok(data)
 }
 
-/// The policies that a client names.
+/// Parses the policies in the first of these parameters that is set. `root` replaces all others.
 pub(super) fn parse_policies(call: &Call, names: &[&str]) -> Result<Option<Vec<String>>, Refusal> {
     for name in names {
         if let Some(mut policies) = call.texts(name)? {
@@ -49,10 +49,10 @@ pub(super) fn parse_policies(call: &Call, names: &[&str]) -> Result<Option<Vec<S
     Ok(None)
 }
 
-/// The networks that a client names for a role or user, where it does. None at all are meant where those of tokens are empty: an empty list for
-/// secret ids says nothing of tokens.
+/// Parses the bound CIDRs of a role or user, or returns `None` if the request leaves them unchanged. An empty token list clears
+/// them; an empty secret id list is ignored.
 pub(super) fn parse_networks(call: &Call) -> Result<Option<Vec<String>>, Refusal> {
-    // The second of each are what older clients call them.
+    // The second name of each pair is deprecated.
     let parameter = |names: [&str; 2]| Ok::<_, Refusal>(call.texts(names[0])?.or(call.texts(names[1])?));
     let token_cidrs = parameter(["token_bound_cidrs", "bound_cidrs"])?;
     let secret_id_cidrs = parameter(["secret_id_bound_cidrs", "bound_cidr_list"])?.filter(|networks| !networks.is_empty());
@@ -64,19 +64,19 @@ pub(super) fn parse_networks(call: &Call) -> Result<Option<Vec<String>>, Refusal
     }
 }
 
-/// The period in which tokens of a login have to be renewed, where the request has one. 0 stands for no period.
+/// Parses the renewal period of periodic tokens. 0 means no period.
 pub(super) fn period_ms(call: &Call) -> Result<Option<u64>, Refusal> {
     Ok(call.duration_ms("token_period")?.or(call.duration_ms("period")?))
 }
 
-/// The answer to whoever has written a role or user.
+/// Builds the response to a write of a role or user.
 pub(super) fn write_reply(call: &Call) -> Result<Reply, Refusal> {
     let has_period = period_ms(call)?.is_some_and(|ms| ms > 0);
     let warning = has_period.then(|| "periodic tokens also expire after 32 days: the client must then log in again".to_owned());
     Ok(Reply::done(warning.into_iter().collect()))
 }
 
-/// Whether a login gives exactly this already.
+/// Whether the requested grants equal the existing ones.
 pub(super) fn is_unchanged(existing: &Grants, wanted: &v1::Grants) -> bool {
     let Ok(wanted) = identity::parse_grants(Some(wanted)) else { return false };
     // The order of networks makes no difference.
@@ -84,7 +84,7 @@ pub(super) fn is_unchanged(existing: &Grants, wanted: &v1::Grants) -> bool {
     networks(existing) == networks(&wanted) && *existing == Grants { networks: existing.networks.clone(), ..wanted }
 }
 
-/// What a login gives, as Vault shows it, without its [`Lifetimes`].
+/// Converts grants to Vault's token fields, without their [`Lifetimes`].
 pub(super) fn grants_to_json(grants: &v1::Grants) -> Value {
     json!({
         "token_bound_cidrs": grants.networks.iter().map(|network| plain_address(network)).collect::<Vec<_>>(),
@@ -98,12 +98,12 @@ pub(super) fn grants_to_json(grants: &v1::Grants) -> Value {
     })
 }
 
-/// A network without its prefix where that is a single address, as Vault shows those of tokens.
+/// Strips the prefix length from a single address, as Vault does in `token_bound_cidrs`.
 fn plain_address(network: &str) -> &str {
     network.strip_suffix(if network.contains(':') { "/128" } else { "/32" }).unwrap_or(network)
 }
 
-/// Adds settings under older names. `names` has pairs of an older name and the current one.
+/// Copies non-empty settings to their deprecated names. `names` has `(deprecated, current)` pairs.
 pub(super) fn add_old_names(data: &mut Value, names: impl IntoIterator<Item = (&'static str, &'static str)>) {
     for (old, name) in names {
         let value = data[name].clone();

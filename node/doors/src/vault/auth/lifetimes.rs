@@ -1,7 +1,7 @@
-//! `token_ttl` and `token_max_ttl` of a user or AppRole as they were written.
+//! The `token_ttl` and `token_max_ttl` of a user or AppRole, as the client wrote them.
 //!
-//! Its grants have the values that apply, which a period, the maximum or the limit of 32 days may have changed. The written ones are read
-//! back, and are the basis of the next change.
+//! The grants of the user or role hold the effective values, which may differ because of a token period, the maximum TTL or the
+//! 32-day limit. Reads return the written values, and updates start from them.
 
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
@@ -11,8 +11,8 @@ use node_domain::state::AuthMount;
 use proto::v1;
 use serde_json::Value;
 
-/// Setting of a user or role: both values as they apply, then both as written, in milliseconds. It is ignored once the grants were changed
-/// through another API.
+/// Key in the settings of a user or role. Its value is four numbers in milliseconds: the effective TTL and maximum TTL, then the
+/// written ones. It is ignored if the effective values no longer match the grants, because another API has changed them.
 pub(super) const WRITTEN_LIFETIMES: &str = "written_lifetimes";
 
 /// Setting of a user: the period in seconds. Earlier releases stored the written lifetimes beside it, under Vault's names.
@@ -45,7 +45,7 @@ impl Lifetimes {
         Lifetimes { ttl_ms: if has_ttl { if_set(grants.ttl_ms) } else { 0 }, max_ms: if_set(grants.ttl_ms_max) }
     }
 
-    /// With the changes of a request.
+    /// Applies the changes in a request.
     pub(super) fn merge(self, call: &Call) -> Result<Lifetimes, Refusal> {
         let parameter = |name: &str, older: &str| Ok::<_, Refusal>(call.duration_ms(name)?.or(call.duration_ms(older)?));
         Ok(Lifetimes {
@@ -54,7 +54,7 @@ impl Lifetimes {
         })
     }
 
-    /// Sets the values that apply. Tokens with a period last for the longest time, if they are renewed in each period.
+    /// Sets the effective values. A periodic token can live for the system maximum, if it is renewed in each period.
     pub(super) fn apply(self, grants: &mut v1::Grants, period_ms: u64) {
         let capped = |ms: u64| if ms == 0 { TTL_MS_MAX } else { ms.min(TTL_MS_MAX) };
         (grants.ttl_ms, grants.ttl_ms_max) = match period_ms {

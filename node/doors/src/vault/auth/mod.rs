@@ -1,4 +1,4 @@
-//! `auth/`: tokens, and ways to log in, on the identities that Holdfast has.
+//! `auth/`: the token store and the auth methods, mapped onto Holdfast's identities.
 
 mod approle;
 mod entities;
@@ -32,13 +32,13 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tonic::{Code, Status};
 
-/// The kind under which ways to log in are kept.
+/// The settings store entry kind for auth mounts.
 pub(super) const AUTH_MOUNTS: &str = "logins";
 
-/// Another name for `jwt`, under which nothing is mounted from the start.
+/// An alias of the `jwt` type. It has no built-in mount.
 const OIDC: &str = "oidc";
 
-/// People whom a directory knows. Nothing is mounted from the start: somebody has to say where the directory is.
+/// LDAP has no built-in mount, because the server must be configured first.
 const LDAP: &str = "ldap";
 
 /// IAM roles and users of AWS.
@@ -56,12 +56,12 @@ const NAME: &str = "name";
 /// The longest name of a user or role.
 const NAME_BYTES_MAX: usize = 256;
 
-/// Whether there is a way to log in of this type.
+/// Whether this auth method type is supported.
 pub(super) fn is_supported_type(kind: &str) -> bool {
     BUILT_IN.contains(&kind) || [AWS, LDAP, OIDC].contains(&kind)
 }
 
-/// Whether a request to this path logs somebody in. It needs no token.
+/// Whether this is a login path, which needs no token.
 pub(super) fn is_login(vault: &Vault, path: &str) -> bool {
     let Some(rest) = path.strip_prefix("auth/") else { return false };
     let mounts = vault.auth_mounts_above(rest);
@@ -71,23 +71,23 @@ pub(super) fn is_login(vault: &Vault, path: &str) -> bool {
     })
 }
 
-/// Whether people can log in in a browser at ways to log in of this type.
+/// Whether this auth method type supports OIDC browser logins.
 fn supports_oidc(kind: &str) -> bool {
     ["jwt", OIDC].contains(&kind)
 }
 
-/// Whether there is a way to log in at a path below `auth/`.
+/// Whether a path below `auth/` belongs to an auth mount.
 pub(super) fn is_mounted(vault: &Vault, rest: &str) -> bool {
     find_mount(&vault.auth_mounts_above(rest), rest).is_some()
 }
 
-/// Whether a path below `auth/` leads to a way to log in that this namespace has of its own.
+/// Whether a path below `auth/` belongs to an auth mount of this namespace.
 pub(super) fn is_in_namespace(vault: &Vault, namespace: &str, rest: &str) -> bool {
     let (prefix, full_path) = (format!("{namespace}/"), format!("{namespace}/{rest}"));
     find_mount(&vault.auth_mounts_above(&full_path), &full_path).is_some_and(|(mount, _)| mount.path.starts_with(&prefix))
 }
 
-/// The mount and the role of a request that logs in.
+/// Returns the mount and the role of a login request.
 pub(super) fn login_mount_and_role(vault: &Vault, call: &Call) -> Option<(String, String)> {
     let path = call.path.strip_prefix("auth/")?;
     let mounts = vault.auth_mounts_above(path);
@@ -115,18 +115,18 @@ fn find_mount<'a>(mounts: &'a BTreeMap<String, Entry>, rest: &'a str) -> Option<
 }
 
 impl Vault {
-    /// Ways to log in, by the path of their mount. Other APIs can write an entry with an unknown type. It is left out, because the type says
-    /// which names a mount has, and who vouches for its people.
+    /// Returns the enabled auth mounts by path. An entry with an unknown type, which other APIs can write, is skipped: the type
+    /// determines a mount's names and how its users are authenticated.
     pub(super) fn auth_mounts(&self) -> BTreeMap<String, Entry> {
         enabled_mounts(self.entries(AUTH_MOUNTS), |_| true)
     }
 
-    /// Those of [`Vault::logins`] that contain a path below `auth/`.
+    /// Returns the auth mounts that contain this path below `auth/`.
     pub(super) fn auth_mounts_above(&self, path: &str) -> BTreeMap<String, Entry> {
         enabled_mounts(self.entries_above(AUTH_MOUNTS, path), |kind| path.split('/').next() == Some(kind))
     }
 
-    /// Those of [`Vault::logins`] that a user, machine or role with this name can belong to.
+    /// Returns the auth mounts that a user, machine or role with this name can belong to.
     fn auth_mounts_for(&self, identity: &str) -> BTreeMap<String, Entry> {
         let view = self.services.view();
         let paths = view.state.auth_mounts_naming(identity).chain(BUILT_IN).filter_map(to_vault_strict);
@@ -135,13 +135,13 @@ impl Vault {
         })
     }
 
-    /// Those of [`Vault::logins`] that a token can come from.
+    /// Returns the auth mounts that may have issued a token.
     pub(super) fn token_auth_mounts(&self, token: &v1::Token) -> BTreeMap<String, Entry> {
         tokens::login_identity(token).map(|identity| self.auth_mounts_for(identity)).unwrap_or_default()
     }
 }
 
-/// The enabled ones among the wanted built-in mounts and the stored mounts, which replace them.
+/// Merges the wanted built-in mounts with the stored mounts, which override them, and keeps the enabled ones.
 fn enabled_mounts(stored: Vec<(String, Entry)>, is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Entry> {
     let built_in = |kind: &str| (kind.to_owned(), entry([("type", kind.to_owned())]));
     let mut all: BTreeMap<String, Entry> = BUILT_IN.into_iter().filter(|kind| is_wanted(kind)).map(built_in).collect();
@@ -150,28 +150,30 @@ fn enabled_mounts(stored: Vec<(String, Entry)>, is_wanted: impl Fn(&str) -> bool
     all
 }
 
-/// A mount of a way to log in.
+/// An auth mount.
 struct Mount<'a> {
     kind: &'a str,
     path: &'a str,
 }
 
 impl<'a> Mount<'a> {
-    /// The mount at `path`. `about` is its entry in [`Vault::logins`].
+    /// `settings` is the mount's entry in [`Vault::auth_mounts`].
     fn new(path: &'a str, settings: &'a Entry) -> Mount<'a> {
         Mount { kind: settings.get("type").map_or("", String::as_str), path }
     }
 
-    /// Whether it is there from the start, under the name of its kind.
+    /// Whether this is a built-in mount, whose path is its type.
     fn is_built_in(&self) -> bool {
         self.path == self.kind && BUILT_IN.contains(&self.kind)
     }
 
-    /// The name under which the mount stores a user or role: the client's, or a hashed one if Holdfast does not allow that.
+    /// Returns the name under which the mount stores a user or role: the client's name, or a hashed form if that is not a valid
+    /// Holdfast name.
     fn stored_name(&self, name: &str) -> String {
         let is_valid = |name: &str| IdentityName::parse(name).is_ok();
         let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
-        // Other names are refused where they are used. One that looks hashed must not stand for the role that it is the hash of.
+        // Other names are refused where they are used. A name that looks hashed is hashed again, so that it cannot alias another
+        // role.
         let can_hash = name.len() <= NAME_BYTES_MAX && name.bytes().all(is_legal) && name.get(..1).is_some_and(is_valid);
         if can_hash && (is_hashed(name) || !is_valid(&self.identity(name))) { self.hashed(name) } else { name.to_owned() }
     }
@@ -180,7 +182,7 @@ impl<'a> Mount<'a> {
         hashed_name(self.path, name, if self.is_built_in() { 0 } else { short_prefix(self.path).len() })
     }
 
-    /// The opposite of [`Mount::stored_name`].
+    /// Returns the name that the client wrote: the inverse of [`Mount::stored_name`].
     fn client_name(&self, vault: &Vault, stored: &str) -> String {
         let entry = || match self.kind {
             "approle" => vault.entry(approle::ROLES, &self.identity(stored)),
@@ -191,8 +193,8 @@ impl<'a> Mount<'a> {
         written.filter(|name| self.hashed(name) == stored).unwrap_or_else(|| stored.to_owned())
     }
 
-    /// The name in Holdfast of a user, machine or role with this stored name. It begins with the path of the mount, unless that is there
-    /// from the start.
+    /// Returns the Holdfast name of the user, machine or role with this stored name. It is prefixed with the mount's path, unless
+    /// the mount is built in.
     fn identity(&self, stored: &str) -> String {
         if self.is_built_in() { stored.to_owned() } else { identity_in_mount(self.path, stored) }
     }
@@ -206,7 +208,8 @@ impl<'a> Mount<'a> {
         (!vault.auth_mounts_for(identity).keys().any(is_other_mount)).then(|| identity.to_owned())
     }
 
-    /// Refuses a name by which a built-in mount would reach a user or role of another mount. Policies name the path of that one.
+    /// Refuses a name through which a built-in mount would reach a user or role of another mount, bypassing the policies on that
+    /// mount's path.
     fn check_ownership(&self, vault: &Vault, identity: &str) -> Result<(), Refusal> {
         let mounts = vault.auth_mounts_for(identity);
         let (owner, _) = tokens::owner_mount(&mounts, if self.kind == "kubernetes" { "jwt" } else { self.kind }, identity);
@@ -235,7 +238,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
         "userpass" => userpass::route(vault, call, &mount, rest).await,
         _ => external::route(vault, call, &mount, rest).await,
     }?;
-    // The `ttl` of a secret id is not that of a token.
+    // Skip secret id requests: their `ttl` applies to the secret id, not to a token.
     if let Some(settings) = mounts.get(mount.path).filter(|_| !rest.ends_with("secret-id")) {
         token_settings::warn_about_ttls(call, settings);
     }
@@ -259,12 +262,12 @@ pub(super) fn would_create(vault: &Vault, call: &Call, rest: &str) -> bool {
     }
 }
 
-/// Whether the token role says which policies its tokens may have.
+/// Whether the token role restricts the policies of its tokens.
 pub(super) fn role_limits_policies(vault: &Vault, call: &Call, role: &str) -> bool {
     token_roles::Role::find(vault, call, role).is_some_and(|role| role.limits_policies(call))
 }
 
-/// Who logs in under a name of a mount, as the journal calls him, where that can be known before he does.
+/// Returns the principals that log in under an alias name at a mount, as far as they can be known before the first login.
 pub(super) fn alias_principals(vault: &Vault, kind: &str, path: &str, name: &str) -> Vec<PrincipalName> {
     let mount = Mount { kind, path };
     match kind {
@@ -276,12 +279,12 @@ pub(super) fn alias_principals(vault: &Vault, kind: &str, path: &str, name: &str
     }
 }
 
-/// What whoever writes an alias at a mount has to know of its roles.
+/// Returns a warning if the `user_claim` of one of the mount's roles is unsuitable for aliases.
 pub(super) fn warning_for_alias(vault: &Vault, kind: &str, path: &str) -> Option<String> {
     external::warning_for_alias(vault, &Mount { kind, path })
 }
 
-/// The user whom an alias with this name is about. Case makes no difference there, unless two users differ in nothing else.
+/// Finds the user for an alias name. The match is case-insensitive, but an exact match takes precedence.
 fn user_for_alias(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<IdentityName> {
     let name = IdentityName::parse(&mount.identity(&mount.stored_name(name))).ok()?;
     let view = vault.services.view();
@@ -293,8 +296,8 @@ fn user_for_alias(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<Identi
     Some(identity.user(&name).map(|user| &user.name).or_else(other).unwrap_or(&name).clone())
 }
 
-/// Takes away what belongs to a mount. Where it has the name of its kind, users, and machines that were made by other means, have other uses,
-/// and stay.
+/// Deletes everything that belongs to a mount. A built-in mount keeps its users, and machines created through other APIs, because
+/// they have other uses.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, path: &str) -> Result<(), Refusal> {
     let mounts = vault.auth_mounts();
     let Some(settings) = mounts.get(path) else { return Ok(()) };
@@ -308,7 +311,7 @@ pub(super) async fn remove_all(vault: &Vault, call: &Call, path: &str) -> Result
     }
 }
 
-/// The answer to a login, or to whoever made or renewed a token.
+/// Builds the `auth` response to a login, or to the creation or renewal of a token.
 pub(super) fn auth_reply(vault: &Vault, client_token: &str, token: &v1::Token, metadata: Value, now: Stamp) -> Reply {
     let details = TokenDetails::load(vault, token);
     let policies = token_policies(token, details.attrs.as_ref());
@@ -342,24 +345,25 @@ fn token_policies(token: &v1::Token, attributes: Option<&TokenAttributes>) -> Ve
     policies
 }
 
-/// How long a token still lasts, to the nearest second; 0 where it has no end.
+/// Returns a token's remaining TTL to the nearest second, or 0 if it never expires.
 fn seconds_left(token: &v1::Token, now: Stamp) -> u64 {
     // `now` is when the request arrived. A password hash or an identity provider can delay a new token by seconds.
     seconds_between(now.as_ms().max(token.created_at_ms), token.expires_at_ms)
 }
 
-/// Whether a token comes from a login. Others are made with a token, or when the cluster is founded.
+/// Whether a token comes from a login, as opposed to token creation or the cluster's bootstrap.
 fn is_from_login(token: &v1::Token) -> bool {
     !["token", "founding"].contains(&token.login.as_str())
 }
 
-/// Whether clients may renew it. In Vault that is every login, also one that lasts as long as it ever can: it ends no later then.
+/// Whether clients may renew the token. In Vault every login token is renewable, even one at its maximum TTL, which a renewal
+/// does not extend.
 pub(super) fn is_renewable(token: &v1::Token) -> bool {
     token.renewal_ms > 0 || (is_from_login(token) && token.expires_at_ms > 0)
 }
 
-/// Makes sure that there are the policies that somebody is to have, as far as the caller may. A token has at least one in Holdfast: one
-/// without others has that which everybody has in Vault.
+/// Creates placeholders for missing policies, as far as the caller may. A Holdfast token needs at least one policy, so an empty
+/// list becomes `default`.
 async fn ensure_policies(vault: &Vault, call: &Call, policies: &mut Vec<String>) -> Result<(), Refusal> {
     if policies.is_empty() {
         policies.push(DEFAULT.to_owned());
@@ -367,7 +371,7 @@ async fn ensure_policies(vault: &Vault, call: &Call, policies: &mut Vec<String>)
     for name in &*policies {
         vault.ensure_policy(call, name).await?;
     }
-    // Everybody has it in Vault, whether it is named or not.
+    // `default` is implicit in Vault, so it can be dropped if it does not exist here.
     let is_missing = || PolicyName::parse(DEFAULT).is_ok_and(|name| vault.services.view().state.policy(&name).is_none());
     if policies.len() > 1 && policies.iter().any(|policy| policy == DEFAULT) && is_missing() {
         policies.retain(|policy| policy != DEFAULT);
@@ -375,11 +379,11 @@ async fn ensure_policies(vault: &Vault, call: &Call, policies: &mut Vec<String>)
     Ok(())
 }
 
-/// Puts the names of policies in a request as Holdfast has them. Otherwise an empty one might take the place of one that denies
-/// something.
+/// Normalizes the case of the policy names in a request. Otherwise an empty placeholder could take the place of a policy with
+/// deny rules.
 pub(super) fn normalize_policy_names(vault: &Vault, call: &mut Call) {
     for field in ["allowed_policies", "disallowed_policies", "policies", "token_policies"] {
-        // What is no list is refused where it is used.
+        // A value that is not a list is refused where it is used.
         if let Ok(Some(names)) = call.texts(field) {
             let resolved: Vec<_> = names.iter().map(|name| vault.resolve_policy_name(name)).collect();
             if resolved != names {
@@ -389,13 +393,13 @@ pub(super) fn normalize_policy_names(vault: &Vault, call: &mut Call) {
     }
 }
 
-/// Roles and users of the whole cluster have no namespace: a change in one would reach into all others.
+/// Cluster-wide roles and users cannot be changed from a namespace, because the change would affect all others.
 fn require_root_namespace(call: &Call) -> Result<(), Refusal> {
     let message = "this auth method belongs to the whole cluster: change it without a namespace, or enable one in the namespace";
     if call.namespace.is_some() { Err(Refusal::invalid(message)) } else { Ok(()) }
 }
 
-/// A login that failed, in the words that clients of Vault know.
+/// Converts a rejected login to a 400 with the message that Vault clients expect. Other errors pass through.
 fn login_error(status: Status, message: &str) -> Refusal {
     match status.code() {
         Code::Unauthenticated | Code::InvalidArgument | Code::NotFound => Refusal::invalid(message).recorded(),

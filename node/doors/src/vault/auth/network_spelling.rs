@@ -1,7 +1,7 @@
-//! Networks that were written with host bits, such as `10.1.2.3/16`.
+//! Preserves the client's original notation (the *spelling*) of CIDRs that have host bits set, such as `10.1.2.3/16`.
 //!
-//! Holdfast stores `10.1.0.0/16`, and Terraform would report the difference as drift. A spelling is shown only for a network that is
-//! really enforced, so it never hides a change through another API.
+//! Holdfast stores `10.1.0.0/16`, and Terraform would report the difference as drift. A spelling is shown only while its network
+//! is enforced, so it never hides a change made through another API.
 
 use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_services::api::convert;

@@ -1,4 +1,4 @@
-//! `auth/token/create`: new tokens, made by the holder of another.
+//! `auth/token/create`: creates a token with another token.
 
 use super::entities::{TokenDetails, link_principal};
 use super::grants::parse_policies;
@@ -23,16 +23,15 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use zeroize::Zeroizing;
 
-/// Maximum length of a token's text that somebody chooses, in bytes.
+/// Maximum length of a custom token id, in bytes.
 const ID_BYTES_MAX: usize = 256;
 
-/// What whoever chooses the text of a token is told.
+/// The warning for a custom token id.
 const GUESSABLE: &str = "a custom token ID can be guessed, and wrong guesses cause no lockout: omit id to get a random token";
 
 const TTL_MS_MAX: u64 = LEASE_SECONDS * 1000;
 
-/// The text that a client chooses for its token. It needs at least `shortest` characters, because whoever guesses it has the
-/// token.
+/// Parses the custom token id. It needs at least `min_len` characters, because guessing it yields the token.
 fn custom_id(call: &Call, min_len: usize) -> Result<Option<Zeroizing<String>>, Refusal> {
     let Some(text) = call.nonempty_text("id")?.map(Zeroizing::new) else { return Ok(None) };
     if !(min_len..=ID_BYTES_MAX).contains(&text.len()) || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -46,8 +45,8 @@ fn custom_id(call: &Call, min_len: usize) -> Result<Option<Zeroizing<String>>, R
     Ok(Some(text))
 }
 
-/// In whose name the token is made. In Vault that is a label, which takes no right: whoever may make no tokens for others makes one in his own
-/// name.
+/// Returns the new token's principal, from `display_name`. In Vault that is a label that needs no permission, so a caller who may
+/// not create tokens for others gets one in their own name.
 async fn choose_principal(vault: &Vault, call: &Call, parent: &v1::Token) -> Result<String, Refusal> {
     let requested = call
         .text("display_name")?
@@ -59,7 +58,7 @@ async fn choose_principal(vault: &Vault, call: &Call, parent: &v1::Token) -> Res
     }
     match vault.authorize(call, "tokens", "", &requested).await {
         Err(refusal) if refusal.code == StatusCode::FORBIDDEN => {
-            // Vault's clients send `token` unless they are told a name.
+            // Vault's clients send `token` by default.
             if requested != "token" {
                 call.warn("display_name was not used: the caller may create tokens only in its own name");
             }
@@ -69,21 +68,22 @@ async fn choose_principal(vault: &Vault, call: &Call, parent: &v1::Token) -> Res
     }
 }
 
-/// The name of a token that root makes for somebody without saying for whom. If it were called root, it could make no others, and what its holder
-/// writes would pass for root's.
+/// Returns the principal for a non-root token that root creates without a display name. If it were named `root`, it could not
+/// create tokens, and its writes would be attributed to root.
 fn generated_principal(vault: &Vault, text: &str) -> String {
     format!("token-{}", Accessor::from_hash(&vault.services.barrier.token_hash(text)))
 }
 
-/// A label as the name of a principal: what does not fit becomes a hyphen.
+/// Converts a label to a valid principal name, replacing invalid characters with hyphens.
 fn sanitize_name(label: &str) -> String {
     let is_valid = |character: char| character.is_ascii_alphanumeric() || "-_.@:/".contains(character);
     let all = label.chars().map(|character| if is_valid(character) { character } else { '-' });
     all.skip_while(|character| !character.is_ascii_alphanumeric()).take(NAME_BYTES_MAX).collect()
 }
 
-/// Where a new token counts: in the namespace in which it is made. What somebody has mounted there stands in the environment [`HOME`]. So a token
-/// that gives nothing outside its namespace (`is_inside`) counts in that, too, if that of its maker (`own`) does.
+/// Returns the environments in which a new token is valid: that of the namespace it is created in. The namespace's mounts are
+/// stored in [`VAULT_ENV`], so that is added if the token grants nothing outside the namespace (`is_confined`) and the parent is valid
+/// there.
 fn bound_environments(namespace: Option<&String>, is_confined: bool, parent: &[String]) -> Vec<String> {
     let Some(namespace) = namespace else { return Vec::new() };
     let parent_has_access = parent.is_empty() || parent.iter().any(|name| name == VAULT_ENV);
@@ -110,7 +110,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
         check_batch(call)?;
     }
     let attrs = attributes(vault, call, &role, is_batch).await?;
-    // A request that names neither policies nor a role asks for all that the maker's own token gives.
+    // A request that names neither policies nor a token role inherits all of the parent's grants.
     let roles = if call.field("policies").is_none() && role.is_none() { parent.roles.clone() } else { Vec::new() };
     let mut policies = choose_policies(vault, call, &role, &parent, attrs.as_ref())?;
     let is_held = |name: &String| {
@@ -121,7 +121,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
         let why = "child policies must be subset of parent";
         return Err(Refusal::invalid(why).with_denial(crate::vault::reply::Denial::for_request("grant", why)));
     }
-    // With roles, the policies are those of the maker, which exist, and there may be none.
+    // With inherited roles, the policies are the parent's: they already exist, and the list may be empty.
     if roles.is_empty() {
         ensure_policies(vault, call, &mut policies).await?;
     }
@@ -131,7 +131,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     }
     let lifetime = Lifetime::resolve(call, &role, &vault.entry(super::AUTH_MOUNTS, "token").unwrap_or_default(), is_root)?;
     let uses = [call.number("num_uses")?.filter(|uses| *uses > 0), role.number("num_uses")].into_iter().flatten().min();
-    // Roles and entities have policies of the whole cluster.
+    // Holdfast roles and entities carry cluster-wide policies, so a token with either is not confined to the namespace.
     let is_confined = roles.is_empty()
         && attrs.as_ref().is_none_or(|attrs| attrs.holder.is_none())
         && call
@@ -187,7 +187,7 @@ async fn check_sudo(vault: &Vault, call: &Call, parent: &v1::Token, has_id: bool
     Ok(())
 }
 
-/// The policies of the new token. A request without any gives it all those of its maker.
+/// Returns the new token's policies. If neither the request nor the role names any, it inherits the parent's.
 fn choose_policies(
     vault: &Vault,
     call: &Call,
@@ -195,7 +195,7 @@ fn choose_policies(
     parent: &v1::Token,
     attrs: Option<&TokenAttributes>,
 ) -> Result<Vec<String>, Refusal> {
-    // Those of the maker's entity, too: the new token does not belong to that entity.
+    // Include the policies of the parent's entity, because the new token does not belong to that entity.
     let inherited = || parent.policies.iter().cloned().chain(TokenDetails::load(vault, parent).policies).collect::<BTreeSet<_>>();
     let mut policies = role.choose_policies(parse_policies(call, &["policies"])?, || inherited().into_iter().collect())?;
     if attrs.is_some_and(|attrs| attrs.is_bare) {
@@ -204,10 +204,10 @@ fn choose_policies(
     Ok(policies)
 }
 
-/// How long a token lasts.
+/// The lifetime of a new token.
 struct Lifetime {
     ttl_ms: u64,
-    /// 0 where it lasts for as long as it is renewed.
+    /// 0 if there is no maximum.
     ttl_ms_max: u64,
     is_renewable: bool,
     is_periodic: bool,
@@ -231,7 +231,8 @@ impl Lifetime {
         Ok(Lifetime { ttl_ms, ttl_ms_max: limit.unwrap_or(0), is_renewable, is_periodic: period.is_some() })
     }
 
-    /// Adds [`TokenNote::PERIODIC`], unless the token has a maximum and no period, as most have.
+    /// Records in [`TokenAttributes::PERIODIC`] whether a renewable token is periodic. The attribute is omitted in the common
+    /// case: a maximum TTL and no period.
     fn mark_periodic(&self, vault: &Vault, attrs: Option<TokenAttributes>) -> Option<TokenAttributes> {
         if !self.is_renewable || (!self.is_periodic && self.ttl_ms_max > 0) {
             return attrs;
@@ -254,8 +255,8 @@ fn check_batch(call: &Call) -> Result<(), Refusal> {
     }
 }
 
-/// The note for what only some tokens have: metadata, an entity, a type, no default policy. `None` where the request has nothing
-/// of it.
+/// Returns the token's optional attributes: metadata, an entity, the batch type, no default policy. Returns `None` if it has
+/// none.
 async fn attributes(vault: &Vault, call: &Call, role: &Role, is_batch: bool) -> Result<Option<TokenAttributes>, Refusal> {
     let metadata = call.text_map("meta")?;
     if metadata.contains_key(TokenAttributes::PERIODIC) {
@@ -273,12 +274,12 @@ async fn attributes(vault: &Vault, call: &Call, role: &Role, is_batch: bool) -> 
         Some(alias) => Some(alias_principal(vault, call, role, &alias).await?),
         None => None,
     };
-    // The domain fills in the accessor when it makes the token.
+    // The domain fills in the accessor when it creates the token.
     Ok(Some(TokenAttributes { holder, is_bare: no_default, is_batch, metadata, ..TokenAttributes::new(Accessor([0; 12])) }))
 }
 
-/// The principal that ties the token to the entity with this alias. Where no entity has the alias, a new one gets it, if the caller may make tokens
-/// in that name.
+/// Returns the principal that links the token to the entity with this alias. If there is no such entity, creates one, provided
+/// that the caller may create tokens for that name.
 async fn alias_principal(vault: &Vault, call: &Call, role: &Role, alias: &str) -> Result<PrincipalName, Refusal> {
     if role.is_none() {
         return Err(Refusal::invalid("'entity_alias' is only allowed in combination with token role").recorded());

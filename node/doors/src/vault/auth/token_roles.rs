@@ -1,4 +1,4 @@
-//! `auth/token/roles/`: roles by which tokens are made. A role says what its tokens have, and what their makers may choose.
+//! `auth/token/roles/`: token roles, which set the properties of new tokens and limit what their creators may choose.
 
 use super::DEFAULT;
 use crate::vault::Vault;
@@ -9,10 +9,11 @@ use node_domain::glob;
 use node_domain::operation::ACL_LEVEL;
 use serde_json::{Value, json};
 
-/// The kind of entries for these roles.
+/// The settings store entry kind for token roles.
 pub(in crate::vault) const KIND: &str = "token-roles";
 
-/// Setting of a role: its namespace. It is stored as `NAMESPACE/NAME`, and the policies that it names are those of the namespace.
+/// Key in a role's entry: its namespace. A role in a namespace is stored as `NAMESPACE/NAME`, and its policy names refer to that
+/// namespace's policies.
 const NAMESPACE: &str = "namespace";
 
 /// Settings that are lists, by their names in Vault.
@@ -28,15 +29,15 @@ const LISTS: [&str; 6] = [
 /// Types that a role can give its tokens. An empty one means `default-service`.
 const TYPES: [&str; 5] = ["", "service", "batch", "default-service", "default-batch"];
 
-/// Settings that are durations: the older name, under which they are kept, and the current one.
+/// Duration settings: the deprecated name, under which they are stored, and the current one.
 const DURATIONS: [(&str, &str); 2] = [("period", "token_period"), ("explicit_max_ttl", "token_explicit_max_ttl")];
 
-/// One role. An empty one stands for no role: the maker of a token chooses everything.
+/// A token role. An empty one means that no role is used, and restricts nothing.
 #[derive(Clone, Default)]
 pub(super) struct Role(Entry);
 
 impl Role {
-    /// The role of the request's namespace, or else that of the cluster.
+    /// Finds the role in the request's namespace, falling back to the root namespace.
     pub(super) fn find(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
         Role::find_in_namespace(vault, call, name).or_else(|| Role::find_in_namespace(vault, &call.with_namespace(None), name))
     }
@@ -53,8 +54,8 @@ impl Role {
         self.0.contains_key(flag)
     }
 
-    /// Whether the role, and not the caller's own policies, limits the policies of its tokens. A role of the cluster cannot disallow those of
-    /// a namespace, because they have other names.
+    /// Whether the role, rather than the caller's own policies, limits the policies of its tokens. A deny list only does so in
+    /// the role's own namespace, because the policies of other namespaces are stored under prefixed names.
     pub(super) fn limits_policies(&self, call: &Call) -> bool {
         let is_own = self.0.get(NAMESPACE) == call.namespace.as_ref();
         self.has("allowed_policies")
@@ -62,7 +63,7 @@ impl Role {
             || (is_own && (self.has("disallowed_policies") || self.has("disallowed_policies_glob")))
     }
 
-    /// A number; none where it is 0.
+    /// Returns a numeric setting, or `None` if it is unset or 0.
     pub(super) fn number(&self, name: &str) -> Option<u64> {
         Some(number(&self.0, name)).filter(|number| *number > 0)
     }
@@ -71,12 +72,11 @@ impl Role {
         self.0.get(name).iter().flat_map(|text| text.split(',')).map(str::to_owned).collect()
     }
 
-    /// A list in lower case.
     fn lowercase_list(&self, name: &str) -> Vec<String> {
         self.list(name).iter().map(|text| text.to_lowercase()).collect()
     }
 
-    /// Whether a new token is a batch token. `named` is the type that its maker chose, which counts unless the role fixes one.
+    /// Whether a new token is a batch token. The `requested` type applies unless the role forces one.
     pub(super) fn is_batch(&self, requested: Option<String>) -> Result<bool, Refusal> {
         let requested = requested.filter(|kind| !kind.is_empty());
         let role_type = self.0.get("token_type").map_or("", String::as_str);
@@ -95,8 +95,8 @@ impl Role {
         matches_any(&self.lowercase_list("allowed_entity_aliases"), alias)
     }
 
-    /// The policies of a new token: those that its maker names, if the role allows them. Where he names none, the token gets
-    /// those of the role, or else his own.
+    /// Returns a new token's policies: the requested ones, if the role allows them. If none are requested, the token gets the
+    /// role's allowed policies, or the parent's if the role has no allow list.
     pub(super) fn choose_policies(
         &self,
         requested: Option<Vec<String>>,
@@ -143,7 +143,7 @@ impl Role {
         }
     }
 
-    /// The role as it is after a request: what that does not name stays.
+    /// Applies a write request to the role. Omitted settings are unchanged.
     fn update(self, call: &Call) -> Result<Entry, Refusal> {
         call.refuse_any(&["token_strictly_bind_ip"], "Set token_bound_cidrs on a token role")?;
         let mut role = self.0;
@@ -170,7 +170,7 @@ impl Role {
         Role(role).validate_batch()
     }
 
-    /// Refuses a role for batch tokens with settings that these cannot have.
+    /// Refuses a batch token role with settings that batch tokens cannot have.
     fn validate_batch(self) -> Result<Entry, Refusal> {
         let is_batch = self.0.get("token_type").is_some_and(|kind| kind == "batch");
         let conflicts = [
@@ -201,7 +201,7 @@ impl Role {
         for list in LISTS.into_iter().filter(|list| *list != "token_bound_cidrs" || self.has(list)) {
             data[list] = self.list(list).into();
         }
-        // Under their older names, too: some clients read no others.
+        // Also return the deprecated names, because some clients read only those.
         for (name, current) in DURATIONS {
             let seconds = self.number(name).unwrap_or(0) / 1000;
             (data[name], data[current]) = (seconds.into(), seconds.into());
@@ -213,7 +213,6 @@ impl Role {
     }
 }
 
-/// Whether one of these patterns is about a name.
 fn matches_any(globs: &[String], name: &str) -> bool {
     globs.iter().any(|pattern| glob::is_match(pattern, name))
 }
@@ -238,11 +237,11 @@ pub(super) async fn route(vault: &Vault, call: &Call, name: &str) -> Result<Repl
         (Verb::Delete, _) => vault.delete_entry(call, KIND, &full_name).await.map(|()| Reply::NoContent),
         (Verb::Write, name) => {
             if call.namespace.is_some() {
-                // An earlier release would take its policies for those of the cluster.
+                // An earlier release would resolve the role's policy names in the root namespace.
                 vault.check_level(ACL_LEVEL, "namespaces can have their own token roles")?;
             }
             let mut role = Role::find_in_namespace(vault, call, name).unwrap_or_default().update(call)?;
-            // An empty entry would stand for no role.
+            // An empty entry would mean "no role".
             role.extend(entry([("name", name.to_owned()), (NAMESPACE, call.namespace.clone().unwrap_or_default())]));
             vault.put_entry(call, KIND, &full_name, role, "").await.map(|()| Reply::NoContent)
         }

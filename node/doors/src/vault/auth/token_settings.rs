@@ -1,5 +1,5 @@
-//! Settings of tokens that machines and users do not have themselves, and only clients of Vault write. They are kept in an entry
-//! for each machine or user. The domain reads it at each login: see `node_domain::policy::vault_settings`.
+//! Token settings that only Vault clients write, and that Holdfast's machines and users lack. They are stored in one entry per
+//! machine or user, which the domain reads at each login: see `node_domain::policy::vault_settings`.
 
 use super::grants::period_ms;
 use super::lifetimes::{USER_PERIOD, WRITTEN_LIFETIMES};
@@ -14,8 +14,7 @@ use node_domain::state::AuthMount;
 use proto::v1;
 use serde_json::{Value, json};
 
-/// Set where the client has named no policies. A login needs at least one in Holdfast and has `default`, which clients are not
-/// shown then.
+/// Set if the client named no policies. A Holdfast login needs at least one and gets `default`, which reads then omit.
 const NO_POLICIES: &str = "no_policies";
 
 /// `token_policies` in the order in which they were written, which grants do not keep. Clients compare the lists.
@@ -24,7 +23,7 @@ const POLICY_ORDER: &str = "policy_order";
 /// The [spellings](network_spelling) of `token_bound_cidrs`.
 const NETWORK_SPELLING: &str = "network_spelling";
 
-/// Changes the settings as the request says. `wanted` has the policies that the request names, or else those from before.
+/// Applies a request to the settings. `wanted` has the requested policies, or else the existing ones.
 pub(super) fn update(call: &Call, wanted: &v1::Grants, settings: &mut Entry) -> Result<(), Refusal> {
     update_limits(call, settings)?;
     let is_empty = wanted.policies.is_empty();
@@ -54,7 +53,7 @@ pub(super) fn update_limits(call: &Call, settings: &mut Entry) -> Result<(), Ref
     Ok(())
 }
 
-/// The entry of a role whose settings are all in `role`: one of a JWT, Kubernetes, certificate or LDAP mount.
+/// Builds the token settings entry for a role of an external auth method. `role` must hold the role's complete settings.
 pub(super) fn role_entry(role: &Call) -> Result<Entry, Refusal> {
     let ttl_ms = role.duration_ms("token_ttl")?.or(role.duration_ms("ttl")?).unwrap_or(0);
     let mut settings = entry([
@@ -96,7 +95,7 @@ pub(super) fn has_limits(settings: &Entry) -> bool {
         .any(|name| settings.contains_key(*name))
 }
 
-/// Adds the settings to what clients are shown of a machine or user.
+/// Adds the settings to the response for a machine or user.
 pub(super) fn add_to(data: &mut Value, settings: &Entry) {
     data["token_num_uses"] = number(settings, TOKEN_USES).into();
     add_limits(data, settings);

@@ -1,4 +1,4 @@
-//! `auth/token/`.
+//! `auth/token/`: routes the token store's endpoints, and implements lookup, renewal and revocation.
 
 use super::entities::TokenDetails;
 use super::token_creation::create;
@@ -53,7 +53,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
     }
 }
 
-/// The accessor that the client names. An empty one would mean the caller's own token.
+/// Returns the `accessor` parameter. It must not be empty, which would mean the caller's own token.
 fn required_accessor(call: &Call) -> Result<String, Refusal> {
     call.nonempty_text("accessor")?.ok_or_else(|| Refusal::invalid("missing accessor"))
 }
@@ -63,7 +63,7 @@ fn token_accessor(vault: &Vault, text: &str) -> String {
     Accessor::from_hash(&vault.services.barrier.token_hash(text.trim())).to_string()
 }
 
-/// As Vault shows a token.
+/// Builds the data of a token lookup response.
 fn token_to_json(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value {
     let lifetime = |end_ms: u64| seconds_between(token.created_at_ms, end_ms);
     let is_explicit = |seconds: &u64| token.login == "token" && *seconds < LEASE_SECONDS;
@@ -94,7 +94,7 @@ fn token_to_json(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> V
     data
 }
 
-/// The wrapping token with this accessor, for a caller whose lookup of other tokens was allowed and has `failed`.
+/// Looks up a wrapping token by its accessor, if the ordinary lookup was permitted but `failed` with `NotFound`.
 fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -> Option<Reply> {
     let (view, accessor) = (vault.services.view(), Accessor::parse(accessor).ok()?);
     let wrapped = view.state.identity().wrapped_by_accessor(&accessor, call.now).filter(|_| failed.code() == Code::NotFound)?;
@@ -121,7 +121,7 @@ fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -
     })))
 }
 
-/// What Vault says of a login besides its token.
+/// Returns the metadata of a login token: its user or role name.
 fn metadata(vault: &Vault, token: &v1::Token) -> Value {
     let mounts = vault.token_auth_mounts(token);
     let client_name = |(mount, stored): (Mount<'_>, &str)| mount.client_name(vault, stored);
@@ -130,7 +130,8 @@ fn metadata(vault: &Vault, token: &v1::Token) -> Value {
         ("password", _) => json!({ "username": client_name(owner_mount(&mounts, "userpass", &token.principal)) }),
         ("jwt" | "certificate", _) => {
             let (mount, stored) = login_role(&mounts, token);
-            // Only its entry tells a role of `kubernetes/` from one of `jwt/`.
+            // The principal does not show whether the role belongs to `jwt/` or `kubernetes/`, so look for its client name in
+            // both.
             let name = client_name((mount, stored));
             let kubernetes_name = || client_name((Mount { kind: "kubernetes", path: "kubernetes" }, stored));
             json!({ "role": if name == stored { kubernetes_name() } else { name } })
@@ -150,14 +151,14 @@ pub(super) fn login_identity(token: &v1::Token) -> Option<&str> {
     }
 }
 
-/// Where a token was asked for.
+/// Returns the API path that issued a token.
 pub(in crate::vault) fn token_path(mounts: &BTreeMap<String, Entry>, token: &v1::Token) -> String {
     let principal = token.principal.as_str();
     let (Mount { kind, path }, name) = match token.login.as_str() {
         "password" => owner_mount(mounts, "userpass", principal),
         "machine" => owner_mount(mounts, "approle", login_identity(token).unwrap_or_default()),
         "certificate" | "jwt" => login_role(mounts, token),
-        // The first token has no parent, either.
+        // The initial root token also has no parent, so root tokens are not reported as `create-orphan`.
         _ if token.parent.is_empty() && !token.policies.iter().any(|policy| policy == ROOT) => {
             return "auth/token/create-orphan".to_owned();
         }
@@ -170,14 +171,14 @@ pub(in crate::vault) fn token_path(mounts: &BTreeMap<String, Entry>, token: &v1:
     }
 }
 
-/// The mount and the name there of the role by which somebody has logged in with a certificate or a signed token.
+/// Returns the mount and the stored name of the role that a certificate or JWT login used.
 pub(super) fn login_role<'a>(mounts: &'a BTreeMap<String, Entry>, token: &'a v1::Token) -> (Mount<'a>, &'a str) {
     let kind = if token.login == "certificate" { "cert" } else { "jwt" };
     owner_mount(mounts, kind, token.principal.split('/').nth(1).unwrap_or_default())
 }
 
-/// The mount that a user, a machine or a role belongs to, and its name there. `name` is its name in Holdfast, which begins with
-/// the path of the mount, unless that mount is there from the start. The path of a login makes no difference.
+/// Returns the mount that owns a user, machine or role, and its stored name there. `name` is its Holdfast name, which is prefixed
+/// with the mount's path unless the mount is built in. The path of the login request is irrelevant.
 pub(super) fn owner_mount<'a>(mounts: &'a BTreeMap<String, Entry>, kind: &'a str, name: &'a str) -> (Mount<'a>, &'a str) {
     let owner = mounts.iter().find_map(|(path, settings)| {
         let mount = Mount::new(path, settings);
@@ -255,8 +256,8 @@ async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Reply, Ref
     }
     let renewed_at = call.handled_at(vault.services.view().state.stamp());
     let mut reply = auth_reply(vault, &text, &renewed, metadata(vault, &renewed), renewed_at);
-    // No token ends earlier by a renewal: those that it has made would outlive it. Whoever asks for less time is told that time, which he has
-    // in any case. In Vault a token with a period gets all of that.
+    // A renewal never shortens a token's life, because its children would outlive it. A client that requests less time gets that
+    // duration in the response, and has at least that long. In Vault a periodic token always gets its full period.
     if let Reply::Enveloped(envelope) = &mut reply
         && increment_ms > 0
         && !details.is_periodic
@@ -267,7 +268,7 @@ async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Reply, Ref
     Ok(reply)
 }
 
-/// Whether Holdfast renews this token for nobody. An empty accessor means the caller's own token.
+/// Whether the token has no renewal period in Holdfast. An empty accessor means the caller's own token.
 fn is_nonrenewable(vault: &Vault, call: &Call, accessor: &str) -> bool {
     let own = || call.token_and_ip().0.as_ref().map(Accessor::from_hash);
     let accessor = if accessor.is_empty() { own() } else { Accessor::parse(accessor).ok() };
@@ -275,7 +276,7 @@ fn is_nonrenewable(vault: &Vault, call: &Call, accessor: &str) -> bool {
     accessor.and_then(|accessor| view.state.token_by_accessor(&accessor)).is_some_and(|token| token.terms.renewal_ms == 0)
 }
 
-/// Ends a token, where it has not ended already.
+/// Revokes a token. Succeeds if it no longer exists.
 pub(in crate::vault) async fn revoke(call: &Call, accessor: String) -> Result<Reply, Refusal> {
     let revoked = client!(call.requester(), tokens_client::TokensClient).revoke(v1::RevokeTokenRequest { accessor }).await;
     call.warn_all(revoked.as_ref().ok().and_then(|revoked| revoked.get_ref().warning_text()));
@@ -283,7 +284,7 @@ pub(in crate::vault) async fn revoke(call: &Call, accessor: String) -> Result<Re
     Ok(Reply::NoContent)
 }
 
-/// Ends the token whose accessor the client names. That there is none is no failure.
+/// Revokes the token with the requested accessor. An unknown accessor only causes a warning.
 async fn revoke_accessor(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let request = v1::RevokeTokenRequest { accessor: required_accessor(call)? };
     let revoked = client!(call.requester(), tokens_client::TokensClient).revoke(request.clone()).await;
@@ -305,11 +306,11 @@ async fn revoke_accessor(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     }
 }
 
-/// Revokes a token, but none of the tokens that were made with it.
+/// Revokes a token, but not its children.
 async fn revoke_orphan(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let text = call.nonempty_text("token")?.ok_or_else(|| Refusal::invalid("missing token ID"))?;
     let accessor = Accessor::from_hash(&vault.services.barrier.token_hash(text.trim()));
-    // Whoever may not look at the token is not told whether it has made others.
+    // A caller who may not look up the token must not learn whether it has children.
     let found = find(call, &accessor.to_string()).await.map_err(|status| lookup_error(status, "token to revoke not found"))?;
     if vault.services.view().state.children_count(&accessor) == 0 {
         return revoke(call, found.accessor).await;

@@ -24,7 +24,7 @@ use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
 
-/// The kind of entries for settings that users do not have themselves (`vault_settings::USERS` in the domain).
+/// The settings store entry kind for settings that Holdfast users lack (`vault_settings::USERS` in the domain).
 pub(super) const USERS: &str = "users";
 
 pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
@@ -64,7 +64,7 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Res
     let request = v1::LoginPasswordRequest {
         user: mount.identity(&mount.stored_name(name)),
         password: call.text("password")?.ok_or_else(|| Refusal::invalid("missing password"))?,
-        // A second factor, where the user has one.
+        // The second factor, if the user has one.
         code: call.text("passcode")?.unwrap_or_default(),
     };
     let response = client!(call.requester(), login_client::LoginClient).password(request).await;
@@ -76,7 +76,7 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Res
     Ok(auth_reply(vault, &response.token, &token, json!({ "username": name }), call.now))
 }
 
-/// A user as Vault shows him.
+/// Builds the response data for a user.
 fn user_to_json(grants: &v1::Grants, settings: &Entry) -> Value {
     let mut data = grants_to_json(grants);
     token_settings::add_to(&mut data, settings);
@@ -86,7 +86,7 @@ fn user_to_json(grants: &v1::Grants, settings: &Entry) -> Value {
     data
 }
 
-/// The grants and the entry of a user after this request. The entry is empty where the grants say everything.
+/// Returns a user's grants and settings entry after this request. The entry is empty if the grants capture everything.
 fn apply_request(call: &Call, before: Option<&Grants>, mut settings: Entry) -> Result<(v1::Grants, Entry), Refusal> {
     let lifetimes =
         before.map(|grants| Lifetimes::load(&identity::grants_to_proto(grants), &settings)).unwrap_or_default().merge(call)?;
@@ -94,7 +94,7 @@ fn apply_request(call: &Call, before: Option<&Grants>, mut settings: Entry) -> R
     token_settings::update(call, &wanted, &mut settings)?;
     set_field(&mut settings, USER_PERIOD, period_ms(call)?.map(|ms| encode_number(ms.div_ceil(1000))));
     lifetimes.apply(&mut wanted, number(&settings, USER_PERIOD).saturating_mul(1000));
-    // Without a TTL a user gets the maximum as one. The entry says so, because the default of the mount then applies.
+    // Without a TTL the grants get the maximum. The entry records that none was set, so that the mount's default applies.
     set_field(&mut settings, AuthMount::NO_TTL, Some(encode_flag(lifetimes.ttl_ms == 0 && wanted.ttl_ms < LEASE_SECONDS * 1000)));
     lifetimes.store(&wanted, &mut settings);
     Ok((wanted, if token_settings::has_settings(&settings) { settings } else { Entry::new() }))
@@ -123,10 +123,10 @@ async fn list_users(call: &Call) -> Result<Vec<v1::User>, Refusal> {
     Ok(listed.into_inner().users)
 }
 
-/// Makes a user, or changes one: all of it, or `part`, for which it has to be there.
+/// Creates or updates a user. If `part` names a single setting, the user must exist.
 async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &str) -> Result<Reply, Refusal> {
     require_root_namespace(call)?;
-    // Before anything is said that differs for a user who is there.
+    // Authorize first, so that errors do not reveal whether the user exists.
     vault.authorize(call, "identities", "", &user).await?;
     call.refuse_any(&["password_hash"], "Send the password itself").map_err(Refusal::recorded)?;
     let password = call.text("password")?;
@@ -142,7 +142,7 @@ async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &
     ensure_policies(vault, call, &mut wanted.policies).await?;
     let Some(existing) = existing else {
         let password = password.ok_or_else(|| Refusal::invalid("missing password"))?;
-        // First, so that a user never exists without his limits.
+        // Save the settings first, so that a user never exists without their limits.
         save_settings(vault, call, &user, settings).await?;
         let request = v1::CreateUserRequest { name: user.clone(), password, grants: Some(wanted), requires_totp: false };
         let created = client!(call.requester(), users_client::UsersClient).create(request).await;
@@ -168,7 +168,7 @@ async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &
         let request = v1::SetPasswordRequest { name: user.clone(), password, current: String::new() };
         client!(call.requester(), users_client::UsersClient).set_password(request).await?;
     } else if !is_changed {
-        // Nothing changes. Whether the caller may ask for it is for the service to say.
+        // Nothing changes, but the service must still check the caller's permission.
         client!(call.requester(), users_client::UsersClient).get(v1::UserRequest { name: user.clone() }).await?;
     }
     if is_changed {
@@ -177,8 +177,8 @@ async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &
     write_reply(call)
 }
 
-/// Setting a password revokes the user's tokens, and Terraform sends the same one with every change. So the same one is set again only
-/// to end a lockout.
+/// Whether the password must be set: it differs from the current one, or the user is locked out. Setting a password revokes the
+/// user's tokens, and Terraform resends the same one with every change.
 async fn should_set_password(vault: &Vault, call: &Call, user: &User, password: &str) -> Result<bool, Refusal> {
     let waiter = Waiter::new(call.token_and_ip().1, LOGIN_DEADLINE);
     let is_same = vault.services.authn.passwords.verify(password, user.password.as_ref(), waiter).await.map_err(Refused::from)?;
@@ -189,7 +189,8 @@ async fn delete(vault: &Vault, call: &Call, user: String) -> Result<Reply, Refus
     require_root_namespace(call)?;
     let request = v1::UserRequest { name: user.clone() };
     let deleted = client!(call.requester(), users_client::UsersClient).delete(request).await;
-    // A Vault policy does not say which of the items its holder may know, so they are only counted.
+    // Vault policies cannot express which of the user's leftover credentials and settings the caller may see, so the warning
+    // gives only their number.
     let leaver = PrincipalName::parse(&user).ok().filter(|_| deleted.is_ok());
     call.warn_all(leaver.and_then(|name| leavers::leftover_warning(&vault.services.view().state, &name, |_| false)));
     ignore_code(deleted, Code::NotFound)?;

@@ -1,5 +1,6 @@
-//! `database/config/` and `database/rotate-root/`: connections. The administrator's user and password become a secret of the environment. So does
-//! what a connection has in Vault alone: whoever may read that may know of the connection.
+//! `database/config/` and `database/rotate-root/`: database connections. The administrator's credentials are stored as a secret
+//! of the environment. So are a connection's Vault-only fields: permission to read that secret also allows reading the
+//! connection's settings.
 
 use super::leases::revoke_orphans;
 use super::roles::{PASSWORD_RULES_IGNORED, STATEMENTS_IGNORED};
@@ -47,7 +48,7 @@ const SETTINGS: &[Setting] = &[
 ];
 const NO_POOL: &str = "Holdfast opens a connection for each operation";
 
-/// What a plugin's name begins with, the kind of connection that this is, and the usual port.
+/// Each plugin's name prefix, connection kind and default port.
 const PLUGINS: [(&str, &str, u16); 5] = [
     ("postgresql", "postgres", 5432),
     ("mysql", "mysql", 3306),
@@ -56,8 +57,8 @@ const PLUGINS: [(&str, &str, u16); 5] = [
     ("valkey", "redis", 6379),
 ];
 
-/// Where the secret of an administrator stands that comes in this way: no policy about secrets alone reaches it. One that an earlier release
-/// has kept stays where it is.
+/// Returns the path of the administrator's secret, which no policy that covers only secrets can reach. A secret stored by an
+/// earlier release keeps its path.
 fn admin_path(name: &str, current: &str) -> String {
     let legacy = format!("connections/{name}");
     if current == legacy { legacy } else { format!("{ADMINISTRATORS}{name}") }
@@ -87,7 +88,7 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
     let may_read = vault.is_allowed_under(call, Capability::Read, environment, &format!("{CONNECTIONS}{name}"));
     let mut vault_fields = if may_read { read_vault_fields(call, environment, name).await? } else { None };
     if vault_fields.is_none() && (!may_read || vault.is_allowed_under(call, Capability::Governance, environment, "")) {
-        // No client of Vault has made it.
+        // The connection was not created through the Vault API.
         vault_fields = find(call, environment, name).await?.map(|_| Value::Null);
     }
     let vault_fields = vault_fields.ok_or_else(Refusal::not_found)?;
@@ -98,7 +99,7 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
     )))
 }
 
-/// What clients of Vault have said of a connection that Holdfast itself has no place for.
+/// Reads the Vault-only fields of a connection, which the native connection does not store.
 async fn read_vault_fields(call: &Call, environment: &str, name: &str) -> Result<Option<Value>, Refusal> {
     let request = v1::GetRequest { environment: environment.to_owned(), path: format!("{CONNECTIONS}{name}"), version: 0 };
     match client!(call.requester(), secrets_client::SecretsClient).get(request).await {
@@ -107,7 +108,7 @@ async fn read_vault_fields(call: &Call, environment: &str, name: &str) -> Result
     }
 }
 
-/// The settings of a connection as this node knows them. Show them only after a service has let the caller see the connection.
+/// Returns a connection's settings from local state. Expose them only after a service has authorized the caller.
 fn effective_settings(vault: &Vault, environment: &str, name: &str) -> Option<Value> {
     let (view, environment_name) = (vault.services.view(), EnvironmentName::parse(environment).ok()?);
     let found = view.state.rotation().environment(&environment_name).connections.get(name)?;
@@ -145,7 +146,7 @@ fn to_response(settings: Value, vault_fields: &Value) -> Value {
     response
 }
 
-/// What this request says of a connection that Holdfast itself has no place for.
+/// Extracts the Vault-only fields (`allowed_roles` and `username`) from the request.
 fn parse_vault_fields(call: &Call, user: Option<&str>) -> Result<v1::Fields, Refusal> {
     let roles = call.texts("allowed_roles")?.map(Value::from);
     let fields = [("allowed_roles", roles), ("username", user.map(Value::from))].into_iter();
@@ -166,8 +167,8 @@ async fn store_vault_fields(
         return Ok(());
     }
     let (environment, path) = (environment.to_owned(), format!("{CONNECTIONS}{name}"));
-    // By Holdfast's own rules, somebody may change a connection and write nothing at this path.
-    // A restriction that cannot be stored is an error, though.
+    // Native rules may allow changing a connection without allowing writes to this path. A restriction that cannot be stored is
+    // still an error.
     let restricts = call.texts("allowed_roles")?.is_some_and(|roles| !roles.iter().any(|role| role == "*"));
     let unless_denied = |result: Result<(), Status>| match result {
         Err(status) if restricts || status.code() != Code::PermissionDenied => Err(status.into()),
@@ -194,7 +195,8 @@ fn primary(connection: &v1::Connection) -> &str {
     connection.address.split(',').next().unwrap_or_default().trim()
 }
 
-/// Follows the URL's `sslmode`, and keeps the stored setting without one. Where `verify-ca` is not possible, the name is verified too.
+/// Whether to verify only the server's CA, and not its host name. Follows the URL's `sslmode`, or the stored setting if there is
+/// none. Falls back to `false` where `verify-ca` is not possible.
 fn verifies_only_ca(vault: &Vault, call: &Call, connection: &v1::Connection) -> Result<bool, Refusal> {
     let url = connection_url(call)?.unwrap_or_default();
     let mode = url.rsplit('@').next().unwrap_or_default().split(['?', '&']).find_map(|option| option.strip_prefix("sslmode="));
@@ -249,7 +251,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let mut connection = existing.unwrap_or_default();
     if let Some(url) = connection_url(call)? {
         let address = Address::parse(&url, port).map_err(|why| Refusal::invalid(why).recorded())?;
-        // A URL cannot name replicas, so they stay for as long as their primary.
+        // A URL cannot name replicas, so they are kept unless the primary changes.
         if primary(&connection) != address.server {
             connection.address = address.server;
         }
@@ -270,7 +272,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     }
     let unchecked = call.flag("verify_connection")? == Some(false);
     let connection = v1::Connection { environment: environment.to_owned(), name: name.to_owned(), kind, unchecked, ..connection };
-    // Vault takes every administrator who can log in, whatever rights he lacks.
+    // Vault accepts any administrator that can log in, even one that lacks privileges.
     let put = ConnectionsService(vault.services.clone()).put_lenient(vault.direct_call(call, &call.token, connection)).await;
     if let (Err(_), Some((admin, version @ 2..))) = (&put, admin_secret) {
         roll_back_password(vault, call, environment, admin, version).await;
@@ -283,7 +285,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     Ok(Reply::done(warnings))
 }
 
-/// Removes from a completed request what `call` has replaced or did not apply, and a URL with a password.
+/// Prepares the merged settings in `request` for storage. Among alternative settings, such as `connection_url` and `host`,
+/// removes those that `call` replaced or that were not applied. Also removes a URL that may contain a password.
 fn retain_applied(call: &Call, mut request: Call) -> Call {
     for alternatives in [&["connection_url", "host", "port", "tls"][..], &["tls_ca", "ca_cert"]] {
         let is_replaced = alternatives.iter().any(|name| call.was_read(name));
@@ -296,7 +299,7 @@ fn retain_applied(call: &Call, mut request: Call) -> Call {
     request
 }
 
-/// A connection that is there goes on with the password that it had, where the new one does not log in.
+/// Rolls back the administrator's secret after a rejected write, so that an existing connection keeps its previous password.
 async fn roll_back_password(vault: &Vault, call: &Call, environment: &str, path: String, version: u64) {
     // After a restore, version numbers can have a gap.
     let secret = vault.environment(environment).and_then(|env| env.secrets.get(path.as_str()).cloned());
@@ -309,7 +312,7 @@ async fn roll_back_password(vault: &Vault, call: &Call, environment: &str, path:
     }
 }
 
-/// A secret with these fields, in the caller's name; its version.
+/// Writes a secret with these fields as the caller, and returns its version.
 pub(super) async fn put_secret<const N: usize>(
     call: &Call,
     environment: &str,
@@ -326,7 +329,7 @@ pub(super) async fn put_secret<const N: usize>(
     Ok(client!(call.requester(), secrets_client::SecretsClient).put(put).await?.into_inner().version)
 }
 
-/// The administrator's secret stays: somebody may need it to get in.
+/// Deletes a connection. The administrator's secret is kept, because it may be needed to access the database.
 pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let request = v1::ConnectionRequest { environment: environment.to_owned(), name: name.to_owned() };
     let mut deleted = client!(call.requester(), connections_client::ConnectionsClient).delete(request.clone()).await;
@@ -339,7 +342,7 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
     let path = format!("{CONNECTIONS}{name}");
     let request = v1::VersionsRequest { environment: environment.to_owned(), path, ..Default::default() };
     match client!(call.requester(), secrets_client::SecretsClient).delete(request).await {
-        // Without its connection it counts for nothing, so whoever may not delete it leaves it there.
+        // The Vault-only fields have no effect without their connection, so they remain if the caller may not delete them.
         Err(status) if !matches!(status.code(), Code::NotFound | Code::FailedPrecondition | Code::PermissionDenied) => {
             Err(status.into())
         }
@@ -347,7 +350,7 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
     }
 }
 
-/// Deletes the schedule that `rotate` has made for the administrator, which uses the connection. Returns whether there was one.
+/// Deletes the administrator's schedule that `rotate` created, which references the connection. Returns whether there was one.
 async fn delete_schedule(call: &Call, environment: &str, name: &str) -> Result<bool, Refusal> {
     let Some(found) = find(call, environment, name).await? else { return Ok(false) };
     let existing = schedules(call, environment).await?;
@@ -361,7 +364,7 @@ async fn delete_schedule(call: &Call, environment: &str, name: &str) -> Result<b
     Ok(true)
 }
 
-/// The administrator's password changes like that of any other user: by a schedule, which waits until it is asked.
+/// Rotates the administrator's password like any other, through a schedule. Creates an on-demand schedule if there is none.
 pub(super) async fn rotate(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let found = find(call, environment, name).await?.ok_or_else(Refusal::not_found)?;
     let existing = schedules(call, environment).await?;

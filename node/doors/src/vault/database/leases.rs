@@ -1,4 +1,4 @@
-//! `sys/leases/` for credentials of databases: `database/creds/` and the name that Holdfast has for the lease.
+//! `sys/leases/` for database credentials. A lease id is `database/creds/` followed by the native lease name.
 
 use super::CREDENTIALS;
 use crate::vault::call::{Call, Verb};
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const DROP_TIMEOUT: Duration = Duration::from_secs(15);
 const DROP_POLL: Duration = Duration::from_millis(100);
 
-/// What is asked of the lease, or the leases, of this name.
+/// Handles a lease operation on a lease id or id prefix.
 pub(in crate::vault) async fn route(vault: &Vault, call: &Call, operation: &str, lease_id: &str) -> Result<Reply, Refusal> {
     let environment = vault.environment_of(call);
     let environment = environment.ok_or_else(|| Refusal::invalid("name the environment as the namespace of the request"))?;
@@ -44,10 +44,10 @@ pub(in crate::vault) async fn route(vault: &Vault, call: &Call, operation: &str,
     }
 }
 
-/// What stands below a path, for which clients leave out the last slash.
+/// The leases that a prefix selects. Clients omit its trailing slash.
 #[derive(Debug, PartialEq, Eq)]
 enum Selection {
-    /// Leases whose names begin so; all of them where that is empty.
+    /// Leases whose names have this prefix, or all leases if it is empty.
     Prefix(String),
     One(String),
     /// No leases.
@@ -64,7 +64,7 @@ fn parse_selection(path: &str) -> Selection {
     }
 }
 
-/// Ends one lease, or forgets it. That it has ended by itself is as good.
+/// Revokes one lease, or with `forget` only removes its record. A lease that no longer exists is not an error.
 async fn revoke(call: &Call, environment: String, lease: String, forget: bool) -> Result<Reply, Refusal> {
     let request = v1::RevokeLeasesRequest { environment, lease, forget, ..Default::default() };
     ignore_code(client!(call.requester(), leases_client::LeasesClient).revoke(request).await, tonic::Code::NotFound)?;
@@ -127,7 +127,7 @@ async fn renew(vault: &Vault, call: &Call, environment: String, lease: String) -
     let increment_ms = call.duration_ms("increment")?.unwrap_or(0);
     let request = v1::RenewLeaseRequest { environment, lease, increment_ms };
     let renewed = client!(call.requester(), leases_client::LeasesClient).renew(request).await;
-    // The lease has ended, but its user has not been dropped yet.
+    // The lease has expired or was revoked, but its user has not been dropped yet.
     if renewed.as_ref().is_err_and(|status| status.code() == tonic::Code::FailedPrecondition) {
         return Err(Refusal::invalid("lease not found").recorded());
     }
@@ -137,7 +137,7 @@ async fn renew(vault: &Vault, call: &Call, environment: String, lease: String) -
     Ok(Envelope { lease_id: format!("{CREDENTIALS}{}", renewed.name), lease_seconds, ..Envelope::default() }.into())
 }
 
-/// With `is_forced`, those are forgotten whose users could not be removed.
+/// Revokes all leases with this prefix. With `is_forced`, leases whose users could not be dropped are forgotten.
 async fn revoke_prefix(call: &Call, environment: String, prefix: String, is_forced: bool) -> Result<Reply, Refusal> {
     if is_forced {
         let stuck = fetch_all(call, &environment, &prefix).await?.into_iter().filter(|lease| lease.failures > 0);
@@ -145,7 +145,7 @@ async fn revoke_prefix(call: &Call, environment: String, prefix: String, is_forc
             revoke(call, environment.clone(), lease.name, true).await?;
         }
     }
-    // Everything that an environment has is named by no prefix at all.
+    // No single prefix selects all leases of an environment, so revoke them role by role.
     let roles = if prefix.is_empty() {
         fetch_all(call, &environment, "")
             .await?

@@ -1,4 +1,4 @@
-//! `database/`: connections, roles for credentials, and credentials with a lease, in the environment that the client means.
+//! `database/`: the database secrets engine. Serves connections, roles and credentials in the request's environment.
 
 mod config;
 pub(super) mod leases;
@@ -21,10 +21,10 @@ use proto::v1;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// Where clients of Vault find credentials. Their leases are named so, too.
+/// The path prefix of dynamic credentials, and of their lease ids.
 pub(super) const CREDENTIALS: &str = "database/creds/";
 
-/// Answers a request to the built-in mount.
+/// Routes a request to the built-in mount.
 pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     route_in(vault, call, vault.built_in_databases(call).as_ref(), path).await
 }
@@ -34,7 +34,7 @@ async fn route_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str)
     let environment = environment.ok_or_else(|| Refusal::invalid("name the environment as the namespace of the request"))?;
     let (operation, name) = path.split_once('/').unwrap_or((path, ""));
     if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@:/".contains(&byte)) {
-        // There is nothing of such a name, in Vault either.
+        // No such name can exist, in Vault either.
         return Err(Refusal::unsupported_path());
     }
     match (operation, name, call.verb) {
@@ -44,7 +44,7 @@ async fn route_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str)
         ("config", name, Verb::Write) => config::write(vault, call, &environment, name).await,
         ("config", name, Verb::Read) => config::read(vault, call, &environment, name).await,
         ("config", name, Verb::Delete) => config::delete(vault, call, &environment, name).await,
-        // Each call opens a connection of its own.
+        // There is nothing to reset: each operation opens its own connection.
         ("reset", _, Verb::Write) => vault.authenticate(call).await.map(|_| Reply::NoContent),
         ("rotate-root", name, Verb::Write) => config::rotate(vault, call, &environment, name).await,
         ("roles", name, Verb::Write) => roles::write(vault, call, &environment, name).await,
@@ -95,7 +95,7 @@ async fn create_credentials(call: &Call, environment: String, role: &str, ttl_ms
     Ok(envelope.into())
 }
 
-/// What clients wrote for a connection or role. `kind` is the first segment of its path.
+/// Loads the settings that clients wrote for a connection or role. `kind` is the first segment of its path.
 async fn load_settings<'a>(
     vault: &'a Vault,
     call: &'a Call,
@@ -109,11 +109,12 @@ async fn delete_settings(vault: &Vault, call: &Call, (environment, kind, name): 
     verbatim_settings::remove_all(vault, call, (environment, &format!("databases/{kind}/{name}"))).await
 }
 
-/// The mounts that a policy may be about. Where it speaks of databases, those of the environment are among them.
+/// Returns the mounts that a policy may refer to, including the environment's built-in database mount if the policy has database
+/// paths.
 pub(super) fn mounts_for_policy(vault: &Vault, call: &Call, lines: &AclPaths) -> BTreeMap<String, Mount> {
     let mut mounts = vault.mounts(call);
     if let Some(environment) = vault.environment_of(call).filter(|_| mentions_databases(lines)) {
-        // Somebody may have secrets under that name.
+        // A user's mount with the same name takes precedence.
         mounts.entry("database/".to_owned()).or_insert_with(|| Mount::for_databases(&environment));
     }
     mounts

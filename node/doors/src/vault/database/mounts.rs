@@ -1,5 +1,5 @@
-//! Mounts of databases besides `database/`. Their connections and roles are in the environment `vault`, under names that begin
-//! with the name of the mount. Clients neither see nor send this prefix.
+//! Database mounts other than `database/`. Their connections and roles are stored in the environment `vault`, with the mount's
+//! name as a name prefix. Clients neither see nor send this prefix.
 
 use super::{CREDENTIALS, leases, route_in};
 use crate::vault::call::{Call, Verb};
@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use tonic::Code;
 
-/// Refuses a path whose prefix is no valid name, or could begin names of another mount.
+/// Rejects a mount path whose name prefix is invalid or overlaps that of another mount.
 pub(in crate::vault) fn check_path(path: &str, mounts: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
     let prefix = format!("{}.", to_holdfast(path).replace('/', "."));
     if IdentityName::parse(&prefix).is_err() {
@@ -33,7 +33,7 @@ pub(in crate::vault) fn check_path(path: &str, mounts: &BTreeMap<String, Mount>)
     }
 }
 
-/// The same request, about the environment of the mount and with the prefix before names.
+/// Rewrites a request to target the mount's environment, and adds the prefix to `db_name`.
 fn add_prefix(call: &Call, mount: &Mount, prefix: &str) -> Call {
     let mut body = call.body.clone();
     if let Some(Value::String(name)) = body.get_mut("db_name") {
@@ -54,7 +54,7 @@ pub(in crate::vault) async fn route(vault: &Vault, call: &Call, mount: &Mount, r
     remove_prefix(reply, mount, &prefix)
 }
 
-/// The answer, without the prefix before names.
+/// Removes the prefix from the names and the lease id in a response.
 fn remove_prefix(reply: Reply, mount: &Mount, prefix: &str) -> Result<Reply, Refusal> {
     let Reply::Enveloped(mut envelope) = reply else { return Ok(reply) };
     let strip = |name: &Value| name.as_str().and_then(|name| name.strip_prefix(prefix)).map(str::to_owned);
@@ -75,7 +75,7 @@ fn client_lease_id(lease: &str, mount: &Mount, prefix: &str) -> String {
     }
 }
 
-/// Answers requests to `sys/leases/` about the leases of a mount.
+/// Handles `sys/leases/` requests for the leases of a mount.
 pub(in crate::vault) async fn route_leases(
     vault: &Vault,
     call: &Call,
@@ -85,7 +85,7 @@ pub(in crate::vault) async fn route_leases(
     let prefix = mount.name_prefix();
     let rest = lease_id.strip_prefix(&mount.path).unwrap_or_default();
     let Some(name) = rest.strip_prefix("creds/").filter(|name| !name.is_empty()) else {
-        // Only leases of one role can be named together: the prefix of a mount is no folder.
+        // A prefix can only select the leases of one role, because the mount's name prefix is not a folder.
         return match call.verb {
             Verb::List => Err(Refusal::not_found()),
             _ => Err(Refusal::invalid("name the role of the leases: MOUNT/creds/ROLE")),
@@ -101,8 +101,8 @@ pub(in crate::vault) async fn route_leases(
     Ok(Reply::Enveloped(envelope))
 }
 
-/// Deletes the roles and connections of a mount, the database users of its leases, and all passwords that it has. Users of static
-/// roles stay in their databases. The answer is what to tell the caller.
+/// Deletes a mount's roles, connections, leased database users and stored passwords. Users of static roles remain in their
+/// databases. Returns warnings for the caller.
 pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<Vec<String>, Refusal> {
     remove(vault, call, mount, "static-roles").await?;
     remove(vault, call, mount, "roles").await?;
@@ -118,8 +118,8 @@ pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &Mou
     destroy_passwords(vault, call, &prefix).await
 }
 
-/// Destroys the passwords of administrators and of static roles whose names begin so: the next mount at this path has the same names. Whoever may
-/// not destroy one is told where it stands.
+/// Destroys the administrator and static role passwords with this name prefix, because the next mount at this path uses the same
+/// names. Returns a warning with the path of each one that the caller cannot destroy.
 async fn destroy_passwords(vault: &Vault, call: &Call, prefix: &str) -> Result<Vec<String>, Refusal> {
     let paths = vault.services.view().state.database_passwords(prefix);
     let mut warnings = Vec::new();

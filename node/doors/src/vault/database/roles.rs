@@ -1,5 +1,5 @@
-//! `database/roles/`: which credentials can be asked for. Statements of SQL are read for the one thing that Holdfast does by itself: giving
-//! the rights of a role.
+//! `database/roles/`: roles for dynamic credentials. Holdfast creates users itself, so SQL creation statements are parsed only
+//! for the privileges and defaults that they give the user.
 
 use super::{delete_settings, verbatim_settings};
 use crate::vault::call::Call;
@@ -46,7 +46,7 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
     Ok(Reply::data(load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective_settings(&role))))
 }
 
-/// The TTL of new credentials if the role leaves it to its mount, and that has one. Otherwise 0.
+/// Returns the TTL of new credentials if the role sets none and its mount has a default. Otherwise returns 0.
 pub(super) async fn ttl_ms_from_mount(
     vault: &Vault,
     call: &Call,
@@ -99,7 +99,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         granted_role(&statements).or_else(|| parse_grants(&statements)).ok_or_else(|| Refusal::invalid(why).recorded())?
     };
     let db_name = call.text("db_name")?.unwrap_or(existing.connection);
-    // In Vault a role may wait for a connection, even one whose name none can have.
+    // Vault lets a role reference a connection that does not exist yet, even by a name that is invalid here.
     let is_name = ConnectionName::parse(&db_name).is_ok();
     let connection = if is_name { db_name.clone() } else { to_holdfast(&db_name).replace('~', ":") };
     let role = v1::CredentialRole {
@@ -124,7 +124,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     Ok(Reply::done(warning.into_iter().collect()))
 }
 
-/// A TTL of the request. As in Vault, it may be longer than a lease can be.
+/// Reads a TTL from the request and caps it at the maximum lease duration. As in Vault, a longer value is not an error.
 fn ttl_ms(call: &Call, name: &str) -> Result<Option<u64>, Refusal> {
     let ms = call.duration_ms(name)?;
     if ms > Some(LEASE_MS_MAX) {
@@ -148,7 +148,7 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
     Ok(Reply::NoContent)
 }
 
-/// One text, or a list. What is in it may have commas.
+/// Reads `creation_statements`, a string or a list of strings. Commas are not separators here.
 fn statements(call: &Call) -> Result<String, Refusal> {
     match call.field("creation_statements") {
         Some(Value::Array(texts)) => {
@@ -164,11 +164,11 @@ fn without_comments(sql: &str) -> String {
     sql.split('\n').map(|line| if line.trim_start().starts_with("--") { " " } else { line }).collect::<Vec<_>>().join("\n")
 }
 
-/// Words that may stand in the statement that makes the user: Holdfast does the same by itself.
+/// Keywords allowed in the statement that creates the user, because they match what Holdfast does anyway.
 const CREATE_KEYWORDS: &str = "WITH LOGIN INHERIT ENCRYPTED PASSWORD {{PASSWORD}} VALID UNTIL {{EXPIRATION}} IDENTIFIED BY \
                      NOBYPASSRLS NOCREATEDB NOCREATEROLE NOREPLICATION NOSUPERUSER";
 
-/// The creation statements that clients are shown for the rights of a role.
+/// Formats a role's privileges as creation statements.
 fn format_statements(privileges: &str) -> String {
     match privileges.strip_prefix("GRANT") {
         Some("") => "CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}';".to_owned(),
@@ -177,8 +177,8 @@ fn format_statements(privileges: &str) -> String {
     }
 }
 
-/// The statements that grant privileges, followed by those that set defaults. All others must only create the user. The result is the word
-/// `GRANT` where there are none.
+/// Extracts the statements that grant privileges, followed by those that set defaults, or just `GRANT` if there are neither.
+/// Returns `None` if another statement does more than create the user, or if there are defaults without grants.
 fn parse_grants(statements: &str) -> Option<String> {
     let (mut grants, mut defaults) = (Vec::new(), Vec::new());
     for statement in statements.split(';') {
@@ -206,7 +206,7 @@ fn parse_grants(statements: &str) -> Option<String> {
     Some([grants, defaults].concat().join("; "))
 }
 
-/// The role whose rights these statements give. Making the user itself may be among them, and nothing else.
+/// Returns the single database role that these statements grant. They may also create the user, but do nothing else.
 fn granted_role(statements: &str) -> Option<String> {
     let mut roles = Vec::new();
     for statement in statements.split(';').filter(|statement| !statement.trim().is_empty()) {

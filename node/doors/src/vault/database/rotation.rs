@@ -1,4 +1,4 @@
-//! Passwords in databases that somebody wants changed now.
+//! On-demand rotation of database passwords.
 
 use crate::vault::call::Call;
 use crate::vault::reply::{Refusal, Reply};
@@ -13,18 +13,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-/// How the old password ends when clients of Vault change one: at once, and another change can follow.
+/// The grace period for rotations through the Vault API: the old password is revoked at once, so another rotation can follow.
 pub(super) const NO_GRACE: &str = "immediate";
-/// How often it is looked whether a change is done.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The schedules by which secrets of an environment change, as far as the caller may see them.
+/// Lists the environment's rotation schedules that the caller may see.
 pub(super) async fn schedules(call: &Call, environment: &str) -> Result<Vec<v1::Schedule>, Refusal> {
     let request = v1::ListSchedulesRequest { environment: environment.to_owned() };
     Ok(client!(call.requester(), schedules_client::SchedulesClient).list(request).await?.into_inner().schedules)
 }
 
-/// A secret whose password is changed.
+/// The rotation of one secret.
 struct Rotation<'a> {
     vault: &'a Vault,
     call: &'a Call,
@@ -33,7 +32,7 @@ struct Rotation<'a> {
     deadline: Instant,
 }
 
-/// Changes the password that stands at a path, and answers when readers have the new one.
+/// Rotates the password at `path`, and responds once the new version is readable.
 pub(super) async fn rotate_now(vault: &Vault, call: &Call, environment: &str, path: &str) -> Result<Reply, Refusal> {
     let rotation = Rotation { vault, call, environment, path, deadline: Instant::now() + WAIT_TIMEOUT };
     let before = rotation.newest_version();
@@ -61,12 +60,11 @@ impl Rotation<'_> {
         client!(self.call.requester(), rotations_client::RotationsClient).now(request).await.map(drop)
     }
 
-    /// The number of the newest version.
     fn newest_version(&self) -> Option<u64> {
         Some(self.vault.environment(self.environment)?.secrets.get(self.path)?.newest)
     }
 
-    /// The change that is under way, or ends.
+    /// Returns the rotation that is in progress or in its grace period.
     fn current_run(&self) -> Option<Arc<Run>> {
         let (view, env) = (self.vault.services.view(), EnvironmentName::parse(self.environment).ok()?);
         let secret = view.state.environment(&env).ok()?.secrets.get(self.path)?;
@@ -77,7 +75,7 @@ impl Rotation<'_> {
         self.current_run().map_or(0, |run| run.failures)
     }
 
-    /// Whether no change is in the way, after a moment for the end of one whose old password ends at once.
+    /// Waits for a running rotation to finish. Returns `false` if it has a grace period, or the deadline passes.
     async fn wait_until_idle(&self) -> bool {
         while let Some(run) = self.current_run() {
             if run.beginning.grace_ms.1 > 0 || Instant::now() > self.deadline {

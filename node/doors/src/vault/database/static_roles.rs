@@ -30,15 +30,15 @@ const SETTINGS: &[Setting] = &[
 ];
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-/// How the password begins that stands there until the database has one of Holdfast. Its rest is random: a database that refuses its first
-/// new password gets this one.
+/// Prefix of the placeholder password that is stored until the first rotation. The rest is random, because the database is given
+/// this password if its first new one fails.
 const PLACEHOLDER_PREFIX: &str = "not set yet ";
 
-/// How far the password of a role has come.
+/// How far the setup of a static role's password has progressed.
 enum PasswordState {
-    /// No secret is there for it.
+    /// The secret does not exist.
     Missing,
-    /// The secret is there, and the database does not have its password.
+    /// The secret exists, but still holds the placeholder.
     NotSet,
     Set,
 }
@@ -59,7 +59,7 @@ async fn find(call: &Call, environment: &str, name: &str) -> Result<Option<v1::S
 }
 
 pub(super) async fn list(vault: &Vault, call: &Call, environment: &str) -> Result<Reply, Refusal> {
-    // Whoever may list passwords may know of their roles. Others govern them.
+    // Permission to list the passwords also allows listing their roles. Other callers need permission to list schedules.
     let names = if vault.is_allowed_under(call, Capability::List, environment, FOLDER) {
         names_below(call, environment, FOLDER).await?
     } else {
@@ -80,7 +80,7 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
     Ok(Reply::data(load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective)))
 }
 
-/// A role as this node knows it. Call this only after a service has let the caller see the role.
+/// Returns a role's settings from local state. Call this only after a service has authorized the caller.
 fn effective_settings(vault: &Vault, environment: &str, name: &str) -> Option<Value> {
     let (view, env) = (vault.services.view(), EnvironmentName::parse(environment).ok()?);
     let secret = view.state.environment(&env).ok()?.secrets.get(format!("{FOLDER}{name}").as_str())?;
@@ -129,7 +129,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     };
     let put = client!(call.requester(), schedules_client::SchedulesClient).put(schedule).await;
     put.map_err(|status| match status.code() {
-        // Clients look for these words.
+        // Clients match on this message.
         Code::NotFound => unknown_connection(&connection),
         _ if ConnectionName::parse(&connection).is_err() => unknown_connection(&connection),
         _ => status.into(),
@@ -138,7 +138,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let effective = json!({ "rotation_statements": [] });
     let completed = (!is_new).then(|| verbatim.complete_request(&effective));
     verbatim.store(completed.as_ref().unwrap_or(call), effective).await?;
-    // A request that makes a role can end after any of its steps. The next one for this role does the rest.
+    // Creating a role can be interrupted after any step. The next write to the role completes it.
     let password = if is_new { PasswordState::Missing } else { password_state(vault, call, environment, &path).await? };
     if let PasswordState::Set = password {
         return Ok(Reply::NoContent);
@@ -147,7 +147,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         let password = new_credential(PLACEHOLDER_PREFIX, vault.services.barrier.entropy()).to_string();
         if let Err(refusal) = put_secret(call, environment, &path, [("username", user), ("password", password)]).await {
             if is_new {
-                // Without a password it is no role.
+                // A role without a password is unusable.
                 drop(delete(vault, call, environment, name).await);
             }
             return Err(refusal);
@@ -156,13 +156,13 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     rotate_now(vault, call, environment, &path).await
 }
 
-/// Call this only after a service has let the caller change the schedule: that takes the right to read the password, too.
+/// Call this only after a service has let the caller change the schedule, which also requires permission to read the password.
 async fn password_state(vault: &Vault, call: &Call, environment: &str, path: &str) -> Result<PasswordState, Refusal> {
     let env = vault.environment(environment);
     let is_by_cluster = env.and_then(|env| Some(env.secrets.get(path)?.live()?.created_by.as_str() == SYSTEM_PRINCIPAL));
     match is_by_cluster {
         None => return Ok(PasswordState::Missing),
-        // A rotation writes each password that it has set in the name of the cluster. So nobody has to read it.
+        // Rotation stores each password that it has set as the cluster's principal, so there is no need to read it.
         Some(true) => return Ok(PasswordState::Set),
         Some(false) => {}
     }
@@ -171,12 +171,11 @@ async fn password_state(vault: &Vault, call: &Call, environment: &str, path: &st
     Ok(if is_placeholder(&kv::to_kv_response(read)?) { PasswordState::NotSet } else { PasswordState::Set })
 }
 
-/// Whether a value that was read has the password of a role whose user has no password of Holdfast yet.
+/// Whether the secret still holds the placeholder password.
 fn is_placeholder(secret: &Value) -> bool {
     secret["data"]["password"].as_str().is_some_and(|password| password.starts_with(PLACEHOLDER_PREFIX.trim_end()))
 }
 
-/// There is no connection of this name.
 fn unknown_connection(connection: &str) -> Refusal {
     let why = format!("failed to find entry for connection with name: {connection:?}");
     Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, vec![why]).recorded()
@@ -186,7 +185,7 @@ pub(super) async fn rotate(vault: &Vault, call: &Call, environment: &str, name: 
     rotate_now(vault, call, environment, &format!("{FOLDER}{name}")).await
 }
 
-/// The user stays in the database, with its last password.
+/// Deletes a static role. Its user stays in the database, with its last password.
 pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let settings_key = (environment, KIND, name);
     let (environment, path) = (environment.to_owned(), format!("{FOLDER}{name}"));
@@ -201,7 +200,7 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
     Ok(Reply::NoContent)
 }
 
-/// How often the password changes. Its readers are told, and need no right to schedules for that.
+/// Returns the rotation period from local state, so that readers of the password need no permission on schedules.
 fn stored_period_ms(vault: &Vault, environment: &str, path: &str) -> Option<u64> {
     let (view, name) = (vault.services.view(), EnvironmentName::parse(environment).ok()?);
     let secret = view.state.environment(&name).ok()?.secrets.get(path)?;
@@ -221,7 +220,7 @@ pub(super) async fn credentials(vault: &Vault, call: &Call, environment: &str, n
         return Err(Refusal::invalid("the password is not set yet: `holdfast rotate status` says why").recorded());
     }
     let period_ms = stored_period_ms(vault, environment, &path).unwrap_or(DAY_MS);
-    // Clients read the password again when this time is over. So it ends when the next one is there, and no earlier.
+    // Clients read the password again when this TTL expires, so it must not expire before the next rotation.
     let left_ms = version.created_at_ms.saturating_add(period_ms).saturating_sub(call.now.as_ms());
     let secret = vault.environment(environment).and_then(|env| Some(env.secrets.get(path.as_str())?.id));
     let source = EnvironmentName::parse(environment).ok().zip(secret).map(|(env, secret)| (env, secret, version.version));

@@ -1,9 +1,9 @@
-//! Addresses of databases, as clients of Vault write them.
+//! Parses and formats Vault's database connection URLs.
 
 use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 
-/// What an address says, without the administrator in it.
+/// The parts of a connection URL, without credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Address {
     /// `host:port`.
@@ -16,7 +16,7 @@ impl Address {
     /// Reads `postgresql://{{username}}:{{password}}@db:5432/orders?sslmode=disable` and `{{username}}:{{password}}@tcp(db:3306)/`.
     ///
     /// # Errors
-    /// When it names no server.
+    /// If the URL has no valid host.
     pub(super) fn parse(url: &str, port: u16) -> Result<Address, String> {
         let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
         let rest = rest.rsplit_once('@').map_or(rest, |(_, rest)| rest);
@@ -34,7 +34,7 @@ impl Address {
         Ok(Address { server, database: database.to_owned(), tls_off })
     }
 
-    /// As clients of Vault are shown it.
+    /// Formats the address as a connection URL with credential placeholders.
     pub(super) fn to_url(&self, kind: &str) -> String {
         let Address { server, database, tls_off } = self;
         let (scheme, location, no_tls) = match kind {
@@ -47,7 +47,8 @@ impl Address {
     }
 }
 
-/// PostgreSQL's `host=db user={{username}} dbname=orders` as a URL. Anything else is returned unchanged, also if it has quoted values.
+/// Converts a PostgreSQL keyword/value string, such as `host=db user={{username}} dbname=orders`, to a URL. Any other text,
+/// including one with quoted values, is returned unchanged.
 pub(super) fn normalize(text: String) -> String {
     let is_key = |key: &str| key.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
     let pairs = text
@@ -94,7 +95,7 @@ pub(super) fn unused_options(url: &str, has_ca: bool) -> Result<Vec<&str>, Strin
     Ok(unused)
 }
 
-/// User and password of the administrator, where they stand in an address themselves, and not as `{{username}}` and `{{password}}`.
+/// Returns the user and password in a URL, if they are literals rather than `{{username}}` and `{{password}}`.
 pub(super) fn parse_credentials(url: &str) -> Option<[String; 2]> {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let (user, password) = rest.rsplit_once('@')?.0.split_once(':')?;

@@ -1,4 +1,4 @@
-//! Values that clients of Vault send without being told to. They ask for what Holdfast does anyway, so they need no warning.
+//! Default values that Vault clients send unprompted. They match what Holdfast does anyway, so they need no warning.
 
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ const OFF_BY_DEFAULT: &str = "\
     tidy_move_legacy_ca_bundle tidy_revocation_list tidy_revoked_cert_issuer_associations token_max_ttl \
     token_policies_template_claims token_strictly_bind_ip token_ttl ttl use_pss verbose_oidc_logging version";
 
-/// Parameters with other values that describe what Holdfast does.
+/// Other default values, by parameter. Each matches what Holdfast does anyway.
 const DEFAULTS: [(&str, &[&str]); 21] = [
     ("add_basic_constraints", &["false"]),
     ("auto_rebuild_grace_period", &["12h"]),

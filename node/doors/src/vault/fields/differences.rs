@@ -1,4 +1,4 @@
-//! Compares a response with its request, for every endpoint alike: a lifetime or a number of uses that was cut is stated.
+//! Compares any response with its request, and warns about differences such as a reduced TTL or use count.
 
 use crate::vault::call::Call;
 use crate::vault::reply::{Envelope, Reply};
@@ -46,7 +46,8 @@ fn uses_warning(call: &Call, envelope: &Envelope) -> Option<String> {
         .then(|| format!("num_uses is {granted}, not the requested {requested}: the role allows no more"))
 }
 
-/// The command line sends `type=service` by itself, so only a request for a batch token is compared.
+/// Warns if a batch token was requested but a service token was issued. The reverse is not checked, because the CLI sends
+/// `type=service` by default.
 fn type_warning(call: &Call, envelope: &Envelope) -> Option<String> {
     let is_other = envelope.auth["token_type"] == "service" && call.was_read("type") && call.peek("type")? == "batch";
     is_other.then(|| "the token is a service token, not a batch token: its role sets token_type".to_owned())

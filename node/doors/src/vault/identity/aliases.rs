@@ -1,4 +1,4 @@
-//! `identity/entity-alias/` and `identity/group-alias/`: the names by which ways to log in know entities and groups.
+//! `identity/entity-alias/` and `identity/group-alias/`: the names that entities and groups have in auth methods.
 
 use super::context::{IdentityContext, Plan, format_id, new_id};
 use super::response::{self, Mounts};
@@ -45,7 +45,7 @@ fn write_operation(is_group: bool) -> Operation {
     if is_group { Operation::GroupPut } else { Operation::EntityPut }
 }
 
-/// How rules name the entity or group that has an alias.
+/// Returns the policy path of the entity or group that owns an alias.
 fn subject(entities: &Entities, is_group: bool, owner: EntityId) -> Option<String> {
     Some(format!("{}{}", if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, entities.entry(owner)?.name()))
 }
@@ -63,13 +63,13 @@ async fn delete(ctx: &IdentityContext<'_>, id: &str, is_group: bool) -> Result<R
     ctx.change(write_operation(is_group), &ctx.folder(is_group), plan).await
 }
 
-/// What a client says of an alias.
+/// The alias fields of a write request.
 struct AliasSpec {
     id: String,
     is_group: bool,
-    /// How rules name an owner that is yet to be created.
+    /// The policy path to use for an owner that does not exist yet.
     default_subject: String,
-    /// The id of the entity or group that gets it.
+    /// The id of the owning entity or group.
     owner: Option<String>,
     mount: Option<String>,
     name: Option<String>,
@@ -152,7 +152,7 @@ fn plan_write(
     let others = entities.aliases_of(owner_id).filter(|(entry, _)| before.is_none_or(|(before, _)| before.id != entry.id));
     for (entry, other) in others {
         if spec.is_group {
-            // A group has one, and this is it from now on.
+            // A group has only one alias, so this one replaces it.
             changes.push(Change::Drop(entry.id));
         } else if other.mount == after.mount {
             return Err(Refusal::invalid("Alias already exists for requested entity and mount accessor"));
@@ -168,7 +168,7 @@ fn plan_write(
     Ok(Plan { subject, changes, reply: Reply::data(json!({ "id": format_id(id), "canonical_id": format_id(owner_id) })) })
 }
 
-/// Whose the alias is: whom the client names, whose it was, or somebody new.
+/// Returns the alias's owner: the requested one, else the current one, else a new one that is added to `changes`.
 fn resolve_owner(
     entities: &Entities,
     scope: &Scope,
@@ -200,7 +200,8 @@ fn resolve_owner(
     Ok(id)
 }
 
-/// Who logs in under this name: those who did already, and all others that can be known and have no other alias.
+/// Returns the principals that log in under this alias: the current ones if its mount and name are unchanged, plus those of
+/// `principals` that have no other alias.
 fn bind_principals(
     entities: &Entities,
     before: Option<EntryAndBody<'_, Alias>>,
@@ -210,7 +211,7 @@ fn bind_principals(
     let unchanged = before.filter(|(_, alias)| (alias.mount.as_str(), alias.name.as_str()) == (mount, name));
     let mut bound = unchanged.map(|(_, alias)| alias.principals.clone()).unwrap_or_default();
     if mount.starts_with("cert_") && !bound.is_empty() && unchanged.is_some_and(|(_, alias)| alias.of == owner_id) {
-        // Another role may be about another authority, whose people have the same names. A change of metadata gives them nothing.
+        // Another role may trust another CA that issues the same names. A metadata change must not give those clients the alias.
         return bound;
     }
     let alias_id = before.map(|(entry, _)| entry.id);

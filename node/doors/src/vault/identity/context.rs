@@ -1,5 +1,4 @@
-//! How requests reach the entries: what they change is planned on the entries as this node knows them, and planned again where others changed
-//! these meanwhile.
+//! Reads and changes identity entries for a request. A change is planned against local state, and planned again after a conflict.
 
 use super::scope::Scope;
 use crate::vault::Vault;
@@ -19,32 +18,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// How often a change is planned before the client has to ask again.
+/// Attempts before the request fails and the client must retry.
 const ATTEMPTS_MAX: usize = 4;
 
-/// One request about entries.
+/// The context of one `identity/` request.
 pub(super) struct IdentityContext<'a> {
     pub(super) vault: &'a Vault,
     pub(super) call: &'a Call,
     pub(super) scope: Scope,
 }
 
-/// What a request is to change, and what it is answered with then.
+/// The changes to submit, and the response to send if they succeed.
 pub(super) struct Plan {
-    /// How rules and records name it: `entity/ana`.
+    /// The target's path in policies and audit records, such as `entity/ana`.
     pub(super) subject: String,
     pub(super) changes: Vec<Change>,
     pub(super) reply: Reply,
 }
 
 impl Plan {
-    /// Everything is as it should be.
+    /// A plan that changes nothing.
     pub(super) fn empty() -> Plan {
         Plan { subject: String::new(), changes: Vec::new(), reply: Reply::NoContent }
     }
 }
 
-/// The id that a client names.
 pub(super) fn parse_id(text: &str) -> Option<EntityId> {
     Uuid::try_parse(text).ok().map(|id| EntityId(id.into_bytes()))
 }
@@ -58,24 +56,25 @@ pub(super) fn new_id() -> EntityId {
 }
 
 impl IdentityContext<'_> {
-    /// How rules name all entities or groups of the namespace, and one whose name is not known.
+    /// Returns the policy path that covers all entities or groups of the namespace. Also used when the name is unknown.
     pub(super) fn folder(&self, is_group: bool) -> String {
         self.subject(is_group, "")
     }
 
-    /// How rules name the entity or group that has this name in the namespace.
+    /// Returns the policy path of the entity or group with this name in the namespace.
     pub(super) fn subject(&self, is_group: bool, name: &str) -> String {
         format!("{}{}", if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, self.scope.stored_name(name))
     }
 
-    /// Has a change decided that `plan` makes of the entries as they are. `about` is the name that the client says, where he says one.
+    /// Submits the changes that `plan` derives from the current entries, retrying on conflicts. `path` is the policy path to
+    /// authorize first.
     pub(super) async fn change(
         &self,
         operation: Operation,
         path: &str,
         plan: impl Fn(&Entities) -> Result<Plan, Refusal>,
     ) -> Result<Reply, Refusal> {
-        // Whoever may change nothing here is not told what there is.
+        // Authorize first, so that errors do not reveal which entries exist.
         self.vault.authorize(self.call, "identities", "", path).await.map_err(redact_denial)?;
         let request = v1::GetPolicyRequest { name: path.to_owned() };
         // With a fingerprint, the leader recognizes the change when this node sends it again after an election.
@@ -83,7 +82,7 @@ impl IdentityContext<'_> {
             self.vault.services.receive_change(self.vault.direct_call(self.call, &self.call.token, request), operation);
         let mut view = self.vault.services.view();
         for retries in (0..ATTEMPTS_MAX).rev() {
-            // What cannot be done on old news may well be possible.
+            // A plan that fails on stale state may succeed after catching up.
             let is_caught_up = retries + 1 < ATTEMPTS_MAX;
             match plan(&view.state.areas().entities) {
                 Err(refusal) if is_caught_up => return Err(refusal.recorded()),
@@ -108,8 +107,8 @@ impl IdentityContext<'_> {
         Err(busy())
     }
 
-    /// The state, once it is on record that the caller may see the entry that `find` returns, or all entries where it returns
-    /// none. `about` is the name in the request, where it has one.
+    /// Authorizes and audits a read of the entry that `find` returns, or of all entries if it returns none, and returns the
+    /// state. `path` is the policy path that the request names.
     pub(super) async fn authorize_read(
         &self,
         operation: Operation,
@@ -134,7 +133,7 @@ impl IdentityContext<'_> {
         Err(busy())
     }
 
-    /// The policies that the client names, in force or not yet.
+    /// Parses the request's `policies`, which need not exist yet.
     pub(super) async fn policies(&self) -> Result<Option<Vec<PolicyName>>, Refusal> {
         let Some(names) = self.call.texts("policies")? else { return Ok(None) };
         let mut policies = Vec::new();
@@ -149,7 +148,7 @@ impl IdentityContext<'_> {
         Ok(Some(policies))
     }
 
-    /// Named texts: an object, or `name=text` once or more, as the command line sends them.
+    /// Parses a string map: an object, or one or more `name=value` strings as the CLI sends them.
     pub(super) fn string_map(&self, field: &str) -> Result<Option<BTreeMap<String, String>>, Refusal> {
         let invalid = || Refusal::invalid(format!("failed to parse {field}: expected an object of strings"));
         let text = |value: &Value| match value {
@@ -171,7 +170,7 @@ impl IdentityContext<'_> {
         }
     }
 
-    /// Ids that the client names, each once.
+    /// Parses a list of ids and removes duplicates.
     pub(super) fn ids(&self, field: &str, error_prefix: &str) -> Result<Option<Vec<EntityId>>, Refusal> {
         let Some(texts) = self.call.texts(field)? else { return Ok(None) };
         let (mut ids, mut seen) = (Vec::with_capacity(texts.len()), BTreeSet::new());
@@ -193,7 +192,7 @@ fn busy() -> Refusal {
     Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["too many concurrent changes to this entry: try again".into()]).recorded()
 }
 
-/// A denial that does not say what it is about: the client may have named an id alone.
+/// Removes the target's name from a denial, because the client may know only its id.
 fn redact_denial(mut refusal: Refusal) -> Refusal {
     if refusal.code == StatusCode::FORBIDDEN {
         refusal.errors = vec!["permission denied".into()];

@@ -1,4 +1,4 @@
-//! `identity/entity/`.
+//! `identity/entity/`: creates, reads, lists, updates and deletes entities.
 
 use super::context::{IdentityContext, Plan, format_id, new_id};
 use super::response::{self, Mounts};
@@ -13,12 +13,12 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How rules name the entity that is stored under this name.
+/// Returns the policy path of the entity with this stored name.
 pub(super) fn subject(name: &str) -> String {
     format!("{ENTITIES_FOLDER}{name}")
 }
 
-/// Which entity a client names.
+/// Selects an entity by id or name.
 enum Selector<'a> {
     Id(&'a str),
     Name(&'a str),
@@ -53,7 +53,7 @@ pub(super) async fn route(ctx: &IdentityContext<'_>, rest: &[&str]) -> Result<Re
     }
 }
 
-/// What a client says of an entity; what it leaves out stays.
+/// The entity fields of a write request. Omitted fields keep their values.
 struct EntitySpec {
     name: Option<String>,
     policies: Option<Vec<PolicyName>>,
@@ -84,7 +84,8 @@ async fn write(ctx: &IdentityContext<'_>, id: &str, name: Option<String>) -> Res
     if disabled == Some(true) {
         let view = ctx.vault.services.view();
         let by_id = ctx.scope.by_id(&view.state.areas().entities, false, id).map(|entry| entry.name());
-        // A Vault policy does not say which of the items its holder may know, so they are only counted.
+        // Vault policies cannot express which of the entity's leftover credentials and settings the caller may see, so the
+        // warning gives only their number.
         ctx.call.warn_all(by_id.or(spec.name.as_deref()).and_then(|name| leavers::entity_warning(&view.state, name, |_| false)));
     }
     Ok(reply)

@@ -1,4 +1,4 @@
-//! `identity/group/`.
+//! `identity/group/`: creates, reads, lists, updates and deletes groups.
 
 use super::context::{IdentityContext, Plan, format_id, new_id};
 use super::response::{self, Mounts};
@@ -12,7 +12,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How rules name the group that is stored under this name.
+/// Returns the policy path of the group with this stored name.
 fn subject(name: &str) -> String {
     format!("{GROUPS_FOLDER}{name}")
 }
@@ -39,7 +39,7 @@ fn find<'a>(entities: &'a Entities, scope: &Scope, by: &str, key: &str) -> Optio
     if by == "name" { scope.by_name(entities, true, key) } else { scope.by_id(entities, true, key) }
 }
 
-/// How rules name the group that a client names.
+/// Returns the policy path of the requested group, or that of all groups if the id is unknown.
 fn resolve_subject(ctx: &IdentityContext<'_>, by: &str, key: &str) -> String {
     if by == "name" {
         return ctx.subject(true, key);
@@ -69,7 +69,7 @@ async fn delete(ctx: &IdentityContext<'_>, by: &str, key: &str) -> Result<Reply,
     ctx.change(Operation::GroupDelete, &resolve_subject(ctx, by, key), plan).await
 }
 
-/// What a client says of a group; what it leaves out stays.
+/// The group fields of a write request. Omitted fields keep their values.
 struct GroupSpec {
     name: Option<String>,
     kind: Option<String>,
@@ -130,7 +130,7 @@ fn plan_write(entities: &Entities, scope: &Scope, id: &str, spec: &GroupSpec, fr
     Ok(Plan { subject, changes: vec![Change::Put(Arc::new(entry))], reply })
 }
 
-/// Whether another service says who is in the group. A group that exists keeps its type.
+/// Whether an external identity provider manages the group's members. An existing group cannot change its type.
 fn is_external(spec: &GroupSpec, before: Option<&Group>) -> Result<bool, Refusal> {
     let wanted = match spec.kind.as_deref() {
         None => return Ok(before.is_some_and(|before| before.is_external)),

@@ -1,4 +1,4 @@
-//! `identity/lookup/`: entities and groups by whatever is known of them.
+//! `identity/lookup/`: finds entities and groups by id, name or alias.
 
 use super::context::{IdentityContext, parse_id};
 use super::response::{self, Mounts};
@@ -8,7 +8,6 @@ use crate::vault::reply::{Refusal, Reply};
 use node_domain::areas::entities::{Entities, Entity, EntityId, EntryAndBody, Group};
 use node_domain::operation::Operation;
 
-/// By what something is looked up.
 enum Query {
     Id(String),
     Name(String),
@@ -39,7 +38,7 @@ impl Query {
         entities.group(self.id(entities, scope, true)?)
     }
 
-    /// The id of what is looked up. One that the client names may belong to an entry of another kind, or to none.
+    /// Resolves the query to the id of an entry in the namespace. The entry may be of another kind than requested.
     fn id(&self, entities: &Entities, scope: &Scope, is_group: bool) -> Option<EntityId> {
         let id = match self {
             Query::Id(id) => parse_id(id),

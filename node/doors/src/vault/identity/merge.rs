@@ -1,4 +1,4 @@
-//! `identity/entity/merge`: one entity of several.
+//! `identity/entity/merge`: merges several entities into one.
 
 use super::context::{IdentityContext, Plan, format_id, parse_id};
 use super::entities::subject;

@@ -1,7 +1,7 @@
-//! `identity/`: entities, groups, the names that they log in under, and the tokens that say who somebody is.
+//! `identity/`: entities, groups, aliases and identity tokens.
 //!
-//! Entities and groups are those of the domain (`node_domain::areas::entities`), where their policies count. This door makes of a request the
-//! entries as they shall be, and the domain says whether that is allowed.
+//! Entities and groups belong to the domain (`node_domain::areas::entities`), which applies their policies. This module turns a
+//! request into the desired entries, and the domain decides whether the change is allowed.
 
 mod aliases;
 mod context;
@@ -23,7 +23,7 @@ use super::reply::{Refusal, Reply};
 use context::IdentityContext;
 use scope::Scope;
 
-/// Parts of Vault's `identity/` that have no equal, and what there is instead.
+/// Unsupported parts of Vault's `identity/`, each with its alternative.
 const UNSUPPORTED: [(&str, &str); 3] = [
     ("mfa", "two-factor login is configured per user: run `holdfast user totp`"),
     ("persona", "use identity/entity-alias"),

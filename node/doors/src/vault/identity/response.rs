@@ -1,4 +1,4 @@
-//! Entities, groups and aliases as Vault tells them.
+//! Formats entities, groups and aliases as Vault responses.
 
 use super::context::{IdentityContext, format_id};
 use super::scope::Scope;
@@ -49,7 +49,7 @@ fn format_ids(ids: impl IntoIterator<Item = EntityId>) -> Vec<String> {
     ids.into_iter().map(format_id).collect()
 }
 
-/// None at all is null, as in Vault.
+/// An empty list is null, as in Vault.
 fn or_null(ids: Vec<String>) -> Value {
     if ids.is_empty() { Value::Null } else { ids.into() }
 }
@@ -65,7 +65,7 @@ fn with_times(mut data: Value, entry: &Entry) -> Value {
     data
 }
 
-/// An entry that is read by itself says to which namespace it belongs.
+/// Adds `namespace_id`, which only the top-level entry of a response has.
 pub(super) fn with_namespace(mut data: Value) -> Value {
     data["namespace_id"] = "root".into();
     data
@@ -119,8 +119,8 @@ pub(super) fn alias(mounts: &Mounts, entry: &Entry, alias: &Alias) -> Value {
     with_times(data, entry)
 }
 
-/// Lists the entries for which `is_meant` holds: by their names, or else by their ids with what is told of each. `about` is how
-/// rules name all of them.
+/// Lists the entries that match `include`, by name or else by id with `key_info`. `subject` is the policy path that covers them
+/// all.
 pub(super) async fn list(
     ctx: &IdentityContext<'_>,
     operation: Operation,
@@ -133,7 +133,7 @@ pub(super) async fn list(
     let all: Vec<&Entry> =
         entities.entries().map(|entry| &**entry).filter(|entry| include(entry) && ctx.scope.contains(entities, entry)).collect();
     if by_name || all.is_empty() {
-        // An empty list becomes a refusal.
+        // An empty list becomes a 404.
         return Reply::keys(all.iter().map(|entry| ctx.scope.local_name(entry.name()).to_owned()).collect());
     }
     let mounts = Mounts::new(ctx);

@@ -1,4 +1,4 @@
-//! What is known of secrets besides their values, and which there are.
+//! `metadata/`: reads, writes and deletes KV metadata, and lists secrets.
 
 use super::secret::{KvAttributes, KvSecret};
 use super::values::is_state_error;
@@ -25,7 +25,7 @@ pub(super) async fn read(target: &Target<'_>) -> Result<Reply, Refusal> {
     target.stored().filter(KvSecret::exists).map(|stored| Reply::data(stored.full_metadata())).ok_or_else(Refusal::not_found)
 }
 
-/// Custom metadata as the client sends it: all of it, or with PATCH what changes.
+/// Applies the request's `custom_metadata`, which replaces `before` or, with PATCH, is merged into it.
 fn merge_custom(call: &Call, before: BTreeMap<String, String>) -> Result<BTreeMap<String, String>, Refusal> {
     let sent = match call.raw("custom_metadata") {
         None | Some(Value::Null) => return Ok(before),
@@ -55,7 +55,7 @@ pub(super) async fn write(target: &Target<'_>) -> Result<Reply, Refusal> {
     }
     let max_versions = call.number_u32("max_versions")?;
     let (ttl_ms, cas_required) = (call.signed_duration_ms("delete_version_after")?, call.flag("cas_required")?);
-    // A request with wrong metadata is refused before anything is made for it.
+    // Validate the metadata before anything is created.
     merge_custom(call, BTreeMap::new())?;
     if call.verb == Verb::Patch && !call.is_merge_patch {
         return Err(Refusal::invalid("PATCH requires Content-Type of application/merge-patch+json"));
@@ -86,8 +86,8 @@ pub(super) async fn write(target: &Target<'_>) -> Result<Reply, Refusal> {
         ..Default::default()
     };
     match set(target, metadata).await {
-        // The metadata may exceed a limit only because of what is there already. Callers without the right to change it must not learn
-        // that, so they are refused for the missing right.
+        // Existing metadata may be what exceeds a limit. Callers without permission to change it must not learn that, so they are
+        // denied instead.
         Err(status) if status.code() == Code::InvalidArgument => {
             check_may_set(target).await?;
             Err(status.into())
@@ -107,10 +107,11 @@ async fn set(target: &Target<'_>, metadata: v1::Metadata) -> Result<(), Status> 
     Ok(())
 }
 
-/// Refuses whoever may not set metadata, before anything is done that needs it afterwards: the description is set to what it is.
+/// Checks permission to set metadata before any step that depends on it, by setting the description to its current value.
 async fn check_may_set(target: &Target<'_>) -> Result<(), Refusal> {
     if target.stored().is_none() {
-        // It may be new: once the caller's record is known here, so is everything before it.
+        // The secret may have just been created through another node. Authenticating commits an audit record, which brings this
+        // node's state up to date.
         target.vault.authenticate(target.call).await?;
     }
     let description = target.stored().map(|stored| stored.secret.about.description.clone()).unwrap_or_default();
@@ -120,7 +121,7 @@ async fn check_may_set(target: &Target<'_>) -> Result<(), Refusal> {
     }
 }
 
-/// Metadata without a value stands beside an empty version, which clients of Vault are not shown.
+/// Creates a metadata-only secret by writing an empty version that is hidden from Vault clients.
 async fn create_empty(target: &Target<'_>) -> Result<(), Refusal> {
     check_may_set(target).await?;
     let newest = target.stored().map_or(0, |stored| stored.secret.newest);
@@ -133,7 +134,7 @@ async fn create_empty(target: &Target<'_>) -> Result<(), Refusal> {
     };
     match client!(target.call.requester(), secrets_client::SecretsClient).put(put).await {
         Ok(created) => hide(target, created.into_inner().version).await,
-        // Somebody else has made it meanwhile.
+        // Another request created it concurrently.
         Err(status) if is_state_error(&status) => Ok(()),
         Err(status) => Err(status.into()),
     }
@@ -147,7 +148,7 @@ async fn hide(target: &Target<'_>, version: u64) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Takes a secret away with all its versions: values and keys go for good, and clients of Vault find nothing there.
+/// Destroys all versions of a secret permanently, clears its metadata and hides it from Vault clients.
 pub(in crate::vault) async fn remove(target: &Target<'_>) -> Result<Reply, Refusal> {
     check_may_set(target).await?;
     let request = v1::VersionsRequest {
@@ -163,7 +164,7 @@ pub(in crate::vault) async fn remove(target: &Target<'_>) -> Result<Reply, Refus
         Err(_) => {}
     }
     let Some(stored) = target.stored().filter(KvSecret::exists) else { return Ok(Reply::NoContent) };
-    // What somebody has put meanwhile is his, and stays.
+    // Keep versions that were written concurrently.
     let first_kept = stored.secret.versions.iter().find(|version| version.state != VersionState::Destroyed);
     let version_offset = first_kept.map_or(stored.secret.newest, |version| version.number - 1);
     let entries =
@@ -182,12 +183,12 @@ pub(in crate::vault) async fn remove(target: &Target<'_>) -> Result<Reply, Refus
     Ok(Reply::NoContent)
 }
 
-/// The folder that a listing is about, as Holdfast writes it: empty, or ends in `/`.
+/// Returns the native path of the folder to list, which is empty or ends in `/`.
 fn folder(location: &Location, path: &str) -> String {
     format!("{}{}", location.folder, folder_to_holdfast(path))
 }
 
-/// In Vault whoever is denied a name cannot list the folder of that name, either, whether he writes a slash behind it or not.
+/// In Vault, a denial on a name also denies listing the folder of that name, with or without a trailing slash.
 async fn check_not_denied(vault: &Vault, call: &Call, location: &Location, path: &str) -> Result<(), Refusal> {
     let folder = folder(location, path);
     let name = (!path.is_empty()).then(|| folder.trim_end_matches('/').to_owned());
@@ -213,7 +214,7 @@ pub(super) async fn list_in_detail(vault: &Vault, call: &Call, location: &Locati
     Ok(Reply::data(json!({ "keys": names, "key_info": info })))
 }
 
-/// The names that clients of Vault see in a folder, each with what `tell` says of its secret. A scan has those of all depths.
+/// Returns the visible names in a folder, each with the result of `describe` for its secret. A scan is recursive.
 async fn list_entries(
     vault: &Vault,
     call: &Call,
@@ -248,7 +249,7 @@ async fn list_entries(
     Ok(names.into_iter().filter(|(name, _)| *name > after || after.is_empty()).take(limit.unwrap_or(usize::MAX)).collect())
 }
 
-/// A scan of `folder` leaves out each folder below it that [`check_not_denied`] keeps the caller from listing.
+/// Removes from a scan of `folder` every subfolder that [`check_not_denied`] would not let the caller list.
 fn drop_denied_folders(vault: &Vault, call: &Call, location: &Location, folder: &str, entries: &mut Vec<v1::ListEntry>) {
     let mut cache: BTreeMap<String, bool> = BTreeMap::new();
     let mut is_denied = |path: &str| {
@@ -262,7 +263,7 @@ fn drop_denied_folders(vault: &Vault, call: &Call, location: &Location, folder: 
     });
 }
 
-/// What `tell` says of the secret at a path, if clients of Vault see it. They see a folder as long as they see anything in it.
+/// Applies `describe` to the secret at `path` if Vault clients can see it. A folder yields null if anything in it is visible.
 fn describe_visible(env: &Environment, path: &str, describe: fn(&KvSecret) -> Value) -> Option<Value> {
     if path.ends_with('/') {
         let folder = Folder::parse(path).ok()?;
@@ -271,7 +272,7 @@ fn describe_visible(env: &Environment, path: &str, describe: fn(&KvSecret) -> Va
     env.secrets.get(path).cloned().map(KvSecret::new).filter(KvSecret::exists).map(|stored| describe(&stored))
 }
 
-/// Removes everything of a mount that is taken away.
+/// Removes all secrets and the KV settings of a mount that is being disabled.
 pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &mounts::Mount) -> Result<(), Refusal> {
     let env = vault.environment(&mount.location.environment);
     let (Some(env), Ok(folder)) = (env, Folder::parse(&mount.location.folder)) else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Key-value secrets: version 2 with all its verbs, and version 1.
+//! The KV secrets engine, versions 1 and 2.
 
 mod metadata;
 mod secret;
@@ -20,14 +20,14 @@ use axum::http::StatusCode;
 use proto::v1;
 use secret::KvSecret;
 
-/// How often a request is made again because the secret was changed meanwhile.
+/// Limit on attempts when a secret changes concurrently.
 const ATTEMPTS_MAX: usize = 4;
 
 const INVALID_PATH_HINT: &str = "Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate API endpoints to use. \
                            If using the CLI, use 'kv get' for this operation.";
 const MOUNT_ROOT_HINT: &str = "Non-listing operations on the root of a K/V v2 mount are not supported.";
 
-/// The secret that a request is about.
+/// The secret that a request targets.
 pub(super) struct Target<'a> {
     vault: &'a Vault,
     call: &'a Call,
@@ -47,18 +47,18 @@ impl<'a> Target<'a> {
         }
     }
 
-    /// The secret at `path` of its environment, as Holdfast writes it.
+    /// Targets the secret at a native (already encoded) path of an environment.
     pub(super) fn at(vault: &'a Vault, call: &'a Call, environment: &str, path: &str) -> Target<'a> {
         Target { vault, call, environment: environment.to_owned(), path: path.to_owned(), settings: Settings::default() }
     }
 
-    /// What this node knows of it. After a service has answered that is at least as new as its answer.
+    /// Returns the secret from local state. After a service call, that is at least as recent as the service's response.
     fn stored(&self) -> Option<KvSecret> {
         let env = self.vault.environment(&self.environment)?;
         env.secrets.get(self.path.as_str()).cloned().map(KvSecret::new)
     }
 
-    /// How many versions stood there before it was removed with its metadata: clients of Vault count from 1 again.
+    /// Returns the number of versions removed with the secret's metadata. Vault clients see numbering restart at 1 after them.
     fn version_offset(&self) -> u64 {
         self.stored().map_or(0, |stored| stored.attrs.version_offset)
     }
@@ -69,7 +69,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str)
         return unversioned::route(vault, call, mount, rest).await;
     }
     match route_v2(vault, call, mount, rest).await {
-        // This refusal says what is wrong with the path. Only callers who may list something in the mount are told.
+        // This error explains what is wrong with the path, so only callers who may list something in the mount receive it.
         Err(refusal) if refusal.needs_record && refusal.code == StatusCode::NOT_FOUND => {
             check_may_list(call, &mount.location).await?;
             Err(refusal.recorded())
@@ -85,7 +85,7 @@ pub(super) fn is_missing(vault: &Vault, call: &Call, mount: &Mount, rest: &str) 
     path.is_some_and(|path| !Target::new(vault, call, &mount.location, path).stored().is_some_and(|stored| stored.exists()))
 }
 
-/// Refuses a scan of anything but key-value secrets. Other parts would take it for a list.
+/// Rejects a scan of anything but KV secrets, because other handlers would treat it as a list.
 pub(super) fn check_scan(vault: &Vault, call: &Call) -> Result<(), Refusal> {
     if !call.is_scan {
         return Ok(());
@@ -104,7 +104,7 @@ pub(super) fn check_scan(vault: &Vault, call: &Call) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Refuses callers who may list nothing in this place. Either way their request is on the journal.
+/// Rejects callers who may not list anything at this location. The request is audited either way.
 async fn check_may_list(call: &Call, location: &Location) -> Result<(), Refusal> {
     let (environment, prefix) = (location.environment.clone(), location.folder.clone());
     let request = v1::ListRequest { environment, prefix, limit: 1, ..Default::default() };

@@ -1,4 +1,4 @@
-//! A secret as clients of Vault see it.
+//! A secret as Vault clients see it.
 
 use crate::vault::times::{go_duration, rfc3339};
 use node_domain::ids::SecretId;
@@ -8,21 +8,23 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What Vault knows of a secret and Holdfast does not: a few words in the secret's custom metadata, which clients of Vault are not shown.
+/// Vault-only attributes of a secret. They are stored in one custom metadata entry, which is hidden from Vault clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct KvAttributes {
-    /// Versions up to this one were removed with their metadata. Numbers at a path never go back, but those shown to clients of Vault do.
+    /// Versions up to this one were removed with their metadata. Native version numbers never restart, so Vault clients see them
+    /// reduced by this offset.
     pub(super) version_offset: u64,
-    /// Clients see the secret although it has no version for them.
+    /// The secret is visible even though it has no visible version.
     pub(super) is_metadata_only: bool,
     /// Each write has to name the version that it expects.
     pub(super) cas_required: bool,
-    /// What the secret itself says of how many versions are kept, and for how many milliseconds, where its mount says something else.
+    /// The secret's own version limit and TTL in milliseconds, if the mount's settings override them.
     pub(super) own_retention: Option<(u32, u64)>,
 }
 
 impl KvAttributes {
-    /// The marks of this secret. Copies and promotions carry the text of their source: its count of versions is not theirs.
+    /// Parses a secret's attributes. Copies and promotions inherit the text of their source, so the offset applies only if the
+    /// secret id matches.
     fn parse(metadata: &SecretMetadata, secret: SecretId) -> KvAttributes {
         let mut attrs = KvAttributes { own_retention: metadata.own_retention(), ..KvAttributes::default() };
         for word in metadata.custom.get(MARKS).into_iter().flat_map(|text| text.split(' ')) {
@@ -39,7 +41,7 @@ impl KvAttributes {
         attrs
     }
 
-    /// Custom metadata of this secret with these marks in it.
+    /// Returns `custom` with these attributes embedded.
     pub(super) fn embed(&self, secret: SecretId, mut custom: BTreeMap<String, String>) -> BTreeMap<String, String> {
         custom.remove(MARKS);
         if *self != KvAttributes::default() {
@@ -58,7 +60,7 @@ impl KvAttributes {
     }
 }
 
-/// A secret with its marks.
+/// A secret with its Vault-only attributes.
 pub(super) struct KvSecret {
     pub(super) secret: Arc<Secret>,
     pub(super) attrs: KvAttributes,
@@ -70,17 +72,17 @@ impl KvSecret {
         KvSecret { secret, attrs }
     }
 
-    /// Whether it is there for clients of Vault.
+    /// Whether the secret exists for Vault clients.
     pub(super) fn exists(&self) -> bool {
         self.newest() > 0 || self.attrs.is_metadata_only
     }
 
-    /// The number of its newest version that clients of Vault know; 0 where it has none for them.
+    /// The newest version number as Vault clients see it, or 0 if no version is visible.
     pub(super) fn newest(&self) -> u64 {
         self.secret.newest.saturating_sub(self.attrs.version_offset)
     }
 
-    /// Its versions, by the numbers that clients of Vault know.
+    /// The visible versions, numbered as Vault clients see them.
     pub(super) fn versions(&self) -> impl Iterator<Item = (u64, &Version)> {
         let visible = self.secret.versions.iter().filter(|version| version.number > self.attrs.version_offset);
         visible.map(|version| (version.number - self.attrs.version_offset, version))
@@ -102,7 +104,7 @@ impl KvSecret {
         if custom.is_empty() { Value::Null } else { json!(custom) }
     }
 
-    /// How many versions are kept and for how many milliseconds, as the secret itself says.
+    /// The secret's own version limit and TTL in milliseconds, before the mount's settings are applied.
     pub(super) fn own_retention(&self) -> (u32, u64) {
         let metadata = &self.secret.about;
         self.attrs.own_retention.unwrap_or((metadata.max_versions, metadata.ttl_ms.unwrap_or(0)))
@@ -111,7 +113,7 @@ impl KvSecret {
     fn lifecycle_fields(&self, version: &Version) -> Map<String, Value> {
         let deleted_at = match version.state {
             VersionState::Live => self.secret.expires_at(version),
-            // When exactly is on the journal only; nothing has changed since this.
+            // Only the journal has the exact time. The secret's last update is an upper bound.
             VersionState::Deleted => Some(self.secret.updated),
             VersionState::Destroyed => None,
         };
@@ -123,7 +125,7 @@ impl KvSecret {
         fields.map(|(name, value): (&str, Value)| (name.to_owned(), value)).into_iter().collect()
     }
 
-    /// What goes with the value of a version.
+    /// The `metadata` object that is returned with a version's value.
     pub(super) fn version_metadata(&self, (number, version): (u64, &Version)) -> Value {
         let mut fields = self.lifecycle_fields(version);
         fields.insert("version".into(), number.into());
@@ -131,7 +133,7 @@ impl KvSecret {
         fields.into()
     }
 
-    /// Everything but values.
+    /// The response data of `metadata/`.
     pub(super) fn full_metadata(&self) -> Value {
         let (max_versions, ttl_ms) = self.own_retention();
         let versions: Map<String, Value> =

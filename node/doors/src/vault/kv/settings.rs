@@ -1,4 +1,4 @@
-//! Settings of all secrets of a mount: `config`.
+//! `config`: mount-wide KV settings.
 
 use super::check_may_list;
 use crate::vault::Vault;
@@ -12,13 +12,13 @@ use serde_json::json;
 
 const KIND: &str = "config";
 
-/// What holds for every secret of a mount.
+/// Settings that apply to every secret of a mount.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::vault) struct Settings {
-    /// 0: nothing is said.
+    /// 0 if unset.
     pub(super) max_versions: u32,
     pub(super) cas_required: bool,
-    /// 0: nothing is said.
+    /// 0 if unset.
     pub(super) ttl_ms: u64,
 }
 
@@ -31,7 +31,7 @@ impl Settings {
         }
     }
 
-    /// How many versions of a secret are kept and for how long, where it says `own` itself: the most versions, and the shorter time.
+    /// Combines these settings with a secret's own version limit and TTL. The higher limit and the shorter non-zero TTL win.
     pub(super) fn combine(&self, (max_versions, ttl_ms): (u32, u64)) -> (u32, u64) {
         let shorter = [self.ttl_ms, ttl_ms].into_iter().filter(|ms| *ms > 0).min();
         (self.max_versions.max(max_versions), shorter.unwrap_or(0))
@@ -44,7 +44,7 @@ impl Vault {
     }
 }
 
-/// Settings go with their mount.
+/// Deletes the settings of a mount that is being disabled.
 pub(super) async fn delete(vault: &Vault, call: &Call, location: &Location) -> Result<(), Refusal> {
     if vault.entry(KIND, &entry_name(location)).is_none() {
         return Ok(());
@@ -74,12 +74,12 @@ pub(super) async fn write(vault: &Vault, call: &Call, location: &Location) -> Re
     let current = vault.kv_settings(location);
     let max_versions = call.number("max_versions")?.unwrap_or(current.max_versions.into());
     let cas_required = call.flag("cas_required")?.unwrap_or(current.cas_required);
-    // Less than none: versions last for ever, whatever was said before.
+    // A negative value clears the TTL.
     let ttl_ms = call.signed_duration_ms("delete_version_after")?.map_or(current.ttl_ms, |ms| u64::try_from(ms).unwrap_or(0));
     if max_versions > u64::from(node_domain::limits::VERSIONS_MAX) {
         return Err(Refusal::invalid(format!("at most {} versions can be kept", node_domain::limits::VERSIONS_MAX)));
     }
-    // It holds for every secret of the mount, whoever writes that: a path that only a rule for all of them is about.
+    // The settings affect every secret of the mount, so authorize a random path, which only a mount-wide rule can match.
     vault.authorize(call, "metadata", &location.environment, &format!("{}{}", location.folder, uuid::Uuid::new_v4())).await?;
     let entry = entry([
         (MOUNT_VERSIONS, encode_number(max_versions)),

@@ -1,4 +1,4 @@
-//! Version 1: one value at each path. Holdfast keeps the ones before; clients of Vault are shown the newest.
+//! KV version 1: one value per path. Holdfast keeps earlier versions, but Vault clients see only the newest.
 
 use super::values::ReadResult;
 use super::{Target, metadata};
@@ -34,7 +34,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, path: &str)
     }
 }
 
-/// How soon a client is to ask again, where the value says so.
+/// Returns the refresh interval in seconds from the value's `ttl` or `lease` field.
 fn ttl_hint(data: &Map<String, Value>) -> Option<u64> {
     let value = data.get("ttl").or_else(|| data.get("lease"))?;
     let seconds = value.as_u64().or_else(|| u64::try_from(times::parse_ms(value.as_str()?)? / 1000).ok());

@@ -1,4 +1,4 @@
-//! Values of versioned secrets.
+//! `data/` and `subkeys/`: reads, writes and patches KV values.
 
 use super::secret::{KvAttributes, KvSecret};
 use super::{ATTEMPTS_MAX, Target, client};
@@ -16,15 +16,15 @@ use tonic::{Code, Status};
 /// A number that no version has.
 const NO_VERSION: u64 = u64::MAX;
 
-/// How deep a change of fields may go.
+/// The maximum nesting depth of a patch.
 const DEPTH_MAX: usize = 32;
 
-/// Whether a service refused because of what stands there, rather than of who asks or how.
+/// Whether a service failed because of the stored state (not found, conflict or gone), rather than the caller or the request.
 pub(super) fn is_state_error(status: &Status) -> bool {
     matches!(http_status(status), StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::GONE)
 }
 
-/// A value as clients of Vault read it. What has no fields is one field, `value`.
+/// Converts a value to Vault's `data`. An unstructured value becomes the field `value`, or `value_base64` if it is not UTF-8.
 fn to_data(value: Option<v1::Value>) -> Result<Map<String, Value>, Refusal> {
     match value.and_then(|value| value.kind) {
         Some(v1::value::Kind::Fields(fields)) => {
@@ -43,7 +43,7 @@ fn to_data(value: Option<v1::Value>) -> Result<Map<String, Value>, Refusal> {
     }
 }
 
-/// A secret as it was wrapped by a client of Holdfast.
+/// Converts a native read response, such as one that a Holdfast client wrapped, to KV's `data` and `metadata`.
 pub(in crate::vault) fn to_kv_response(read: v1::GetResponse) -> Result<Value, Refusal> {
     let version = read.version.unwrap_or_default();
     let metadata = json!({ "version": version.version, "created_time": rfc3339_ms(version.created_at_ms) });
@@ -53,7 +53,7 @@ pub(in crate::vault) fn to_kv_response(read: v1::GetResponse) -> Result<Value, R
 /// A value that was read.
 pub(super) struct ReadResult {
     pub(super) data: Map<String, Value>,
-    /// What is told with it.
+    /// The version's metadata.
     pub(super) metadata: Value,
     pub(super) source: Option<Source>,
 }
@@ -63,7 +63,7 @@ fn fields<'a>(data: impl IntoIterator<Item = (&'a String, &'a Value)>) -> v1::Fi
 }
 
 impl Target<'_> {
-    /// Reads a version, by the number that clients of Vault know; 0 is the newest.
+    /// Reads a version, numbered as Vault clients see it. 0 is the newest.
     pub(super) fn get(&self, number: u64) -> impl Future<Output = Result<ReadResult, Refusal>> + Send {
         async move {
             let mut tries = ATTEMPTS_MAX;
@@ -74,7 +74,7 @@ impl Target<'_> {
                 let request = v1::GetRequest { environment: self.environment.clone(), path: self.path.clone(), version };
                 let response = self.call.requester().read(request).await;
                 let stored = self.stored();
-                // It was removed and written anew while it was asked for.
+                // The secret was removed, and perhaps recreated, during the read.
                 if number > 0 && stored.as_ref().map_or(0, |stored| stored.attrs.version_offset) != offset && tries > 0 {
                     continue;
                 }
@@ -83,7 +83,7 @@ impl Target<'_> {
                 })?;
                 let found = response.version.as_ref().map_or(0, |version| version.version);
                 let stored = stored.ok_or_else(Refusal::not_found)?;
-                // Clients of Vault do not know this version: it was removed, or stands beside metadata only.
+                // This version is hidden from Vault clients: it was removed, or is the placeholder of a metadata-only secret.
                 if found <= stored.attrs.version_offset {
                     return Err(Refusal::not_found());
                 }
@@ -116,7 +116,7 @@ impl Target<'_> {
                 };
                 match client!(self.call.requester(), secrets_client::SecretsClient).put(put).await {
                     Ok(put) => return self.write_response(put.into_inner()),
-                    // The value alone takes fewer rights.
+                    // Writing only the value needs fewer permissions.
                     Err(status) if has_metadata && status.code() == Code::PermissionDenied => {
                         if self.settings.ttl_ms > 0 {
                             self.call.warn("delete_version_after of the mount was not applied: the token may not change this secret's metadata");
@@ -130,7 +130,7 @@ impl Target<'_> {
         }
     }
 
-    /// What the mount says of all its secrets, where this one does not know it yet.
+    /// Returns the metadata that applies the mount's settings to this secret, or `None` if it is up to date.
     fn inherited_metadata(&self, stored: Option<&KvSecret>) -> Option<v1::Metadata> {
         let current =
             stored.map(|stored| (stored.secret.about.max_versions, stored.secret.about.ttl_ms.unwrap_or(0))).unwrap_or_default();
@@ -141,7 +141,7 @@ impl Target<'_> {
                 own_retention: (effective != own).then_some(own),
                 ..stored.map(|stored| stored.attrs.clone()).unwrap_or_default()
             };
-            // A secret that is not there yet has no versions to count, and its id does not matter.
+            // A new secret has no version offset, which is the only attribute that uses the id.
             let id = stored.map_or(SecretId(0), |stored| stored.secret.id);
             let entries = attrs.embed(id, stored.map(KvSecret::custom).unwrap_or_default()).into_iter().collect();
             v1::Metadata {
@@ -162,7 +162,7 @@ impl Target<'_> {
     fn version_response(&self, version: u64) -> Result<Reply, Refusal> {
         let stored = self.stored().ok_or_else(Refusal::not_found)?;
         let number = version.saturating_sub(stored.attrs.version_offset);
-        // It has gone again where other writers were quick.
+        // Concurrent writers may already have removed this version.
         let body = stored.version(number).filter(|_| number > 0).map(|version| stored.version_metadata(version));
         Ok(Reply::data(body.unwrap_or_else(|| json!({ "version": number, "destroyed": false, "deletion_time": "" }))))
     }
@@ -177,12 +177,12 @@ impl Target<'_> {
             Some(Value::String(text)) => Some(text.parse().map_err(|_| invalid())?),
             Some(_) => return Err(invalid()),
         };
-        // No secret has ever less than no version.
+        // A negative version never matches.
         Ok(cas.map(|cas| u64::try_from(cas).unwrap_or(NO_VERSION)))
     }
 
-    /// As `cas`, with whether one is missing that has to be there. The write is asked for all the same, with a version that no secret has:
-    /// whoever may not write there is refused for that, and not told that a secret is there.
+    /// Like `cas`, but also returns whether a required value is missing. The write is then still attempted, with a version that
+    /// never matches, so that a caller without write permission is denied and does not learn that the secret exists.
     fn required_cas(&self) -> Result<(Option<u64>, bool), Refusal> {
         let cas = self.cas()?;
         let is_required = self.settings.cas_required || self.stored().is_some_and(|stored| stored.attrs.cas_required);
@@ -207,7 +207,7 @@ fn read_error(stored: Option<&KvSecret>, number: u64) -> Refusal {
     })
 }
 
-/// What is told of a patch of nothing: another version than expected, one that cannot be read, or that there is none.
+/// Returns why a patch cannot apply, if the secret is missing, `cas` does not match, or the newest version is not live.
 fn patch_error(stored: Option<&KvSecret>, cas: Option<u64>) -> Option<Refusal> {
     let Some(stored) = stored.filter(|stored| stored.exists()) else { return Some(Refusal::not_found()) };
     if cas.is_some_and(|cas| cas != stored.newest()) {
@@ -220,13 +220,13 @@ fn patch_error(stored: Option<&KvSecret>, cas: Option<u64>) -> Option<Refusal> {
     }
 }
 
-/// The same refusal, or that a version is missing where it was refused for that.
+/// Reports a version mismatch as a missing `cas` parameter. Other errors are unchanged.
 fn missing_cas_error(refusal: Refusal) -> Refusal {
     if refusal.is_cas_mismatch { Refusal::invalid("check-and-set parameter required for this call").recorded() } else { refusal }
 }
 
-/// The refusal of a write that expected a version. Both another version and changed rules for values are conflicts in HTTP. Their codes in gRPC
-/// differ: only another version is a failed precondition.
+/// Converts the error of a check-and-set write. A version mismatch and changed value rules are both HTTP conflicts, but only the
+/// mismatch is a failed precondition in gRPC.
 fn write_error(status: Status, cas: Option<u64>) -> Refusal {
     if cas.is_some() && status.code() == Code::FailedPrecondition && http_status(&status) == StatusCode::CONFLICT {
         return Refusal::cas_mismatch();
@@ -247,7 +247,7 @@ pub(super) async fn write(target: &Target<'_>) -> Result<Reply, Refusal> {
     if is_missing { put.map_err(missing_cas_error) } else { put }
 }
 
-/// A change of some fields (RFC 7396).
+/// Applies a JSON merge patch (RFC 7396).
 pub(super) async fn patch(target: &Target<'_>) -> Result<Reply, Refusal> {
     if !target.call.is_merge_patch {
         let why = "PATCH requires Content-Type of application/merge-patch+json".into();
@@ -258,7 +258,7 @@ pub(super) async fn patch(target: &Target<'_>) -> Result<Reply, Refusal> {
     if is_missing { patched.map_err(missing_cas_error) } else { patched }
 }
 
-/// Changes the secret, and tries again if somebody else changes it meanwhile. A client that expects a certain version is refused then.
+/// Patches the secret, and retries after a concurrent change unless the client set `cas`.
 async fn apply_patch(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Reply, Refusal> {
     let mut tries = ATTEMPTS_MAX;
     loop {
@@ -270,14 +270,14 @@ async fn apply_patch(target: &Target<'_>, change: &Map<String, Value>, cas: Opti
             patch_whole_fields(target, change, cas).await
         };
         match patched {
-            // Somebody else was quicker.
+            // Another write won the race.
             Err(refusal) if cas.is_none() && tries > 0 && refusal.is_cas_mismatch => {}
             patched => return patched,
         }
     }
 }
 
-/// What the newest version becomes with a change to parts of its fields, and the number of that version.
+/// Merges a nested patch into the newest version, and returns the result with that version's number.
 async fn merge_into_newest(
     target: &Target<'_>,
     change: &Map<String, Value>,
@@ -296,12 +296,12 @@ async fn merge_into_newest(
     Ok((merge_fields(data, change, DEPTH_MAX)?, version))
 }
 
-/// Sets and removes whole fields. The others need not be read for this.
+/// Sets and removes top-level fields with a native patch, which does not need to read the current value.
 async fn patch_whole_fields(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Reply, Refusal> {
     let (removed, set): (Vec<_>, Vec<_>) = change.iter().partition(|(_, value)| value.is_null());
     let stored = target.stored();
     let offset = stored.as_ref().map_or(0, |stored| stored.attrs.version_offset);
-    // Where clients of Vault know no version, there is none to patch: the number is one that no version has.
+    // Without a visible version there is nothing to patch, so expect a version that never matches.
     let is_hidden = stored.is_some_and(|stored| stored.newest() == 0);
     let expected = match cas {
         Some(0) => Some(NO_VERSION),
@@ -324,7 +324,7 @@ async fn patch_whole_fields(target: &Target<'_>, change: &Map<String, Value>, ca
     }
 }
 
-/// `change` folded into `value`.
+/// Merges `change` into `value`.
 fn merge(value: Value, change: &Value, depth: usize) -> Result<Value, Refusal> {
     let Value::Object(change) = change else { return Ok(change.clone()) };
     let fields = match value {
@@ -334,7 +334,7 @@ fn merge(value: Value, change: &Value, depth: usize) -> Result<Value, Refusal> {
     merge_fields(fields, change, depth).map(Value::Object)
 }
 
-/// `change` folded into `fields`, in which it may go as deep as `depth`.
+/// Merges `change` into `fields`, at most `depth` levels deep.
 fn merge_fields(
     mut fields: Map<String, Value>,
     change: &Map<String, Value>,
@@ -352,7 +352,7 @@ fn merge_fields(
     Ok(fields)
 }
 
-/// The names of all fields, without what is in them.
+/// Returns the field names of a secret without their values.
 pub(super) async fn subkeys(target: &Target<'_>) -> Result<Reply, Refusal> {
     let depth = target.call.number("depth")?.filter(|depth| *depth > 0).and_then(|depth| usize::try_from(depth).ok());
     let read = target.get(target.call.number("version")?.unwrap_or(0)).await;

@@ -1,4 +1,4 @@
-//! Hiding versions, bringing them back, destroying them. What is so already stays so, and is no error.
+//! Deletes, undeletes and destroys versions. All three are idempotent.
 
 use super::values::is_state_error;
 use super::{ATTEMPTS_MAX, Target, client};
@@ -40,12 +40,12 @@ pub(super) async fn change(target: &Target<'_>, change: Change) -> Result<Reply,
         let mut versions: Vec<u64> =
             affected.filter(|(number, _)| numbers.contains(number)).map(|(_, version)| version.number).collect();
         if versions.is_empty() {
-            // A service has answered, so this node knows all that there was to do.
+            // A service has responded, so local state is current and nothing is left to do.
             if round > 0 {
                 return Ok(Reply::NoContent);
             }
-            // The service is asked all the same: it decides whether the caller may do this. It would refuse more versions than a secret can
-            // have, and so tell every caller that none of them is there.
+            // Call the service anyway, because it authorizes the caller. It would reject more versions than a secret can have,
+            // and so reveal to any caller that none of them exists.
             versions = numbers.iter().take(VERSIONS_MAX as usize).map(|number| number.saturating_add(offset)).collect();
         }
         submit(target, change, versions).await?;
@@ -72,7 +72,7 @@ async fn submit(target: &Target<'_>, change: Change, versions: Vec<u64>) -> Resu
     Ok(())
 }
 
-/// A list, or a text with commas, as the command line sends it.
+/// Parses `versions`: a list, a number, or a comma-separated string as the CLI sends it.
 fn parse_versions(versions: Option<&Value>) -> Result<Vec<u64>, Refusal> {
     let number = |value: &Value| value.as_u64().or_else(|| value.as_str()?.parse().ok());
     let numbers: Option<Vec<u64>> = match versions {

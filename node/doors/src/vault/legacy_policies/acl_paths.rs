@@ -1,9 +1,9 @@
-//! The part of Vault's language that can be translated.
+//! Parses the translatable subset of Vault's policy language.
 
 use node_domain::policy::acl::{AclRule, is_template};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What each pattern allows; `deny` is alone.
+/// A policy's capabilities by path pattern. A set that contains `deny` contains nothing else.
 pub(in crate::vault) type AclPaths = BTreeMap<String, BTreeSet<String>>;
 
 pub(in crate::vault) fn parse(text: &str) -> Result<AclPaths, String> {
@@ -14,8 +14,9 @@ pub(in crate::vault) fn parse(text: &str) -> Result<AclPaths, String> {
     Ok(from_rules(&rules))
 }
 
-/// The rules without their constraints. A segment with a template becomes a wildcard in a deny rule and a placeholder in any other, so that
-/// a summary that is written back as native rules does not open everybody's folder.
+/// Converts parsed rules, dropping their constraints. A templated segment becomes a wildcard in a deny rule, and an inert
+/// placeholder in an allow rule. Otherwise a summary that is written back as native rules would grant every user's templated
+/// folder.
 pub(in crate::vault) fn from_rules(rules: &[AclRule]) -> AclPaths {
     let mut policy = AclPaths::new();
     for rule in rules {
@@ -48,8 +49,8 @@ fn check(rule: &AclRule) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Whether a pattern for the beginning of names also fits them as Holdfast writes them. Some signs are encoded only if nothing or
-/// something certain follows: `.` becomes `~2E` and `.env` stays, `a~20` becomes `a~7E20` and `a~2` stays.
+/// Whether a name prefix still matches after names are encoded. Some characters are encoded depending on what follows: `.`
+/// becomes `~2E` but `.env` is unchanged, and `a~20` becomes `a~7E20` but `a~2` is unchanged.
 fn is_encodable_prefix(pattern: &str) -> bool {
     let Some(prefix) = pattern.strip_suffix('*').map(|stem| stem.rsplit('/').next().unwrap_or_default()) else { return true };
     let before_hex_digit = prefix.strip_suffix(|last: char| last.is_ascii_digit() || ('A'..='F').contains(&last));

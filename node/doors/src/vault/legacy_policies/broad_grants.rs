@@ -1,11 +1,11 @@
-//! What a policy about secrets gives besides. In Holdfast keys and logins to databases stand in the same environment as secrets, and a wide
-//! pattern reaches them, too. A denial could not say otherwise: it would count against other policies of whoever holds this one.
+//! Warns when a pattern for secrets also grants access to keys or database credentials, which are stored in the same environment.
+//! A denial cannot prevent this, because it would also override the holder's other policies.
 
 use node_domain::policy::PathPattern;
 use proto::v1;
 use std::collections::BTreeSet;
 
-/// Folders of an environment in which something other than secrets stands, what that is, and the capabilities that give it.
+/// Folders that hold something other than ordinary secrets, each with a description and the capabilities that grant access.
 const FOLDERS: [(&str, &str, &[&str]); 7] = [
     ("connections/", "database admin passwords", &["read"]),
     ("creds/", "creating and revoking dynamic database credentials", &["read", "delete"]),
@@ -16,8 +16,8 @@ const FOLDERS: [(&str, &str, &[&str]); 7] = [
     ("~databases/config/", "database connections", &["read"]),
 ];
 
-/// What to tell whoever writes a policy: one text for each pattern about `secrets` that reaches more. `named` is what the policy says of those
-/// other things itself.
+/// Returns one warning for each rule in `secrets` that also matches such folders. `explicit` are the policy's own rules for those
+/// folders.
 pub(super) fn warnings(secrets: &[v1::Rule], explicit: &[v1::Rule]) -> Vec<String> {
     let grants = secrets.iter().filter(|rule| !rule.deny);
     let messages = grants.filter_map(|rule| {
@@ -32,7 +32,7 @@ pub(super) fn warnings(secrets: &[v1::Rule], explicit: &[v1::Rule]) -> Vec<Strin
     messages.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// Whether the rule gives something in the folder that the policy neither gives nor denies there in so many words.
+/// Whether the rule grants something in the folder that the policy does not explicitly grant or deny there.
 fn is_reached((secrets, explicit): (&[v1::Rule], &[v1::Rule]), rule: &v1::Rule, (folder, granted_by): (&str, &[&str])) -> bool {
     let folder_glob = format!("{folder}*");
     let parse = |path: &str| PathPattern::parse(path).ok();

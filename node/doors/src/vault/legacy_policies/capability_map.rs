@@ -1,7 +1,7 @@
-//! Which capabilities of Vault give which of Holdfast, for each kind of mount.
+//! Maps Vault capabilities to native ones, for each mount type.
 //!
-//! Where a mount holds no secrets, each thing that is done with a key or a role has a path of its own, in Vault as in Holdfast. So it becomes
-//! several mounts, each with one table.
+//! In engines other than KV, each operation on a key or role has its own path, in both Vault and Holdfast. Such a mount is
+//! therefore split into several pseudo-mounts, each with one table.
 
 use super::acl_paths::AclPaths;
 use super::patterns::best_match;
@@ -11,10 +11,10 @@ use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
 use proto::v1;
 use std::collections::BTreeSet;
 
-/// Capabilities of Holdfast, with what each allows in Vault.
+/// Native capabilities, each with the Vault operations and capabilities that it allows.
 pub(super) type Table = &'static [(&'static str, &'static [(&'static str, &'static str)])];
 
-/// Whoever decrypts reads; whoever makes a key needs no more in Vault than whoever changes one.
+/// Decrypting maps to `read`. In Vault, creating a key needs the same capability as changing one.
 static TRANSIT_PARTS: [(&str, Table); 15] = [
     (
         "keys/",
@@ -41,24 +41,24 @@ static TRANSIT_PARTS: [(&str, Table); 15] = [
     ("restore/", &[("create", &[("", "update")])]),
 ];
 
-/// Whoever changes an authority or a role decides who logs in to hosts: in rules of Holdfast that takes `governance`.
+/// Changing a CA or a role controls who can log in to hosts, so native rules require `governance`.
 static SSH_PARTS: [(&str, Table); 5] =
     [("config/", CHANGE), ("roles/", CHANGE), ("sign/", UPDATE), ("issue/", UPDATE), ("creds/", UPDATE)];
 
 const CHANGE: Table =
     &[("read", &[("", "read")]), ("governance", &[("", "update")]), ("list", &[("", "list")]), ("destroy", &[("", "delete")])];
-/// Paths below an authority are those of Vault.
+/// Native paths below a CA are the same as Vault's.
 static PKI_PARTS: [(&str, Table); 1] = [(
     "",
     &[("read", &[("", "read")]), ("update", &[("", "update")]), ("list", &[("", "list")]), ("delete,destroy", &[("", "delete")])],
 )];
 
-/// The operation of Vault that brings deleted versions back. In Holdfast the right to delete includes it, so a policy with this
-/// operation alone gives nothing.
+/// Vault's undelete operation. The native `delete` capability includes it, so a policy with only this operation grants nothing.
 pub(super) const UNDELETE: &str = "undelete/";
 
-/// Capabilities of Holdfast for secrets, with all that each of them allows in Vault: operation (`data/`), capability. A policy that allows any of
-/// it gives the capability. One that is included in another by its nature is left out: the names of fields in the value, a patch in an update.
+/// Native capabilities for KV version 2, each with all the Vault operations (`data/`) and capabilities that it allows. A policy
+/// that allows any of them grants the native capability. Implied operations are omitted: a read covers subkeys, and an update
+/// covers a patch.
 pub(super) const KV_V2: Table = &[
     ("read", &[("data/", "read")]),
     ("create", &[("data/", "create")]),
@@ -71,7 +71,8 @@ pub(super) const KV_V2: Table = &[
     ("destroy,metadata", &[("metadata/", "delete")]),
 ];
 
-/// What to tell whoever gives this operation together with others of the same right: the operation whose path names it, and the sentence.
+/// Describes a Vault permission that is granted implicitly with others of the same native capability. Returns the operation
+/// prefix to name in the warning, and the message.
 pub(super) fn implied_warning(operation: &str, cap: &str) -> (&'static str, &'static str) {
     match (operation, cap) {
         ("metadata/", "read") => ("metadata/", "list permission also reveals when versions were written"),
@@ -86,7 +87,7 @@ pub(super) fn implied_warning(operation: &str, cap: &str) -> (&'static str, &'st
     }
 }
 
-/// As `VERSIONED`, for secrets without versions.
+/// Like `KV_V2`, for unversioned secrets.
 pub(super) const KV_V1: Table = &[
     ("read", &[("", "read")]),
     ("create", &[("", "create")]),
@@ -95,8 +96,8 @@ pub(super) const KV_V1: Table = &[
     ("destroy,metadata,delete", &[("", "delete")]),
 ];
 
-/// Each part of a mount of databases, with the folder of the environment that rules about it name. Whoever leads a connection elsewhere in Vault is
-/// sent the password of its administrator, so here he may read it.
+/// The parts of a database mount, each with the folder that its native rules name. In Vault, a user who can redirect a connection
+/// can capture its administrator's password, so that user may read it here.
 static DATABASE_PARTS: [(&str, &str, Table); 8] = [
     ("creds/", "creds/", KV_V1),
     ("static-creds/", "static-creds/", KV_V1),
@@ -125,14 +126,14 @@ static DATABASE_PARTS: [(&str, &str, Table); 8] = [
     ("rotate-root/", ADMINISTRATORS, UPDATE),
 ];
 
-/// Paths at which Holdfast asks for `governance`. A policy that allows everything in Vault gives it there.
+/// Paths that require `governance`. A Vault policy that allows everything grants it there.
 pub(super) const GOVERNED: [&str; 6] =
     ["creds/*", "static-creds/*", "~connections/*", "~databases/config/*", "ssh/config/*", "ssh/roles/*"];
 
 const UPDATE: Table = &[("update", &[("", "update")])];
 const READ: Table = &[("read", &[("", "read")])];
 
-/// The parts of such a mount, each as a mount of its own.
+/// Splits a non-KV mount into pseudo-mounts, each with its table.
 pub(super) fn parts(mount: &Mount) -> impl Iterator<Item = (Mount, Table)> + '_ {
     let kind = mount.engine().unwrap_or(TRANSIT);
     let parts: &'static [(&'static str, Table)] = match kind {
@@ -151,10 +152,10 @@ pub(super) fn parts(mount: &Mount) -> impl Iterator<Item = (Mount, Table)> + '_ 
     })
 }
 
-/// Splits a policy in two: its lines without those for lists of keys, roles or connections, and the rules that stand for these.
+/// Extracts the paths that list keys, roles or connections. Returns the rest of the policy, and native rules for those paths.
 pub(super) fn split_list_rules(policy: &AclPaths, mount: &Mount) -> (AclPaths, Vec<v1::Rule>) {
     if mount.engine() == Some(PKI) {
-        // A list is asked for with a slash behind it, or without: both mean the same, and what either denies is denied.
+        // List paths are equivalent with and without a trailing slash, and a denial of either applies.
         let mut all = AclPaths::new();
         for (pattern, caps) in policy {
             let path = pattern.strip_suffix('/').filter(|_| pattern.starts_with(&mount.path) && *pattern != mount.path);
@@ -189,10 +190,10 @@ pub(super) fn split_list_rules(policy: &AclPaths, mount: &Mount) -> (AclPaths, V
         take(collection, "list");
         take(&format!("{collection}/"), "list");
         if mount.engine() == Some(SSH) {
-            // Which roles there are for an address.
+            // `lookup` lists the roles for an address.
             take("lookup", "update");
         }
-        // A line for the exact path of a list decides alone. Where it does not allow the list, a wider pattern must not.
+        // An exact list path takes precedence. If it does not allow listing, a wider pattern must not either.
         deny |=
             is_explicit && !lists && best_match(policy, &format!("{path}/"), "*").is_some_and(|(_, caps)| caps.contains("list"));
         let rule = v1::Rule { deny, ..system_rule(&mount.location.environment, &all, "list") };

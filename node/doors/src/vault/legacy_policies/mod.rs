@@ -1,13 +1,13 @@
-//! ACL policies of Vault, as rules of Holdfast that mean the same.
+//! Translates Vault ACL policies into equivalent native rules.
 //!
-//! The rules decide only in clusters below [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL), and for policies from then that nobody has
-//! confirmed. For all others they are a [`summary`].
+//! The rules are enforced only in clusters below [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL), and for older policies whose
+//! upgrade has not been confirmed. For all others they are a [`summary`].
 //!
-//! In Vault the most specific pattern decides alone; in Holdfast all rules count, and a denial wins. So a pattern that takes something away
-//! from a wider one becomes a denial, and what could only be said by an exception from that is refused. One capability of Holdfast can
-//! allow more than one of Vault: who may list names sees when versions were written, and who may hide versions brings them back. No
-//! translation lets anybody read or write a value that its text does not. What it gives besides its text, and what of the text gives nothing
-//! here, is told ([`warnings()`]).
+//! In Vault only the most specific pattern applies. In Holdfast all rules apply, and a denial wins. So a pattern that narrows a
+//! wider one becomes a denial, and a policy that needs an exception to a denial is rejected. A native capability can be broader
+//! than a Vault one: listing names reveals when versions were written, and deleting versions allows undeleting them. A
+//! translation never allows reading or writing a value that the policy text does not. [`warnings()`] reports what it grants
+//! beyond the text, and which paths grant nothing.
 
 mod acl_paths;
 #[cfg(test)]
@@ -39,16 +39,16 @@ use regions::{rule, translate_part};
 use std::collections::{BTreeMap, BTreeSet};
 use system::{allows_everything, system_rule, system_rules, token_rules};
 
-/// Stands for the first segment of any path.
+/// Matches any first path segment.
 pub(super) const ANYWHERE: &str = "+";
 
-/// Where somebody has a token signed that says who he is.
+/// The path at which identity tokens are issued.
 pub(super) const IDENTITY_TOKENS: &str = "identity/oidc/token/";
 
-/// The rules that mean the same as the policy. One that is not of the whole cluster, but of a namespace, gives nothing in the system.
+/// Translates a policy into equivalent native rules. A namespace's policy grants no system permissions except creating tokens.
 ///
 /// # Errors
-/// Why there are none; it names the path.
+/// If the policy has too many paths, or a path cannot be translated. The message names that path.
 pub(super) fn translate(
     policy: &AclPaths,
     mounts: &BTreeMap<String, Mount>,
@@ -60,7 +60,7 @@ pub(super) fn translate(
     build_rules(policy, mounts, is_cluster_wide)
 }
 
-/// Rules that come close to the policy, for reports. Lines that cannot be translated together are translated one by one.
+/// Approximates a policy with native rules, for reports. Paths that cannot be translated together are translated one by one.
 pub(super) fn summary(policy: &AclPaths, mounts: &BTreeMap<String, Mount>, is_cluster_wide: bool) -> Vec<Rule> {
     let translate_one =
         |entry: (&String, &BTreeSet<String>)| build_rules(&[(entry.0.clone(), entry.1.clone())].into(), mounts, is_cluster_wide);
@@ -72,7 +72,7 @@ pub(super) fn summary(policy: &AclPaths, mounts: &BTreeMap<String, Mount>, is_cl
 
 fn build_rules(policy: &AclPaths, mounts: &BTreeMap<String, Mount>, is_cluster_wide: bool) -> Result<Vec<v1::Rule>, String> {
     if is_cluster_wide && allows_everything(policy) {
-        // Whoever may everything may it in environments that are made later, too.
+        // Full access also covers environments that are created later.
         let everything =
             "read,create,update,list,metadata,delete,destroy,tokens,identities,policies,environments,cluster,keys,audit";
         let governed = capability_map::GOVERNED.map(|path| system_rule("*", path, "governance"));
@@ -99,13 +99,13 @@ fn build_rules(policy: &AclPaths, mounts: &BTreeMap<String, Mount>, is_cluster_w
     Ok(rules)
 }
 
-/// Whether the policy can give something in a mount. Databases of an environment have to be named: a pattern for all paths is about secrets, and
-/// only denies there.
+/// Whether the policy can grant anything in a mount. An environment's built-in `database/` must be named explicitly: a catch-all
+/// pattern is meant for secrets, and can only deny there.
 fn can_grant(policy: &AclPaths, mount: &Mount) -> bool {
     mount.is_user_created() || mount.engine() != Some(DATABASE) || policy.keys().any(|pattern| pattern.starts_with(&mount.path))
 }
 
-/// What the policy says of a mount.
+/// Translates the paths of a policy that match a mount.
 fn mount_rules(policy: &AclPaths, mount: &Mount) -> Result<Vec<v1::Rule>, String> {
     if mount.engine().is_none() {
         let mut rules = translate_part(policy, mount, table(mount))?;
@@ -119,7 +119,7 @@ fn mount_rules(policy: &AclPaths, mount: &Mount) -> Result<Vec<v1::Rule>, String
     Ok(rules)
 }
 
-/// Mounts in which the policy gives something. One that allows everything is about none.
+/// Returns the mounts in which the policy grants something, or none for a cluster-wide policy that allows everything.
 pub(super) fn granted_mounts<'a>(
     policy: &AclPaths,
     mounts: &'a BTreeMap<String, Mount>,
@@ -133,7 +133,7 @@ pub(super) fn granted_mounts<'a>(
     mounts.values().filter(|mount| granted.iter().any(|pattern| relative_to(pattern, &mount.path).is_some())).collect()
 }
 
-/// Whether a policy says something of mounts that come later. It counts there once it is translated anew.
+/// Whether a policy can match mounts that do not exist yet. It applies to them only after it is retranslated.
 pub(super) fn awaits_mount(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> bool {
     let awaits = |(pattern, caps): (&String, &BTreeSet<String>)| {
         !has_target(pattern, mounts) || (caps.contains("deny") && may_match_new_mount(pattern, mounts))
@@ -141,8 +141,8 @@ pub(super) fn awaits_mount(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) 
     policy.iter().any(awaits)
 }
 
-/// Where a policy denies anything in so many words: the first segments of these paths, as mounts are kept under them. [`ANYWHERE`] stands for a
-/// pattern. What is denied in the system depends on no mount, and is left out.
+/// Returns the first segment of each explicitly denied path, encoded like stored mount paths, or [`ANYWHERE`] for a wildcard.
+/// System paths depend on no mount and are omitted.
 pub(super) fn denied_roots(policy: &AclPaths) -> BTreeSet<String> {
     let denials = policy.iter().filter(|(pattern, caps)| caps.contains("deny") && !is_system_path(pattern));
     let root = |pattern: &str| match pattern.split('/').next().unwrap_or_default() {
@@ -156,14 +156,14 @@ fn is_system_path(pattern: &str) -> bool {
     ["auth", "cubbyhole", "identity", "sys"].contains(&pattern.split('/').next().unwrap_or_default())
 }
 
-/// Whether a pattern can be about other mounts than there are: it names none, or the next part of its path may be that of one in a namespace.
+/// Whether a wildcard pattern can match future mounts: it names no mount, or its next segment may match a mount in a namespace.
 fn may_match_new_mount(pattern: &str, mounts: &BTreeMap<String, Mount>) -> bool {
     let is_wild = |rest: &str| rest.split('/').next().unwrap_or_default().ends_with(['+', '*']);
     let is_in = |mount: &Mount| pattern.strip_prefix(&mount.path).is_some_and(|rest| mount.is_user_created() || !is_wild(rest));
     pattern.contains(['+', '*']) && !is_system_path(pattern) && !mounts.values().any(is_in)
 }
 
-/// Patterns for the names in a folder, for each folder that the policy allows to list by its exact path.
+/// Returns a pattern for the children of each folder that the policy allows listing by its exact path.
 fn listable_children(policy: &AclPaths, mount: &Mount) -> Vec<String> {
     let prefix = format!("{}{}", mount.path, if mount.is_versioned { "metadata/" } else { "" });
     let listed = policy.iter().filter(|(pattern, caps)| caps.contains("list") && !pattern.ends_with('*'));
@@ -171,13 +171,13 @@ fn listable_children(policy: &AclPaths, mount: &Mount) -> Vec<String> {
     folders.map(|folder| format!("{folder}+")).collect()
 }
 
-/// Tokens that say who somebody is: whoever may read a role has one signed for it.
+/// A pseudo-mount for identity tokens. Permission to read a role allows requesting its tokens.
 pub(super) fn identity_token_mount() -> Mount {
     let location = Location { environment: VAULT_ENV.to_owned(), folder: format!("{OIDC_ROLES}/") };
     Mount { path: IDENTITY_TOKENS.to_owned(), location, is_versioned: false, entry: BTreeMap::new() }
 }
 
-/// Whether a policy speaks of databases, or denies something that they have.
+/// Whether a policy names `database/`, or has a denial that matches paths under it.
 pub(super) fn mentions_databases(policy: &AclPaths) -> bool {
     let mentions = |(pattern, caps): (&String, &BTreeSet<String>)| {
         pattern.starts_with("database/") || (caps.contains("deny") && relative_to(pattern, "database/").is_some())
@@ -187,20 +187,21 @@ pub(super) fn mentions_databases(policy: &AclPaths) -> bool {
 
 fn has_target(pattern: &str, mounts: &BTreeMap<String, Mount>) -> bool {
     let is_in = |mount: &Mount| {
-        // Where secrets have versions, it is said next what is done there. Another mount may come to stand below that of an environment.
+        // In KV version 2 the next segment is the operation. Anything else may be a future mount below an environment's.
         let next = relative_to(pattern, &mount.path).map(|rest| rest.split('/').next().unwrap_or_default().to_owned());
         next.is_some_and(|next| {
             !mount.is_versioned || KV_ENDPOINTS.contains(&&*next) || next.is_empty() || next.ends_with(['*', '+'])
         })
     };
-    // A path of one segment is no secret's.
+    // A single-segment path cannot name a secret.
     !pattern.contains(['/', '*'])
         || pattern.starts_with("+/")
         || ["sys", "auth", "cubbyhole", "identity"].iter().any(|path| relative_to(pattern, path).is_some())
         || mounts.values().any(is_in)
 }
 
-/// What a token can be allowed at a path of a mount: the word of Vault, what it takes in Holdfast, and on which path.
+/// Returns the possible permissions at a path of a mount: the Vault capability, the native capabilities that it requires, and the
+/// native path.
 pub(super) fn permissions(mount: &Mount, rest: &str) -> Vec<(&'static str, &'static str, String)> {
     if mount.engine().is_none() {
         return table_permissions(table(mount), mount, rest);

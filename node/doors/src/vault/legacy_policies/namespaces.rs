@@ -1,6 +1,6 @@
-//! Other names of what environments have: requests for `staging/secret/data/app` and for `staging/data/app` are about the same secret. What a policy
-//! denies by either is denied, also before there is such an environment. What it allows in one, it says by the mount of that name; the rest is
-//! for a policy of the namespace.
+//! Namespace-prefixed path aliases: `staging/secret/data/app` and `staging/data/app` are the same secret. A denial of either path
+//! applies, even before the environment exists. Grants must use the mount named after the environment, or a policy of the
+//! namespace.
 
 use super::acl_paths::AclPaths;
 use super::capability_map::parts;
@@ -18,7 +18,8 @@ fn existing_environments(mounts: &BTreeMap<String, Mount>) -> BTreeSet<String> {
     mounts.values().filter(|mount| !mount.is_user_created()).map(|mount| mount.location.environment.clone()).collect()
 }
 
-/// Environments that there are, and those that a denial names: it counts from the moment on that somebody makes them, by whichever API.
+/// Returns the existing environments and those that a denial names, so that it applies as soon as they are created through any
+/// API.
 fn environments(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> BTreeSet<String> {
     let denied = policy.iter().filter(|(_, caps)| caps.contains("deny"));
     let named = denied.filter_map(|(pattern, _)| pattern.split_once('/')).map(|(first, _)| first);
@@ -27,7 +28,7 @@ fn environments(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> BTreeSet
     existing_environments(mounts).into_iter().chain(named.map(str::to_owned)).collect()
 }
 
-/// Mounts by their other names, where the policy speaks of them. A line about the whole of an environment names nothing in it.
+/// Returns the mount aliases that the policy mentions. A pattern for a whole environment does not mention the mounts inside it.
 pub(super) fn mount_aliases(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> Vec<Mount> {
     let environments = environments(policy, mounts);
     let root = environments.iter().map(|name| Mount::for_environment(&format!("{name}/"), name));
@@ -43,21 +44,21 @@ pub(super) fn mount_aliases(policy: &AclPaths, mounts: &BTreeMap<String, Mount>)
     root.chain(inside).collect()
 }
 
-/// Environments of which the policy denies all that it does not name.
+/// Returns the environments that the policy denies with a catch-all pattern.
 fn denied_environments(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> impl Iterator<Item = String> {
     environments(policy, mounts)
         .into_iter()
         .filter(move |name| best_match(policy, &format!("{name}/"), "*").is_some_and(|(_, caps)| caps.contains("deny")))
 }
 
-/// Denials of `governance` where the policy denies all that an environment has. Rules about its secrets do not name that capability, and connections
-/// to databases and roles for SSH take it.
+/// Denies `governance` in environments that the policy denies as a whole. Rules for secrets omit that capability, but database
+/// connections and SSH roles require it.
 pub(super) fn governance_denials(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> Vec<v1::Rule> {
     denied_environments(policy, mounts).map(|name| v1::Rule { deny: true, ..system_rule(&name, "*", "governance") }).collect()
 }
 
-/// Denials of keys and logins where the policy denies a whole environment and excepts secrets. `rules` say what becomes of these. Where it excepts keys
-/// or logins, too, each of their paths says by itself what is denied.
+/// Denies the non-KV engines of an environment that the policy denies except for some secrets. `rules` are those translated so
+/// far. An engine that has exceptions of its own is skipped, because its paths produce their own denials.
 pub(super) fn engine_denials(policy: &AclPaths, mounts: &BTreeMap<String, Mount>, rules: &[v1::Rule]) -> Vec<v1::Rule> {
     let denies = |rule: &v1::Rule, cap: &str| rule.deny && rule.path == "*" && rule.capabilities.iter().any(|other| other == cap);
     let denies_all =
@@ -82,10 +83,10 @@ pub(super) fn engine_denials(policy: &AclPaths, mounts: &BTreeMap<String, Mount>
     denials
 }
 
-/// Warnings about secrets that are denied together with keys and logins, because they stand in folders of the same names.
+/// Warns about secrets that are denied along with an engine, because their folder has the same name.
 pub(super) fn folder_warnings(denials: &[v1::Rule]) -> Vec<String> {
     let mut folders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    // Nobody names a folder of secrets with a `~`.
+    // Users do not start folder names with `~`.
     for rule in denials.iter().filter(|rule| !rule.path.starts_with('~')) {
         folders.entry(&rule.environment).or_default().push(rule.path.trim_end_matches('*'));
     }
@@ -94,7 +95,7 @@ pub(super) fn folder_warnings(denials: &[v1::Rule]) -> Vec<String> {
     entries.map(|(name, folders)| format!("secrets of {name} below {} are denied, too: {why}", folders.join(", "))).collect()
 }
 
-/// Warnings about paths that allow something by a name that only counts in denials, such as `staging/secret/data/app`.
+/// Warns about grants on a path alias that only works in denials, such as `staging/secret/data/app`.
 pub(super) fn no_effect_warnings(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> Vec<String> {
     let aliases: Vec<Mount> = existing_environments(mounts).iter().flat_map(|name| Mount::for_namespace(name)).collect();
     let grants = policy.iter().filter(|(_, caps)| !caps.is_empty() && !caps.contains("deny"));

@@ -1,4 +1,4 @@
-//! Patterns of paths, as Vault and Holdfast have them alike: `+` is one segment, `*` at the end is any rest.
+//! Path patterns, which Vault and Holdfast share: `+` matches one segment, and a trailing `*` matches any suffix.
 
 use super::acl_paths::AclPaths;
 use std::cmp::Reverse;
@@ -9,7 +9,7 @@ fn split(pattern: &str) -> (Vec<&str>, bool) {
     (stem.split('/').collect(), is_glob)
 }
 
-/// What a pattern says of paths below `start` (`secret/data/`), as a pattern of what follows it.
+/// Returns the pattern relative to `prefix` (such as `secret/data/`), or `None` if it matches nothing under it.
 pub(super) fn relative_to(pattern: &str, prefix: &str) -> Option<String> {
     let (segments, is_glob) = split(pattern);
     let wanted: Vec<&str> = prefix.split_terminator('/').collect();
@@ -26,7 +26,7 @@ pub(super) fn relative_to(pattern: &str, prefix: &str) -> Option<String> {
     Some(format!("{}{}", rest.join("/"), if is_glob { "*" } else { "" }))
 }
 
-/// Whether every path that fits `inner` fits `outer`.
+/// Whether every path that matches `inner` also matches `outer`.
 pub(super) fn covers(outer: &str, inner: &str) -> bool {
     let ((outer, outer_glob), (inner, inner_glob)) = (split(outer), split(inner));
     for (at, wanted) in outer.iter().enumerate() {
@@ -42,10 +42,10 @@ pub(super) fn covers(outer: &str, inner: &str) -> bool {
     inner.len() == outer.len()
 }
 
-/// Of two patterns that a path fits, the one that is greater decides in Vault.
+/// Vault's priority order: of two matching patterns, the greater one applies.
 fn precedence(pattern: &str) -> impl Ord + use<> {
     let is_exact = !pattern.ends_with('*') && !pattern.split('/').any(|segment| segment == "+");
-    // A `+` within a name is one of its signs.
+    // A `+` inside a segment is a literal character.
     let first_wild: usize = match pattern.split('/').position(|segment| segment == "+") {
         Some(at) => pattern.split('/').take(at).map(|segment| segment.len() + 1).sum(),
         None => pattern.find('*').unwrap_or(usize::MAX),
@@ -54,7 +54,7 @@ fn precedence(pattern: &str) -> impl Ord + use<> {
     (is_exact, first_wild, !pattern.ends_with('*'), Reverse(pluses), pattern.len(), pattern.to_owned())
 }
 
-/// The line of a policy that decides about everything that fits `region` below `start`: its pattern and capabilities.
+/// Returns the highest-priority pattern that covers all of `region` under `prefix`, with its capabilities.
 pub(super) fn best_match<'a>(policy: &'a AclPaths, prefix: &str, region: &str) -> Option<(&'a String, &'a BTreeSet<String>)> {
     let matching = policy.iter().filter(|(pattern, _)| relative_to(pattern, prefix).is_some_and(|rest| covers(&rest, region)));
     matching.max_by_key(|(pattern, _)| precedence(pattern))

@@ -1,9 +1,9 @@
-//! What a policy says of one part of a mount, as rules.
+//! Translates a policy into native rules for one part of a mount.
 //!
-//! A region is what one pattern of the policy fits there. In Vault the most specific pattern decides about a path alone. Here all rules count, and a
-//! denial wins. So a region is allowed what its own pattern says, and denied what only a wider one allows. Where two regions meet and neither
-//! holds the other, either pattern may decide: they have to allow the same, or the policy is refused. So the rules allow nothing at a path that
-//! the policy does not allow there, and deny all that it denies in so many words.
+//! A region is the set of paths that one pattern matches there. In Vault only the most specific pattern applies, but all native
+//! rules apply and a denial wins. So a region is granted what its own pattern allows, and denied what only a wider one allows. If
+//! two regions overlap and neither contains the other, either pattern may apply, so they must allow the same or the policy is
+//! rejected. The rules thus never allow more than the policy, and deny everything that it denies explicitly.
 
 use super::acl_paths::AclPaths;
 use super::capability_map::{Table, UNDELETE};
@@ -13,13 +13,13 @@ use crate::vault::paths::to_holdfast;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a policy says of a region.
+/// What a policy grants and denies in a region.
 struct RegionAccess {
-    /// Rights that it gives, each with the operation of Vault by which it does.
+    /// The granted native capabilities, each with the Vault operation that grants it.
     granted: BTreeSet<(&'static str, &'static str)>,
-    /// The same rights alone.
+    /// The capabilities of `granted`, without the operations.
     permissions: BTreeSet<&'static str>,
-    /// Rights to what it denies in so many words. That counts against other policies, too.
+    /// Explicitly denied capabilities. These also override other policies.
     denied: BTreeSet<&'static str>,
 }
 
@@ -41,14 +41,15 @@ impl RegionAccess {
         RegionAccess { granted, permissions, denied }
     }
 
-    /// Whether both give the same rights, whichever of them decides: each right by an operation that is the same.
+    /// Whether both grant the same capabilities, each through a common operation, so that it does not matter which pattern
+    /// applies.
     fn agrees_with(&self, other: &RegionAccess) -> bool {
         let both: BTreeSet<&str> = self.granted.intersection(&other.granted).map(|(permission, _)| *permission).collect();
         both == self.permissions && both == other.permissions
     }
 }
 
-/// What a policy says of an operation in a region.
+/// Returns the Vault capabilities that a policy has for an operation in a region.
 fn capabilities_at<'a>(policy: &'a AclPaths, mount: &Mount, operation: &str, region: &str) -> Option<&'a BTreeSet<String>> {
     best_match(policy, &format!("{}{operation}", mount.path), region).map(|(_, caps)| caps)
 }
@@ -57,7 +58,7 @@ pub(super) fn allows(policy: &AclPaths, mount: &Mount, (operation, cap): (&str, 
     capabilities_at(policy, mount, operation, region).is_some_and(|caps| caps.contains(cap))
 }
 
-/// Every region that the policy speaks of.
+/// Returns the access for every region that the policy mentions.
 fn regions(policy: &AclPaths, mount: &Mount, table: Table) -> Result<BTreeMap<String, RegionAccess>, String> {
     let operations: BTreeSet<&str> =
         table.iter().flat_map(|(_, actions)| actions.iter().map(|(operation, _)| *operation)).collect();
@@ -72,7 +73,7 @@ fn regions(policy: &AclPaths, mount: &Mount, table: Table) -> Result<BTreeMap<St
             by_region.insert(region.clone(), RegionAccess::new(policy, mount, table, region));
             continue;
         }
-        // The exact path of a folder can only be listed. Where that is allowed, it is translated by itself.
+        // A folder's exact path can only be listed. If that is allowed, it is translated separately.
         let is_within = patterns.iter().any(|wider| wider != region && covers(wider, region));
         if is_within && !operations.iter().any(|operation| allows(policy, mount, (*operation, "list"), region)) {
             return Err(format!(
@@ -89,7 +90,7 @@ fn regions(policy: &AclPaths, mount: &Mount, table: Table) -> Result<BTreeMap<St
     Ok(by_region)
 }
 
-/// Folders of secrets whose exact path the policy denies: whoever holds it is shown no names there.
+/// Returns the KV folders whose exact path the policy denies, which therefore cannot be listed.
 fn denied_folders(policy: &AclPaths, mount: &Mount, table: Table) -> BTreeSet<String> {
     let mut folders = BTreeSet::new();
     let listing =
@@ -98,17 +99,17 @@ fn denied_folders(policy: &AclPaths, mount: &Mount, table: Table) -> BTreeSet<St
         let prefix = format!("{}{operation}", mount.path);
         for (pattern, _) in policy.iter().filter(|(pattern, caps)| caps.contains("deny") && !pattern.ends_with('*')) {
             folders.extend(relative_to(pattern, &prefix).filter(|folder| folder.is_empty() || folder.ends_with('/')));
-            // Vault takes the path of a list without its last slash, too.
+            // Vault also accepts a list path without its trailing slash.
             folders.extend(covers(pattern, prefix.trim_end_matches('/')).then(String::new));
         }
     }
     folders
 }
 
-/// The rules that mean the same as the policy in a part of a mount.
+/// Returns native rules that are equivalent to the policy in one part of a mount.
 ///
 /// # Errors
-/// When there are none; the error names the path.
+/// If no equivalent rules exist. The message names the path.
 pub(super) fn translate_part(policy: &AclPaths, mount: &Mount, table: Table) -> Result<Vec<v1::Rule>, String> {
     let by_region = regions(policy, mount, table)?;
     let mut rules = Vec::new();
@@ -139,7 +140,8 @@ pub(super) fn translate_part(policy: &AclPaths, mount: &Mount, table: Table) -> 
     Ok(rules)
 }
 
-/// What comes along where a policy allows a part of what a right allows: operations of Vault with their words, each with its region.
+/// Returns the Vault permissions (operation, capability, region) that are granted implicitly, because a native capability is
+/// broader than what the policy allows.
 pub(super) fn implied_grants(policy: &AclPaths, mount: &Mount, table: Table) -> Vec<(&'static str, &'static str, String)> {
     let mut implied = Vec::new();
     for (region, access) in regions(policy, mount, table).unwrap_or_default() {
@@ -152,7 +154,7 @@ pub(super) fn implied_grants(policy: &AclPaths, mount: &Mount, table: Table) -> 
     implied
 }
 
-/// Whether some path may fit both.
+/// Whether some path may match both patterns.
 fn overlaps(left: &str, right: &str) -> bool {
     let parse = |text: &str| node_domain::policy::PathPattern::parse(text);
     match (parse(&encode_pattern(left)), parse(&encode_pattern(right))) {
@@ -161,7 +163,7 @@ fn overlaps(left: &str, right: &str) -> bool {
     }
 }
 
-/// A pattern as Holdfast writes it.
+/// Encodes a pattern for native paths.
 fn encode_pattern(pattern: &str) -> String {
     let (stem, end) = pattern.strip_suffix('*').map_or((pattern, ""), |stem| (stem, "*"));
     let mut segments: Vec<String> =
@@ -174,7 +176,7 @@ fn encode_pattern(pattern: &str) -> String {
 
 pub(super) fn rule(mount: &Mount, region: &str, capabilities: &BTreeSet<&str>, deny: bool) -> Option<v1::Rule> {
     let folder = &mount.location.folder;
-    // Where the folder ends in the beginning of names, `+` is no segment of its own. No such name has a second one.
+    // After a name prefix, `+` would not be a whole segment. Such names have only one segment, so `*` is equivalent.
     let is_name_prefix = !folder.is_empty() && !folder.ends_with('/');
     let encoded = if region == "+" && is_name_prefix { "*".to_owned() } else { encode_pattern(region) };
     (!capabilities.is_empty()).then(|| v1::Rule {

@@ -1,4 +1,4 @@
-//! Policies that are translated again, because mounts or environments have changed since somebody wrote them.
+//! Retranslates policies after mounts or environments have changed.
 
 use super::translation::{
     AS_OF, ATTEMPTS_MAX, AWAITS_MOUNT, DENIAL, DENIES, Translation, back_off, build_metadata, check_mounts, enforce,
@@ -19,20 +19,20 @@ use node_services::api::policy_rules;
 use proto::v1;
 use std::collections::BTreeSet;
 
-/// Says of a policy that all its denials are in force, and some of what it gives is not yet.
+/// Marks a policy whose denials are all enforced, but some of whose grants are not yet.
 const HELD_BACK: &str = "held_back";
 
-/// What of a policy is translated again.
+/// How much of a policy is retranslated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Extent {
     Whole,
-    /// What it gives stays as it is.
+    /// Only denials. Grants are unchanged.
     Denials,
 }
 
-/// Translates a policy again. It loses no denial, and gets those that its text has by now, whoever wrote that. What the text gives besides comes
-/// into force as well, or the refusal says why it does not. `missing` are denials that do not count yet. Those of this policy are added if they
-/// cannot be put in force, either.
+/// Retranslates a policy. It keeps all its denials and gains those that its text now implies, regardless of the author. New
+/// grants also take effect, or the error explains why not. `missing` collects denials that are not enforced yet, including this
+/// policy's if they cannot be applied.
 async fn retranslate(vault: &Vault, call: &Call, (name, extent): (&str, Extent), missing: &mut Vec<Rule>) -> Result<(), Refusal> {
     let newest = vault.entry_version(POLICY_KIND, name);
     let read = async {
@@ -44,7 +44,7 @@ async fn retranslate(vault: &Vault, call: &Call, (name, extent): (&str, Extent),
     let (text, as_of, paths, mounts, mut rules) = read.await.inspect_err(|_| missing.extend(unknown_denials(vault, name)))?;
     let before = current_rules(vault, name);
     if extent == Extent::Denials {
-        // Where the text denies nothing in so many words, its denials only limit what it gives itself.
+        // If the text has no explicit denial, its deny rules only narrow its own grants.
         let denies = !super::denied_roots(&paths).is_empty();
         rules.retain(|rule| rule.deny && denies);
         rules.extend(before.iter().filter(|rule| !rule.deny).cloned());
@@ -79,7 +79,7 @@ async fn retranslate(vault: &Vault, call: &Call, (name, extent): (&str, Extent),
     grant_check
 }
 
-/// Refuses to give more by a text if somebody wrote it who could not do so himself by now: he may hold the policy.
+/// Rejects new grants if an author of the text could no longer change the policy, for example because they now hold it.
 fn check_writers(vault: &Vault, call: &Call, name: &str) -> Result<(), Refusal> {
     let view = vault.services.view();
     match vault.other_authors(call, POLICY_KIND, name).into_iter().find(|author| !could_change_as(&view.state, author, name)) {
@@ -89,15 +89,16 @@ fn check_writers(vault: &Vault, call: &Call, name: &str) -> Result<(), Refusal> 
     }
 }
 
-/// Whether somebody of this name could change a policy. The cluster itself writes no text: a schedule that changes another field of the secret keeps
-/// the text of somebody else.
+/// Whether this principal could change a policy. The cluster never authors a text: when a schedule rotates another field of the
+/// secret, the text is still another principal's.
 fn could_change_as(state: &State, author: &str, policy: &str) -> bool {
     let parsed = PrincipalName::parse(author).ok().zip(PolicyName::parse(policy).ok());
     author == ROOT
         || (author != SYSTEM_PRINCIPAL && parsed.is_some_and(|(author, policy)| state.could_change_as(&author, &policy)))
 }
 
-/// Whether the caller could change a policy, as far as this node knows. Refusals stand in the journal, and many of them raise an alert.
+/// Whether the caller could change a policy, according to local state. This avoids denials, which are audited and raise an alert
+/// when frequent.
 fn could_change(vault: &Vault, call: &Call, name: &str) -> bool {
     let ((credential, address), view) = (call.token_and_ip(), vault.services.view());
     let token = credential.and_then(|hash| view.state.token(&hash)).zip(PolicyName::parse(name).ok());
@@ -108,42 +109,42 @@ fn could_change(vault: &Vault, call: &Call, name: &str) -> bool {
     })
 }
 
-/// The rules of a policy, as they are in force.
+/// Returns the native rules of a policy that are currently enforced.
 fn current_rules(vault: &Vault, name: &str) -> Vec<Rule> {
     let view = vault.services.view();
     let policy = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
     policy.map(|policy| policy.native_rules().to_vec()).unwrap_or_default()
 }
 
-/// Policies that count at a new mount once they are translated again.
+/// Returns the policies that may apply to a new mount once they are retranslated.
 pub(in crate::vault) fn pending_policies(vault: &Vault) -> Vec<String> {
     let pending = vault.entries(POLICY_KIND).into_iter().filter(|(_, stored)| stored.contains_key(AWAITS_MOUNT));
     pending.map(|(name, _)| name).collect()
 }
 
-/// Policies that await a mount and may lack the last change of mounts or environments, or were held back. Whoever made that change may not have been
-/// allowed to write them, or has made it while somebody wrote them.
+/// Returns the pending policies that were held back, or may predate the last change of mounts or environments. The user who made
+/// that change may have lacked permission to write them, or raced with their author.
 pub(in crate::vault) fn outdated_policies(vault: &Vault) -> Vec<String> {
     let last = last_change(vault);
     let is_outdated = |stored: Entry| stored.contains_key(HELD_BACK) || may_predate(&stored, last);
     pending_policies(vault).into_iter().filter(|name| vault.entry(POLICY_KIND, name).is_some_and(is_outdated)).collect()
 }
 
-/// Whether the rules of a policy may come from a time before this change.
+/// Whether a policy's rules may have been translated before this change.
 fn may_predate(stored: &Entry, change: Stamp) -> bool {
     if stored.contains_key(AS_OF) { number(stored, AS_OF) < change.0 } else { number(stored, "updated") <= change.as_ms() }
 }
 
-/// Whether something was mounted while the caller had a policy translated again. Another node that has mounted it may have left the policy to
-/// this one.
+/// Whether a mount changed while the caller was retranslating a policy. The node that made that change may have skipped the
+/// policy, so this node must translate it again.
 fn is_stale_again(vault: &Vault, call: &Call, name: &str) -> bool {
     let last = last_change(vault);
     let is_stale = |stored: Entry| stored.contains_key(AWAITS_MOUNT) && may_predate(&stored, last);
     could_change(vault, call, name) && vault.entry(POLICY_KIND, name).is_some_and(is_stale)
 }
 
-/// When an environment was last made, or something mounted, changed or taken away. [`HOME`] does not count: it is made with the first policy, and
-/// clients see it by its mounts alone.
+/// Returns when an environment was last created, or a mount enabled, changed or disabled. [`VAULT_ENV`] is ignored: it is created with
+/// the first policy, and clients see only its mounts.
 fn last_change(vault: &Vault) -> Stamp {
     let view = vault.services.view();
     let visible = view.state.environments().filter(|environment| environment.metadata.name.as_str() != VAULT_ENV);
@@ -151,7 +152,7 @@ fn last_change(vault: &Vault) -> Stamp {
     created.chain(vault.last_changed(MOUNTS)).max().unwrap_or_default()
 }
 
-/// Policies that deny something at a path that may have come to lead elsewhere since they were translated.
+/// Returns the policies that deny a path whose target may have changed since they were translated.
 fn with_stale_denials(vault: &Vault) -> BTreeSet<String> {
     let (changed, last) = (vault.services.view().state.paths_changed(), last_change(vault));
     let change_at = |first: &str| if first == super::ANYWHERE { Some(last) } else { changed.get(first).copied() };
@@ -165,14 +166,14 @@ fn with_stale_denials(vault: &Vault) -> BTreeSet<String> {
     vault.entries(POLICY_KIND).into_iter().filter(is_stale).map(|(name, _)| name).collect()
 }
 
-/// Translates these policies again after a change of mounts or environments, and the denials of all others that lead elsewhere by now. Warnings
-/// tell of those for which this failed.
+/// Retranslates the `affected` policies after a change of mounts or environments, and the stale denials of all others. Returns
+/// warnings about those that failed.
 pub(in crate::vault) async fn retranslate_all(vault: &Vault, call: &Call, affected: Vec<String>) -> Vec<String> {
     let (mut warnings, mut missing, mut has_skipped) = (Vec::new(), Vec::new(), false);
     let affected: BTreeSet<String> = affected.into_iter().collect();
     let mut names: Vec<String> = affected.union(&with_stale_denials(vault)).cloned().collect();
-    // Policies that deny something come first, and of these the ones that the caller cannot change. If one of their denials cannot be put in force,
-    // the policies after them do not give what it would deny.
+    // Policies with denials come first, starting with those that the caller cannot change. If one of their denials cannot be
+    // enforced, later policies do not grant what it would deny.
     names.sort_by_cached_key(|name| if may_deny(vault, name) { u8::from(could_change(vault, call, name)) } else { 2 });
     for name in names {
         let _guard = vault.policy_lock.lock().await;
@@ -180,7 +181,7 @@ pub(in crate::vault) async fn retranslate_all(vault: &Vault, call: &Call, affect
         let Some(stored) = vault.entry(POLICY_KIND, &name).filter(|stored| is_text_current(vault, &name, stored)) else {
             continue;
         };
-        // Whoever may not write a policy does not learn its name.
+        // A caller who may not write a policy must not learn its name.
         if vault.authorize(call, "policies", "", &name).await.is_err() {
             has_skipped = true;
             missing.extend(unknown_denials(vault, &name));
@@ -193,7 +194,7 @@ pub(in crate::vault) async fn retranslate_all(vault: &Vault, call: &Call, affect
         let result = loop {
             tries -= 1;
             match retranslate(vault, call, (name.as_str(), extent), &mut missing).await {
-                // Another node has the policy in hand, too.
+                // Another node is updating the same policy.
                 Err(refusal) if refusal.is_cas_mismatch && tries > 0 => back_off().await,
                 Ok(()) if tries > 0 && is_stale_again(vault, call, &name) => {}
                 result => break result,
@@ -214,7 +215,7 @@ pub(in crate::vault) async fn retranslate_all(vault: &Vault, call: &Call, affect
     warnings
 }
 
-/// Whether a policy denies something, or its text does at a mount that comes later.
+/// Whether a policy denies anything, now or at a future mount.
 fn may_deny(vault: &Vault, name: &str) -> bool {
     let stored = vault.entry(POLICY_KIND, name).unwrap_or_default();
     match stored.get(DENIES) {
@@ -225,7 +226,7 @@ fn may_deny(vault: &Vault, name: &str) -> bool {
     }
 }
 
-/// Stands for the denials of a policy whose text is not translated: they can be about anything.
+/// Returns a deny-all rule that represents the denials of an untranslated policy, since they could cover anything.
 fn unknown_denials(vault: &Vault, name: &str) -> Option<Rule> {
     let (path, capabilities, conditions) = (PathPattern::every(), Capabilities::EVERY, Conditions::default());
     may_deny(vault, name).then_some(Rule { environment: None, path, capabilities, deny: true, conditions })

@@ -1,4 +1,4 @@
-//! The system's own paths in a policy: what decides about users, policies and the cluster.
+//! Translates the `sys/`, `auth/` and `identity/` paths of a policy.
 
 use super::IDENTITY_TOKENS;
 use super::acl_paths::AclPaths;
@@ -8,14 +8,16 @@ use node_domain::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, OWN_TOKENS};
 use proto::v1;
 use std::collections::BTreeSet;
 
-/// A part of the system that a policy allows as a whole or not at all: Holdfast divides the rights in it differently than Vault.
+/// A group of system paths that a policy must allow entirely or not at all, because Holdfast divides its permissions differently
+/// from Vault.
 struct SystemPathGroup {
     prefix: &'static str,
     needs_sudo: bool,
     capabilities: &'static str,
-    /// The names in the system that its rules are about.
+    /// The paths of its native system rules.
     names: &'static [&'static str],
-    /// Paths in the environment `vault` that belong to it, with capabilities. The same environment holds the secrets of mounts.
+    /// Where its settings are stored in the environment `vault`, with the capabilities granted there. That environment also holds
+    /// the secrets of mounts.
     storage: &'static [(&'static str, &'static str)],
 }
 
@@ -49,7 +51,7 @@ static PATH_GROUPS: [SystemPathGroup; 4] = [
             ("token-roles/*", FULL_ACCESS),
             ("logins-elsewhere/*", FULL_ACCESS),
             ("roles-elsewhere/*", FULL_ACCESS),
-            // Whoever names the password of a directory is not shown it.
+            // LDAP bind passwords are write-only.
             ("~directories/*", "create,update,list,metadata,delete,destroy"),
         ],
     },
@@ -65,7 +67,7 @@ static PATH_GROUPS: [SystemPathGroup; 4] = [
             ("config/*", FULL_ACCESS),
             ("audits/*", FULL_ACCESS),
             ("quotas/*", FULL_ACCESS),
-            // Whoever removes a mount deletes its secrets, but may not read them.
+            // Disabling a mount deletes its secrets, but must not allow reading them.
             ("kv/*", "list,metadata,delete,destroy"),
             ("transit/keys/*", "list,destroy"),
             ("ssh/*", "list,delete,destroy"),
@@ -80,7 +82,7 @@ impl SystemPathGroup {
     }
 }
 
-/// Paths that every token may use, whatever its policies say, and one that has rules of its own.
+/// Paths that every token may use regardless of its policies, and the identity token path, which is translated separately.
 const EXEMPT: [&str; 22] = [
     IDENTITY_TOKENS,
     "auth/token/lookup-self",
@@ -110,7 +112,7 @@ fn is_exempt(pattern: &str) -> bool {
     EXEMPT.iter().any(|exempt| pattern == *exempt || (exempt.ends_with('/') && pattern.starts_with(exempt)))
 }
 
-/// Warnings about paths of the system at which the policy has no effect.
+/// Warns about system paths on which the policy has no effect.
 pub(super) fn no_effect_warnings(policy: &AclPaths, is_cluster_wide: bool) -> Vec<String> {
     // People write patterns such as `*` for secrets, and need no warning about the system.
     let is_system = |pattern: &str| ["sys/", "auth/", "identity/"].iter().any(|prefix| pattern.starts_with(prefix));
@@ -142,7 +144,7 @@ pub(super) fn no_effect_warnings(policy: &AclPaths, is_cluster_wide: bool) -> Ve
     policy.iter().filter(|(pattern, _)| is_system(pattern) && !is_exempt(pattern)).filter_map(warning).collect()
 }
 
-/// Where the names of all policies are.
+/// The path that lists all policies.
 const POLICIES: &str = "sys/policies/acl";
 
 const CRUD_AND_LIST: [&str; 5] = ["create", "read", "update", "delete", "list"];
@@ -173,7 +175,7 @@ pub(super) fn system_rules(policy: &AclPaths) -> Result<Vec<v1::Rule>, String> {
     }
     let mut rules = Vec::new();
     rules.extend(token_rules(policy));
-    // Vault takes the path of a list with the slash at its end and without it.
+    // Vault accepts a list path with or without a trailing slash.
     let list_matches = ["acl", "acl/"].map(|names| best_match(policy, "sys/policies/", names));
     let has = |cap: &str| list_matches.iter().flatten().any(|(_, caps)| caps.contains(cap));
     if has("list") && !has("deny") {
@@ -186,12 +188,12 @@ pub(super) fn system_rules(policy: &AclPaths) -> Result<Vec<v1::Rule>, String> {
     Ok(rules)
 }
 
-/// Which tokens somebody may make by paths of Vault.
+/// Translates the paths that create tokens.
 pub(super) fn token_rules(policy: &AclPaths) -> Vec<v1::Rule> {
     let has = |path: &str, cap: &str| best_match(policy, "auth/token/", path).is_some_and(|(_, caps)| caps.contains(cap));
     let (creates, creates_orphans) = (has("create", "update"), has("create-orphan", "update"));
     let own = (creates || creates_orphans).then(|| system_rule(VAULT_ENV, OWN_TOKENS, "tokens"));
-    // With `sudo`, the first path makes them as well.
+    // With `sudo`, `auth/token/create` can also create orphans.
     let orphans = if creates && has("create", "sudo") { Some(ORPHANS) } else { creates_orphans.then_some(ORPHAN_ENDPOINT) };
     own.into_iter().chain(orphans.map(|path| system_rule(VAULT_ENV, path, "identities"))).collect()
 }

@@ -1,4 +1,5 @@
-//! Policies as native rules, in clusters below [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL) and until an operator confirms their upgrade.
+//! Translates a Vault policy into native rules and stores both. This legacy mode is used in clusters below
+//! [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL), and for older policies until an operator confirms their upgrade.
 
 use crate::vault::call::Call;
 use crate::vault::mounts::Mount;
@@ -14,22 +15,22 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use uuid::Uuid;
 
-/// How often a policy is put in force again because another node has it in hand, and the longest pause before that.
+/// Limits on attempts, and on the pause between them, when another node updates the same policy.
 pub(super) const ATTEMPTS_MAX: usize = 8;
 const PAUSE_MS_MAX: u64 = 200;
 
-/// Says of a policy that it can be about a mount that was not there when it was written.
+/// Marks a policy that may match a mount that did not exist when it was written.
 pub(super) const AWAITS_MOUNT: &str = "awaits_mount";
 /// The value of [`AWAITS_MOUNT`] for a policy that denies something.
 pub(super) const DENIAL: &str = "denial";
-/// Where the text of a policy denies something: the first segment of each path, after a slash. A slash alone is nowhere. Earlier releases do not
-/// say it.
+/// Stores the first segment of each denied path, each preceded by a slash. A lone slash means no denials. Earlier releases do not
+/// set it.
 pub(super) const DENIES: &str = "denies";
-/// The stamp of the newest record that was known when the text of a policy was translated. What was mounted after it may be missing in the
-/// rules, also if these were put in force later. Earlier releases do not say it.
+/// Stores the stamp of the newest applied record at translation time. Later mounts may be missing from the rules, even if the
+/// rules took effect after them. Earlier releases do not set it.
 pub(super) const AS_OF: &str = "known";
 
-/// Refuses a policy that gives something in a mount which holds the same as another: it would give that of both.
+/// Rejects a policy that grants access to a mount whose storage overlaps another's, because it would grant access to both.
 pub(super) fn check_mounts(
     vault: &Vault,
     call: &Call,
@@ -48,14 +49,14 @@ pub(super) fn check_mounts(
     Ok(())
 }
 
-/// What the text of a policy means with the mounts of today.
+/// A policy translated against the current mounts.
 pub(super) struct Translation {
-    /// Up to when the mounts are known.
+    /// All mount changes up to this stamp are included.
     pub(super) as_of: Stamp,
     pub(super) paths: super::AclPaths,
-    /// The mounts that the lines may be about.
+    /// The mounts that the paths may match.
     pub(super) mounts: BTreeMap<String, Mount>,
-    /// The rules that mean the same as the lines.
+    /// The equivalent native rules.
     pub(super) rules: Vec<v1::Rule>,
 }
 
@@ -68,12 +69,13 @@ pub(super) fn translate_text(vault: &Vault, call: &Call, text: &str) -> Result<T
     Ok(Translation { as_of, paths, mounts, rules })
 }
 
-/// What is said of a text for the day on which mounts or environments change. `awaits`: it can be about others than were `known`.
+/// Builds the metadata that decides when a policy must be retranslated. `awaits` means that it may match mounts created after
+/// `as_of`.
 pub(super) fn build_metadata(call: &Call, (as_of, awaits): (Stamp, bool), paths: &super::AclPaths) -> Entry {
     let mut roots = super::denied_roots(paths);
     let awaits = if awaits && !roots.is_empty() { DENIAL.to_owned() } else { encode_flag(awaits) };
     if let Some(namespace) = call.namespace.as_ref().filter(|_| !roots.is_empty()) {
-        // Its mounts are kept below its name.
+        // A namespace's mounts are stored under its name.
         roots = [namespace.clone()].into();
     }
     let denies = format!("/{}", roots.into_iter().collect::<Vec<_>>().join("/"));
@@ -81,7 +83,7 @@ pub(super) fn build_metadata(call: &Call, (as_of, awaits): (Stamp, bool), paths:
     entry([(AS_OF, as_of.0.to_string()), (AWAITS_MOUNT, awaits), (DENIES, denies)])
 }
 
-/// Puts a policy in force, and returns warnings for its writer.
+/// Translates and writes a policy, and returns warnings for its author.
 pub(in crate::vault) async fn put(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<String>, Refusal> {
     for _ in 0..ATTEMPTS_MAX {
         match put_once(vault, call, name, text).await {
@@ -93,7 +95,7 @@ pub(in crate::vault) async fn put(vault: &Vault, call: &Call, name: &str, text: 
     Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec![why]).recorded())
 }
 
-/// Lets another node finish that has the same policy in hand.
+/// Waits a random time, so that another node can finish updating the same policy.
 pub(super) async fn back_off() {
     let (random, _) = Uuid::new_v4().as_u64_pair();
     tokio::time::sleep(Duration::from_millis(random % PAUSE_MS_MAX)).await;
@@ -108,11 +110,12 @@ async fn put_once(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<
     Ok(super::warnings(&paths, &mounts, call.namespace.is_none()))
 }
 
-/// Puts rules in force, and keeps the text that they are from. `about` is said of that.
+/// Writes the native rules, then stores their source text with `metadata`.
 ///
 /// # Errors
-/// A mismatch if another node has the same policy in hand: what is kept is not `newest` any more, or changes meanwhile. Then this has to be done
-/// again, by the text that is kept by then. Otherwise rules and text may be of two writers.
+/// A version mismatch if another node is updating the same policy: the stored version is no longer `newest`, or changes during
+/// the call. The caller must then retry against the latest stored text, or the rules and the text may come from different
+/// authors.
 pub(super) async fn enforce(
     vault: &Vault,
     call: &Call,

@@ -11,7 +11,7 @@ use crate::vault::mounts::{DATABASE, Mount};
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Warnings for whoever writes a valid policy: what it allows beyond its text, and which of its paths have no effect.
+/// Returns all warnings for a valid policy.
 pub(in crate::vault) fn warnings(policy: &AclPaths, mounts: &BTreeMap<String, Mount>, is_cluster_wide: bool) -> Vec<String> {
     if allows_everything(policy) {
         return Vec::new();
@@ -52,7 +52,7 @@ pub(in crate::vault) fn warnings(policy: &AclPaths, mounts: &BTreeMap<String, Mo
     messages
 }
 
-/// Whether a line is a denial that becomes no rule. Those of the system are told of by themselves.
+/// Whether a denied path produces no deny rule. System paths have their own warnings.
 fn denies_nothing(
     (pattern, caps): (&String, &BTreeSet<String>),
     mounts: &BTreeMap<String, Mount>,
@@ -63,7 +63,7 @@ fn denies_nothing(
     caps.contains("deny") && !is_system_path(pattern) && !denies()
 }
 
-/// Warnings where the policy allows one part of a right, and Holdfast gives the whole right.
+/// Warns where the policy allows part of a native capability, and the translation grants all of it.
 fn implied_warnings(policy: &AclPaths, mount: &Mount) -> BTreeSet<String> {
     let listed = listable_children(policy, mount).into_iter().map(|names| ("metadata/", "read", names));
     let listed = listed.filter(|(operation, cap, names)| !allows(policy, mount, (*operation, *cap), names));
@@ -75,7 +75,7 @@ fn implied_warnings(policy: &AclPaths, mount: &Mount) -> BTreeSet<String> {
     messages.collect()
 }
 
-/// A warning where the policy allows to change connections of a mount of databases.
+/// Warns if the policy allows changing the connections of a database mount.
 fn admin_password_warning(policy: &AclPaths, mount: &Mount) -> Option<String> {
     let prefix = format!("{}config/", mount.path);
     let changes = policy.iter().any(|(pattern, caps)| caps.contains("update") && relative_to(pattern, &prefix).is_some());

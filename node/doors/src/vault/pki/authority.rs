@@ -1,4 +1,4 @@
-//! Keys and certificates of an authority: made, imported, deleted.
+//! Generates, imports and deletes the keys and certificates of a CA.
 
 use super::PkiContext;
 use super::encoding::{Format, add_key, parse_spec};
@@ -8,7 +8,7 @@ use crate::vault::times::go_duration;
 use proto::v1;
 use serde_json::{Map, Value, json};
 
-/// A root, or a request that another authority signs. `kind` is `internal` or `exported`.
+/// Generates a root certificate, or a CSR for an intermediate CA. `kind` is `internal`, `exported` or `existing`.
 pub(super) async fn generate(ctx: &PkiContext<'_>, kind: &str, intermediate: bool) -> Result<Reply, Refusal> {
     let (call, format) = (ctx.call, Format::parse(ctx.call)?);
     let (exported, key) = match kind {
@@ -59,7 +59,7 @@ pub(super) async fn generate(ctx: &PkiContext<'_>, kind: &str, intermediate: boo
     Ok(Envelope { data: data.into(), warnings, ..Envelope::default() }.into())
 }
 
-/// How many authorities there may be below; -1 is any number.
+/// Parses `max_path_length`, the maximum depth of subordinate CAs. -1 means unlimited.
 pub(super) fn path_length(call: &Call) -> Result<Option<u32>, Refusal> {
     let value = call.nonempty_text("max_path_length")?.filter(|text| text != "-1");
     value.map(|text| text.parse().map_err(|_| Refusal::invalid("max_path_length must be a number"))).transpose()
@@ -84,7 +84,7 @@ fn root_response(created: &v1::CreatePkiResponse, format: Format) -> Map<String,
     data.as_object().cloned().unwrap_or_default()
 }
 
-/// Certificates with their keys, or for keys that are here.
+/// Imports CA certificates, either with their keys or for keys that are already stored.
 pub(super) async fn import(ctx: &PkiContext<'_>, signed: bool) -> Result<Reply, Refusal> {
     let call = ctx.call;
     let bundle = match (call.nonempty_text("pem_bundle")?, call.nonempty_text("certificate")?) {
@@ -97,7 +97,7 @@ pub(super) async fn import(ctx: &PkiContext<'_>, signed: bool) -> Result<Reply, 
     let imported = ctx.service().import(request).await?.into_inner();
     let ca = ctx.local_ca().unwrap_or_default();
     let mut with_key = imported.issuers.iter().filter(|id| ca.issuer(id).is_some_and(|issuer| ca.keys.contains_key(&issuer.key)));
-    // Of several new issuers, the client has not said which is to be the default.
+    // With several new issuers, it is ambiguous which should become the default.
     let warnings = match (with_key.next(), with_key.next()) {
         (Some(issuer), None) => ctx.follow_latest(issuer).await.into_iter().collect(),
         _ => Vec::new(),

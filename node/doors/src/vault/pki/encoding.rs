@@ -1,4 +1,4 @@
-//! Certificates and keys in the forms that clients of Vault ask for.
+//! Encodes certificates and keys in Vault's output formats, and parses certificate request fields.
 
 use super::PkiContext;
 use crate::vault::call::Call;
@@ -11,12 +11,12 @@ use rustls_pki_types::pem::PemObject;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-/// How an answer is written.
+/// The request's `format` parameter.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
     Pem,
     Der,
-    /// The key and all certificates one after the other.
+    /// The key and all certificates, concatenated as PEM.
     Bundle,
 }
 
@@ -30,7 +30,7 @@ impl Format {
         }
     }
 
-    /// PEM as it is, or what is in it as base64.
+    /// Returns the PEM text, or for `Der` only its Base64 body.
     pub(super) fn encode(self, pem: &str) -> String {
         match self {
             Format::Der => pem.lines().filter(|line| !line.starts_with("-----")).collect(),
@@ -43,7 +43,7 @@ impl Format {
     }
 }
 
-/// The private key, in the form that Vault has for its type, unless the client wants PKCS #8.
+/// Encodes a private key in Vault's default format for its type, unless the client requests PKCS #8.
 pub(super) fn private_key(call: &Call, format: Format, pkcs8: &str, kind: (&str, u32)) -> Result<Zeroizing<String>, Refusal> {
     let wants_pkcs8 = call.text("private_key_format")?.is_some_and(|form| form == "pkcs8");
     let kind = match kind {
@@ -61,7 +61,7 @@ pub(super) fn private_key(call: &Call, format: Format, pkcs8: &str, kind: (&str,
     Ok(Zeroizing::new(format.encode(&text)))
 }
 
-/// Puts a private key into an answer, and before the certificate in a bundle.
+/// Adds a private key to a response. In a bundle it is also prepended to the certificate or CSR.
 pub(super) fn add_key(
     data: &mut Map<String, Value>,
     call: &Call,
@@ -81,10 +81,10 @@ pub(super) fn add_key(
     Ok(())
 }
 
-/// Parts of a subject that Vault takes a list for; there is one of each here.
+/// Subject fields that are lists in Vault, but have a single value here.
 const SUBJECT_FIELDS: [&str; 7] = ["country", "organization", "ou", "locality", "province", "street_address", "postal_code"];
 
-/// Whom a certificate is about, as far as the client says it besides the common name.
+/// Parses the `SUBJECT_FIELDS` of a request, which do not include the common name.
 pub(super) fn parse_subject(call: &Call) -> Result<std::collections::BTreeMap<String, String>, Refusal> {
     let mut subject = std::collections::BTreeMap::new();
     for part in SUBJECT_FIELDS {
@@ -111,11 +111,11 @@ const NAME_CONSTRAINTS: [&str; 7] = [
     "permitted_uri_domains",
 ];
 
-/// What the client wants in a certificate. `is_own`: no role says whom it is about.
+/// Parses the requested certificate attributes. With `is_ca`, the whole subject comes from the request rather than from a role.
 pub(super) fn parse_spec(ctx: &PkiContext<'_>, is_ca: bool) -> Result<v1::CertificateWish, Refusal> {
     let call = ctx.call;
     if let Some(id) = call.texts("user_ids")?.unwrap_or_default().first() {
-        // Clients look for these words.
+        // Clients match on this message.
         return Err(Refusal::invalid(format!(
             "user_id {id} is not allowed by this role: Holdfast does not support user ids in certificates"
         )));

@@ -1,4 +1,4 @@
-//! Certificates: issued, signed, listed, revoked.
+//! Issues, signs, lists and revokes certificates.
 
 use super::PkiContext;
 use super::authority::path_length;
@@ -11,11 +11,11 @@ use proto::v1;
 use serde_json::{Map, Value, json};
 use zeroize::Zeroizing;
 
-/// What Vault allows a key to do that is signed for without a role, where nobody says it.
+/// Vault's default key usages for `sign-verbatim`.
 const USAGES: [&str; 3] = ["DigitalSignature", "KeyAgreement", "KeyEncipherment"];
 
 impl PkiContext<'_> {
-    /// What the client wants, by the times of the mount where neither he nor the role says one.
+    /// Builds the certificate spec from the request. The mount's TTL applies if neither the request nor the role sets one.
     fn build_spec(&self, issuer: &str, role: &str, is_ca: bool) -> Result<v1::CertificateWish, Refusal> {
         let mut spec = parse_spec(self, is_ca)?;
         let has_ttl = self.local_ca().is_some_and(|ca| ca.roles.get(role).is_some_and(|role| role.ttl_ms > 0));
@@ -79,7 +79,7 @@ pub(super) async fn sign(ctx: &PkiContext<'_>, issuer: &str, role: &str, kind: v
     let mut data = to_response(&issued, format, has_roots);
     let signed = issued.certificate.unwrap_or_default();
     match kind {
-        // Its chain begins with itself.
+        // The chain of an intermediate CA starts with its own certificate.
         Authority => {
             data.insert("ca_chain".into(), format.encode_all(&[vec![signed.certificate.clone()], issued.chain].concat()));
             data.remove("not_before");
@@ -113,7 +113,7 @@ pub(super) async fn list(ctx: &PkiContext<'_>, revoked: bool) -> Result<Reply, R
     Reply::keys(fetch_all(ctx, revoked).await?.into_iter().map(|certificate| certificate.serial).collect())
 }
 
-/// What the authority has signed and keeps, or has revoked of that.
+/// Fetches all stored certificates of the CA, or only the revoked ones.
 pub(super) async fn fetch_all(ctx: &PkiContext<'_>, revoked: bool) -> Result<Vec<v1::Certificate>, Refusal> {
     let (mut certificates, mut cursor) = (Vec::new(), String::new());
     loop {
@@ -133,7 +133,7 @@ pub(super) async fn fetch_all(ctx: &PkiContext<'_>, revoked: bool) -> Result<Vec
     }
 }
 
-/// `needs_key`: the caller has to prove that they have the private key of the certificate.
+/// Revokes a certificate. With `needs_key`, the request must include the certificate's private key.
 pub(super) async fn revoke(ctx: &PkiContext<'_>, needs_key: bool) -> Result<Reply, Refusal> {
     let call = ctx.call;
     let param = |name: &str| call.nonempty_text(name);
@@ -167,7 +167,7 @@ pub(super) async fn revoke(ctx: &PkiContext<'_>, needs_key: bool) -> Result<Repl
     })))
 }
 
-/// A serial number as the node writes it: Vault takes hyphens and capitals, too.
+/// Normalizes a serial number to lower case with colons. Vault also accepts hyphens and upper case.
 pub(super) fn normalize_serial(serial: &str) -> String {
     serial.to_ascii_lowercase().replace('-', ":")
 }

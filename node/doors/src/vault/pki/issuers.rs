@@ -15,7 +15,7 @@ use tonic::Code;
 /// The usages that every issuer has.
 const USAGES: [&str; 4] = ["crl-signing", "issuing-certificates", "ocsp-signing", "read-only"];
 
-/// These are accepted only with values that describe what the issuer does anyway.
+/// Settings that are read back as written. Each is accepted only with a value that matches the issuer's actual behaviour.
 const SETTINGS: &[Setting] = &[
     Setting::enforced("usage", JsonType::Text),
     Setting::enforced("revocation_signature_algorithm", JsonType::Text),
@@ -23,7 +23,7 @@ const SETTINGS: &[Setting] = &[
 ];
 const TEMPLATING: &str = "enable_aia_url_templating";
 
-/// As Vault says that there is none.
+/// Vault's error for an unknown issuer.
 pub(super) fn unknown_issuer(reference: &str) -> Refusal {
     internal_error(&format!("unable to find PKI issuer for reference: {reference}")).recorded()
 }
@@ -111,7 +111,8 @@ async fn check_fixed(ctx: &PkiContext<'_>, reference: &str) -> Result<(), Refusa
     call.refuse_any(&["manual_chain"], "The chain is always built from the issuers of the mount")?;
     let usages = call.texts("usage")?.unwrap_or_default();
     let is_known = usages.iter().all(|usage| USAGES.contains(&usage.as_str()));
-    // There is no OCSP responder, and every issuer can be read.
+    // Only these two usages must be listed: `ocsp-signing` is irrelevant without an OCSP responder, and `read-only` always
+    // applies.
     let has_required = ["crl-signing", "issuing-certificates"].iter().all(|needed| usages.iter().any(|usage| usage == needed));
     if !(usages.is_empty() || (is_known && has_required)) {
         return Err(Refusal::invalid(
@@ -160,7 +161,7 @@ fn load_response(ctx: &PkiContext<'_>, id: &str) -> Result<Value, Refusal> {
     Ok(to_response(ctx, &ca, issuer))
 }
 
-/// Deletes one thing; what is not there is gone.
+/// Deletes an issuer or a key. A missing one is not an error.
 async fn remove(ctx: &PkiContext<'_>, issuer: &str, key: &str) -> Result<Reply, Refusal> {
     let request = v1::DeletePkiRequest {
         environment: ctx.environment.clone(),

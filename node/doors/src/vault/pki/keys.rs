@@ -24,7 +24,7 @@ pub(super) async fn read(ctx: &PkiContext<'_>, reference: &str) -> Result<Reply,
     to_response(&*ctx.read_ca(&format!("key/{reference}")).await?, reference)
 }
 
-/// Without `key_name`, the key keeps its name.
+/// Renames a key. Without `key_name`, it only reads the key.
 pub(super) async fn rename(ctx: &PkiContext<'_>, reference: &str) -> Result<Reply, Refusal> {
     let (vault, call) = (ctx.vault, ctx.call);
     let Some(name) = call.text("key_name")? else { return read(ctx, reference).await };

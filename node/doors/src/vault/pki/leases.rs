@@ -1,5 +1,5 @@
-//! `sys/leases/` for certificates of roles with `generate_lease`: `pki/issue/`, the role, and the serial number. Whoever ends such a lease revokes
-//! the certificate.
+//! `sys/leases/` for certificates of roles with `generate_lease`. A lease id is `MOUNT/issue/ROLE/SERIAL`. Revoking the lease
+//! revokes the certificate.
 
 use super::{PkiContext, issue};
 use crate::vault::Vault;
@@ -12,7 +12,7 @@ use serde_json::Value;
 use tonic::Code;
 
 impl PkiContext<'_> {
-    /// Whether certificates of this role have leases. Those that are not kept have none: nobody could revoke them.
+    /// Whether this role's certificates have leases. With `no_store` they have none, because they could not be revoked.
     fn is_leased(&self, role: &str) -> bool {
         self.local_ca().is_some_and(|ca| ca.roles.get(role).is_some_and(|role| role.leased && !role.keeps_none))
     }
@@ -21,7 +21,7 @@ impl PkiContext<'_> {
         format!("{}issue/{}/{}", self.mount.path, certificate.role, certificate.serial)
     }
 
-    /// The serial number in the name of a lease.
+    /// Extracts the serial number from a lease id, if its role has leases.
     fn serial<'a>(&self, lease: &'a str) -> Option<&'a str> {
         let (role, serial) = lease.strip_prefix(&self.mount.path)?.strip_prefix("issue/")?.split_once('/')?;
         self.is_leased(role).then_some(serial)
@@ -33,7 +33,7 @@ impl PkiContext<'_> {
     }
 }
 
-/// The answer that has a new certificate, with its lease.
+/// Builds the response for a new certificate, with a lease if its role has leases.
 pub(super) fn with_lease(ctx: &PkiContext<'_>, certificate: &v1::Certificate, data: Value) -> Reply {
     if !ctx.is_leased(&certificate.role) {
         return Reply::data(data);
@@ -43,7 +43,7 @@ pub(super) fn with_lease(ctx: &PkiContext<'_>, certificate: &v1::Certificate, da
     Envelope { data, lease_id, lease_seconds, is_nonrenewable: true, ..Envelope::default() }.into()
 }
 
-/// What is asked of the lease, or the leases, of a name that begins with the path of the mount.
+/// Handles a lease operation on a lease id or id prefix under this mount.
 pub(in crate::vault) async fn route(
     vault: &Vault,
     call: &Call,
@@ -77,7 +77,7 @@ pub(in crate::vault) async fn route(
     }
 }
 
-/// Certificates that have a lease, until they end or are revoked. A mount without an authority has none.
+/// Returns the leased certificates that are neither expired nor revoked. A mount without a CA has none.
 async fn fetch_active(ctx: &PkiContext<'_>) -> Result<Vec<v1::Certificate>, Refusal> {
     if ctx.local_ca().is_none() {
         return ctx.vault.authenticate(ctx.call).await.map(|_| Vec::new());
@@ -106,11 +106,11 @@ async fn look_up(ctx: &PkiContext<'_>, lease: &str) -> Result<Reply, Refusal> {
 }
 
 async fn revoke(ctx: &PkiContext<'_>, serial: &str) -> Result<(), Refusal> {
-    // Without such a certificate, its lease has ended.
+    // If the certificate does not exist, neither does its lease.
     ignore_code(ctx.service().revoke(ctx.certificate_request(serial)).await, Code::NotFound)
 }
 
-/// The paths of mounts in which there may be such certificates, for the list of all leases.
+/// Returns the paths of mounts that may have leased certificates, for listing all leases.
 pub(in crate::vault) fn paths(vault: &Vault, call: &Call) -> Vec<String> {
     let has_leases = |mount: &Mount| {
         let ca = PkiContext::new(vault, call, mount).local_ca();

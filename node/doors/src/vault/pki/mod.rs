@@ -1,4 +1,4 @@
-//! Certificates, as Vault's `pki` has them. A mount is one authority of the node's service `Pki`.
+//! Vault's `pki` secrets engine. Each mount is one certificate authority (CA) of the native `Pki` service.
 
 mod authority;
 mod encoding;
@@ -22,14 +22,14 @@ use proto::v1;
 use std::sync::Arc;
 use tonic::Code;
 
-/// A request to one mount of certificates.
+/// The context of a request to a PKI mount.
 struct PkiContext<'a> {
     vault: &'a Vault,
     call: &'a Call,
     mount: &'a Mount,
     environment: String,
     authority: String,
-    /// How long a certificate is valid where nobody says it, and at most, in milliseconds.
+    /// The mount's default and maximum certificate TTLs, in milliseconds.
     ttl_ms: u64,
     ttl_ms_max: u64,
 }
@@ -54,22 +54,22 @@ impl<'a> PkiContext<'a> {
         client!(self.call.requester(), pki_client::PkiClient)
     }
 
-    /// What this node knows of the authority. After a service has answered that is at least as new as its answer.
+    /// Returns the CA from local state. After a service call, that is at least as recent as the service's response.
     fn local_ca(&self) -> Option<Arc<Authority>> {
         let (environment, authority) = (EnvironmentName::parse(&self.environment).ok()?, PkiName::parse(&self.authority).ok()?);
         self.vault.services.view().state.areas().pki.authority(&environment, &authority).cloned()
     }
 
-    /// As `known`, once it is on record who looks at this part of it.
+    /// Authorizes and audits a read of `part`, then returns the CA from local state, or an empty one.
     async fn read_ca(&self, part: &str) -> Result<Arc<Authority>, Refusal> {
         let request =
             v1::PkiRequest { environment: self.environment.clone(), authority: self.authority.clone(), part: part.to_owned() };
-        // In Vault a mount has its settings from the start.
+        // In Vault, a mount has settings even before it has a CA.
         ignore_code(self.service().get(request).await, Code::NotFound)?;
         Ok(self.local_ca().unwrap_or_default())
     }
 
-    /// What clients wrote at this path of the mount.
+    /// Loads the settings at this path of the mount as clients wrote them.
     async fn load_verbatim(&self, path: &str, settings: &'static [Setting]) -> Result<VerbatimSettings<'a>, Refusal> {
         VerbatimSettings::load(
             self.vault,
@@ -107,7 +107,7 @@ impl<'a> PkiContext<'a> {
     }
 }
 
-/// Whether everybody may ask for this path of a mount.
+/// Whether this path of a mount needs no authentication.
 pub(super) fn is_public(rest: &str, verb: Verb) -> bool {
     public::parse_resource(&rest.split('/').collect::<Vec<_>>(), verb).is_some()
 }
@@ -169,7 +169,8 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str)
     }
 }
 
-/// Whether the service knows what is asked by another path. Then it does not see a denial of this one, which is checked here.
+/// Whether the service authorizes this request under a different path. It would then miss a denial of this one, so the router
+/// checks it.
 fn is_path_alias(parts: &[&str]) -> bool {
     matches!(
         parts,
@@ -183,7 +184,7 @@ fn is_path_alias(parts: &[&str]) -> bool {
     )
 }
 
-/// What is signed, by the certificate that is named or by the one that is meant where none is.
+/// Routes the issue and sign endpoints. An empty `issuer` selects the default.
 async fn sign(ctx: &PkiContext<'_>, issuer: &str, rest: &[&str]) -> Result<Reply, Refusal> {
     use v1::SigningKind::{Authority, SelfIssued, Unspecified, Verbatim};
     match rest {
@@ -200,7 +201,7 @@ async fn sign(ctx: &PkiContext<'_>, issuer: &str, rest: &[&str]) -> Result<Reply
     }
 }
 
-/// An authority goes with its mount: what it has signed stays valid, and nobody revokes it any more.
+/// Deletes the CA of a mount that is being disabled. Its certificates stay valid, and can no longer be revoked.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
     let ctx = PkiContext::new(vault, call, mount);
     let request = v1::DeletePkiRequest {

@@ -1,5 +1,4 @@
-//! Settings of a mount of certificates that its authority does not have, and only clients of Vault write. They are kept with the
-//! mount.
+//! Vault-only PKI settings that the native CA does not have. They are stored with the mount.
 
 use super::PkiContext;
 use crate::vault::reply::{Refusal, Reply, internal_error};
@@ -11,19 +10,19 @@ use proto::v1;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Addresses of this cluster: the field in requests, and the word for it in templates of URLs.
+/// The fields of `config/cluster`, each with its placeholder name in URL templates.
 const CLUSTER_URLS: [(&str, &str); 2] = [("path", "cluster_path"), ("aia_path", "cluster_aia_path")];
 
-/// The ids of issuers that shorten certificates to their own end, instead of refusing those that would last longer.
+/// Stores the ids of issuers that truncate certificates to their own expiry, instead of rejecting longer ones.
 const TRUNCATING_ISSUERS: &str = "truncating_issuers";
 
-/// A certificate is signed a little later than it was requested, and its end moves by as much. This is the tolerance for that.
+/// Tolerance for the delay between a request and signing, which shifts the certificate's expiry.
 const TOLERANCE_MS: u64 = 60_000;
 
-/// Set where each new issuer becomes the default issuer.
+/// Set if each new issuer becomes the default issuer.
 const FOLLOWS_LATEST: &str = "default_follows_latest_issuer";
 
-/// Which user ids a role allows, for each role by its name. Authorities put none into certificates, so their roles do not know of them.
+/// Stores the allowed user ids of each role. Native roles lack this field, because certificates never contain user ids.
 pub(super) const USER_IDS: &str = "allowed_user_ids";
 
 impl PkiContext<'_> {
@@ -43,13 +42,14 @@ impl PkiContext<'_> {
         self.vault.change_settings(self.call, self.mount, |entry| Ok(apply(entry))).await
     }
 
-    /// The mount's URLs are kept here only if they are templates.
+    /// Whether the mount's URLs are templates. Only templates are stored in the mount's settings; plain URLs are stored with the
+    /// CA.
     pub(super) fn has_templates(&self) -> bool {
         let stored = self.mount_settings();
         URL_LISTS.iter().any(|list| stored.contains_key(*list))
     }
 
-    /// The URLs as clients wrote them: templates, or else the URLs of `terms`.
+    /// Returns the URLs as clients wrote them: the stored templates, or else the URLs in `settings`.
     pub(super) fn configured_urls(&self, settings: &PkiSettings) -> [Vec<String>; 3] {
         let stored = self.mount_settings();
         let native = [&settings.issuing_urls, &settings.crl_urls, &settings.ocsp_urls];
@@ -81,7 +81,7 @@ impl PkiContext<'_> {
         issuer_urls(&self.mount_settings(), issuer)
     }
 
-    /// Sets those of an issuer's own lists of URLs that are given.
+    /// Sets an issuer's own URL lists. `None` leaves a list unchanged.
     pub(super) async fn set_issuer_urls(&self, issuer: &str, lists: &[Option<Vec<String>>; 3]) -> Result<(), Refusal> {
         let change = |entry: &mut Entry| {
             for (list, urls) in URL_LISTS.into_iter().zip(lists) {
@@ -106,7 +106,8 @@ impl PkiContext<'_> {
         self.update_settings(change).await
     }
 
-    /// The end of a certificate that its issuer shortens, in milliseconds; `None` where the requested end is possible.
+    /// Returns a certificate's expiry in milliseconds, capped at its issuer's. Returns `None` if the issuer does not truncate, or
+    /// the requested expiry is safely earlier.
     pub(super) fn truncated_expiry(&self, spec: &v1::CertificateWish, (issuer, role): (&str, &str)) -> Option<u64> {
         let ca = self.local_ca()?;
         let role = ca.roles.get(role);
@@ -123,8 +124,8 @@ impl PkiContext<'_> {
         stored.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect()
     }
 
-    /// Sets the user ids that a role allows. Whoever may write or delete a role may lack the right to change the settings of its mount. Then he
-    /// cannot set any, and those that he would take away stay: no certificate has user ids, so they give nothing.
+    /// Sets the user ids that a role allows. A caller who may write or delete the role may lack permission to change the mount's
+    /// settings. Setting ids then fails, and clearing them is skipped, which is harmless because no certificate has user ids.
     pub(super) async fn set_user_ids(&self, role: &str, ids: &[String]) -> Result<(), Refusal> {
         match self.update_settings(|entry| set_field(entry, &format!("{USER_IDS}/{role}"), Some(ids.join(",")))).await {
             Err(refusal) if ids.is_empty() && refusal.code == StatusCode::FORBIDDEN => Ok(()),
@@ -140,8 +141,8 @@ impl PkiContext<'_> {
         self.update_settings(|entry| set_field(entry, FOLLOWS_LATEST, Some(encode_flag(enabled)))).await
     }
 
-    /// Makes a new issuer the default, if the mount is set so. The result is what to tell of that. Where it is refused, that is a warning and no
-    /// error: the issuer exists, and no other answer may have its private key.
+    /// Makes a new issuer the default if the mount is configured to, and returns a warning with the outcome. A failure is not an
+    /// error: the issuer exists, and only this response can return its private key.
     pub(super) async fn follow_latest(&self, issuer: &str) -> Option<String> {
         if !self.follows_latest() {
             return None;

@@ -1,6 +1,6 @@
-//! What everybody may read: certificates, and which of them are revoked. Programs that check certificates have no token.
+//! Unauthenticated PKI endpoints: certificates and CRLs. Programs that verify certificates have no token.
 //!
-//! It leaves no record. Where there is no authority, whoever asks has to be known before he is told so.
+//! These reads are not audited. Only authenticated callers learn that a mount has no CA.
 
 use super::PkiContext;
 use super::issue::normalize_serial;
@@ -16,7 +16,7 @@ use node_services::pki::certificate_pem;
 use node_services::transit::pem;
 use serde_json::{Map, Value, json};
 
-/// What is asked for, by this certificate of the authority where one is named.
+/// A public resource. The string is an issuer reference (empty for the default), or a serial number for `Issued`.
 pub(super) enum Resource<'a> {
     Certificate(&'a str, Format),
     Chain(Format),
@@ -32,7 +32,7 @@ pub(super) enum Format {
     Json,
 }
 
-/// Whether a request is about something that everybody may read.
+/// Returns the public resource that a request names, if any.
 pub(super) fn parse_resource<'a>(parts: &'a [&'a str], verb: Verb) -> Option<Resource<'a>> {
     use Format::{Der, Json, Pem};
     if verb == Verb::List {
@@ -96,7 +96,7 @@ fn join_pem(label: &str, ders: &[Bytes]) -> String {
     ders.iter().map(|der| pem(label, der).trim_end().to_owned()).collect::<Vec<_>>().join("\n")
 }
 
-/// One issuer: its certificate, with those above it, and what it is called.
+/// Formats an issuer's certificate, chain, id and name.
 fn issuer_json(ca: &PublicCa, reference: &str) -> Value {
     let issuer = ca.authority.issuer(reference);
     let chain: Vec<String> = ca.chain().iter().map(|der| certificate_pem(der)).collect();
@@ -108,7 +108,7 @@ fn issuer_json(ca: &PublicCa, reference: &str) -> Value {
     })
 }
 
-/// Certificates, one after the other.
+/// Responds with the concatenated certificates.
 fn chain_response(format: Format, ders: &[Bytes]) -> Reply {
     let text = join_pem("CERTIFICATE", ders);
     match format {

@@ -1,4 +1,4 @@
-//! `roles/`: which certificates can be asked for, in Vault's words.
+//! `roles/`: converts between Vault's PKI roles and native ones.
 
 use super::PkiContext;
 use super::encoding::parse_subject;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tonic::Code;
 
-/// Purposes that Vault has flags for, with those.
+/// Vault's flags for extended key usages, each with its usage.
 const FLAGS: [(&str, &str); 4] = [
     ("server_flag", "ServerAuth"),
     ("client_flag", "ClientAuth"),
@@ -20,7 +20,7 @@ const FLAGS: [(&str, &str); 4] = [
     ("email_protection_flag", "EmailProtection"),
 ];
 
-/// What a role can have in Vault and not here. It is refused where it would mean something.
+/// Vault role fields that Holdfast does not support. They are rejected unless empty, false or zero.
 const UNSUPPORTED: [&str; 9] = [
     "allow_globs_in_identity_templates",
     "allow_token_displayname",
@@ -47,7 +47,7 @@ const SETTINGS: &[Setting] = &[
     Setting::enforced("email_protection_flag", JsonType::Flag),
     Setting::enforced("cn_validations", JsonType::List),
     Setting::enforced("not_before_duration", JsonType::Seconds),
-    // They are accepted only if there is no template to fill in.
+    // These flags are accepted only if their fields contain no template.
     Setting::enforced("allowed_domains_template", JsonType::Flag),
     Setting::enforced("allowed_uri_sans_template", JsonType::Flag),
     Setting::unused("allowed_other_sans", JsonType::List, "requests with other_sans are refused"),
@@ -80,7 +80,7 @@ pub(super) async fn delete(ctx: &PkiContext<'_>, name: &str) -> Result<Reply, Re
     Ok(Reply::NoContent)
 }
 
-/// A role as Vault makes it where nothing is said.
+/// A role with Vault's defaults.
 fn default_role(ctx: &PkiContext<'_>, name: &str) -> v1::PkiRole {
     v1::PkiRole {
         environment: ctx.environment.clone(),
@@ -97,7 +97,7 @@ fn default_role(ctx: &PkiContext<'_>, name: &str) -> v1::PkiRole {
     }
 }
 
-/// Writes a role whole, or changes what the client names.
+/// Replaces a role, or with `is_patch` changes only the given fields.
 pub(super) async fn write(ctx: &PkiContext<'_>, name: &str, is_patch: bool) -> Result<Reply, Refusal> {
     let old = if is_patch {
         let read = ctx.service().get_role(ctx.role_request(name)).await;
@@ -114,7 +114,7 @@ pub(super) async fn write(ctx: &PkiContext<'_>, name: &str, is_patch: bool) -> R
     ctx.set_user_ids(name, &ids).await?;
     let put = ctx.service().put_role(role).await;
     if put.is_err() {
-        // What is refused changes nothing.
+        // Roll back, so that a rejected write changes nothing.
         ctx.set_user_ids(name, &before).await?;
     }
     Ok(Reply::data(verbatim.store(request, to_response(&put?.into_inner(), ctx.user_ids(name))).await?))
@@ -158,7 +158,7 @@ fn apply_request(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> 
     let ms = |name: &str, old: u64| Ok::<_, Refusal>(call.duration_ms(name)?.unwrap_or(old));
     let kind = call.nonempty_text("key_type")?;
     let bits = call.number_u32("key_bits")?;
-    // Other types have other sizes.
+    // The old size may not be valid for a new key type.
     let bits = bits.unwrap_or(if kind.is_some() { 0 } else { old.bits });
     let kind = kind.map_or(old.r#type, |kind| if kind == "any" { String::new() } else { kind });
     let issuer = call.text("issuer_ref")?.unwrap_or(old.issuer);

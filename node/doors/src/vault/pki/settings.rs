@@ -1,4 +1,4 @@
-//! `config/`, and what is done with the list of revoked certificates.
+//! The PKI endpoints `config/`, `crl/rotate` and `tidy`.
 
 use super::PkiContext;
 use crate::vault::reply::{Envelope, Refusal, Reply};
@@ -74,7 +74,7 @@ pub(super) async fn read_crl(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
     Ok(Reply::data(ctx.load_verbatim("config/crl", CRL_SETTINGS).await?.overlay(effective)))
 }
 
-/// The cluster begins a list anew by itself, so half of this is as it is.
+/// The cluster rebuilds CRLs automatically, so only `expiry` and `disable` vary.
 fn crl_config(settings: &PkiSettings) -> Value {
     let hours = settings.crl_ttl_ms / 3_600_000;
     let expiry = if hours * 3_600_000 == settings.crl_ttl_ms { format!("{hours}h") } else { go_duration(settings.crl_ttl_ms) };
@@ -119,7 +119,7 @@ pub(super) async fn write_auto_tidy(ctx: &PkiContext<'_>) -> Result<Reply, Refus
     Ok(Reply::data(verbatim.store(&request, auto_tidy()).await?))
 }
 
-/// What the cluster does for every CA, in Vault's terms.
+/// Returns the cluster's fixed cleanup behaviour as a Vault auto-tidy configuration.
 fn auto_tidy() -> Value {
     json!({
         "enabled": true,
@@ -157,7 +157,7 @@ pub(super) async fn rotate_crl(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
     Ok(Reply::data(json!({ "success": true })))
 }
 
-/// Vault keeps certificates for three days after their end where nobody says it.
+/// Vault's default `safety_buffer`: certificates are kept for three days after they expire.
 const SAFETY_BUFFER_MS: u64 = 3 * 24 * 60 * 60 * 1000;
 
 pub(super) async fn tidy(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {

@@ -1,4 +1,4 @@
-//! `config/ca` and `public_key`: the authority of a mount.
+//! `config/ca` and `public_key`: the SSH CA of a mount.
 
 use super::{AUTHORITY, SshContext};
 use crate::vault::reply::{Refusal, Reply, ignore_code, invalid_if_missing};
@@ -8,12 +8,12 @@ use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
 
-/// What Vault says where a mount has no authority.
+/// Vault's error for a mount without a CA.
 pub(super) const NO_CA: &str = "no default issuer currently configured";
 
 const PATH: &str = "config/ca";
 
-/// An imported public key has a comment.
+/// The public key is read back as written, so that an imported key keeps its trailing comment.
 const SETTINGS: &[Setting] = &[Setting::enforced("public_key", JsonType::Text)];
 
 pub(super) fn ca_request(ctx: &SshContext<'_>) -> v1::SshAuthorityRequest {
@@ -25,7 +25,7 @@ pub(super) async fn read(ctx: &SshContext<'_>) -> Result<Reply, Refusal> {
     Ok(Reply::data(ctx.load_verbatim(PATH, SETTINGS).await?.overlay(to_response(ctx, &read))))
 }
 
-/// The public key of the authority, by which hosts trust its certificates. Every certificate contains it, so nobody needs a token for it.
+/// Returns the CA's public key, which hosts trust. It needs no token, because every certificate contains it.
 pub(super) fn public_key(ctx: &SshContext<'_>) -> Result<Reply, Refusal> {
     let ca = ctx.local_authority().ok_or_else(|| Refusal::invalid(NO_CA).recorded())?;
     let line = authority_line(ca.kind, &ca.key.public).map_err(|why| Refusal::invalid(why).recorded())?;
@@ -75,19 +75,19 @@ fn to_response(ctx: &SshContext<'_>, authority: &v1::SshAuthority) -> Value {
     json!({ "issuer_id": issuer_id(ctx), "issuer_name": "", "public_key": format!("{}\n", authority.public_key) })
 }
 
-/// OpenBao gives each key of an authority an id.
+/// Derives OpenBao's `issuer_id` from the CA's public key.
 pub(super) fn issuer_id(ctx: &SshContext<'_>) -> String {
     let digest = ctx.local_authority().map(|authority| blake3::hash(&authority.key.public));
     let id = digest.map(|hash| std::array::from_fn(|at| hash.as_bytes()[at])).unwrap_or_default();
     uuid::Builder::from_custom_bytes(id).into_uuid().to_string()
 }
 
-/// The type of a new key, as Holdfast names it.
+/// Converts `key_type` and `key_bits` to the native type of a new key.
 pub(super) fn key_type(ctx: &SshContext<'_>, fallback: &str) -> Result<&'static str, Refusal> {
     let requested = ctx.call.nonempty_text("key_type")?;
     let bits = ctx.call.number("key_bits")?.unwrap_or(0);
     Ok(match (requested.as_deref().unwrap_or(fallback), bits) {
-        // As `ssh-keygen` makes them. Larger ones take seconds.
+        // The default size of `ssh-keygen`. Larger keys take seconds to generate.
         ("ssh-rsa" | "rsa", 0 | 3072) => "rsa-3072",
         ("ssh-rsa" | "rsa", 4096) => "rsa-4096",
         ("ssh-rsa" | "rsa", 2048) => "rsa-2048",

@@ -1,4 +1,4 @@
-//! `sys/leases/` for passwords that log in once: `ssh/creds/`, the role, and the name that records have for the password.
+//! `sys/leases/` for SSH one-time passwords. A lease id is `MOUNT/creds/ROLE/ACCESSOR`.
 
 use super::SshContext;
 use crate::vault::Vault;
@@ -8,12 +8,11 @@ use crate::vault::paths::entries;
 use crate::vault::reply::{Refusal, Reply};
 use proto::v1;
 
-/// The lease of a password.
 pub(super) fn lease_id(ctx: &SshContext<'_>, password: &v1::SshPassword) -> String {
     format!("{}creds/{}/{}", ctx.mount.path, ctx.vault_name(&password.role), password.accessor)
 }
 
-/// What is asked of the lease, or the leases, of a name that begins with the path of the mount.
+/// Handles a lease operation on a lease id or id prefix under this mount.
 pub(in crate::vault) async fn route(
     vault: &Vault,
     call: &Call,
@@ -53,13 +52,13 @@ pub(in crate::vault) async fn route(
     }
 }
 
-/// Passwords that still count, of a role or of a folder.
+/// Fetches the valid OTPs of a role or a folder of roles.
 async fn fetch_active(ctx: &SshContext<'_>, roles: String) -> Result<Vec<v1::SshPassword>, Refusal> {
     let request = v1::ListSshPasswordsRequest { environment: ctx.environment.clone(), roles };
     Ok(ctx.service().list_passwords(request).await?.into_inner().passwords)
 }
 
-/// The paths of mounts in which somebody may have such a password, for the list of all leases.
+/// Returns the paths of mounts that have valid OTPs, for listing all leases.
 pub(in crate::vault) fn paths(vault: &Vault, call: &Call) -> Vec<String> {
     let view = vault.services.view();
     let has_active = |mount: &Mount| {

@@ -1,5 +1,5 @@
-//! Signing keys for SSH, and passwords that log in once, as Vault's `ssh` has them. Authorities and roles are those of the node's service `Ssh`:
-//! a mount is a folder of them.
+//! Vault's `ssh` secrets engine: signed keys and one-time passwords (OTPs). Each mount is a folder of CAs and roles in the native
+//! `Ssh` service.
 
 mod authority;
 pub(super) mod leases;
@@ -21,16 +21,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tonic::Code;
 
-/// What an authority is called in its folder.
+/// The name of a mount's CA within its folder.
 const AUTHORITY: &str = "ca";
 
-/// A request to one mount.
+/// The context of a request to an SSH mount.
 struct SshContext<'a> {
     vault: &'a Vault,
     call: &'a Call,
     mount: &'a Mount,
     environment: String,
-    /// Where its roles are among those of the environment: empty, or ends in `/`.
+    /// The folder of the mount's roles within the environment. Empty, or ends in `/`.
     folder: String,
 }
 
@@ -46,12 +46,12 @@ impl<'a> SshContext<'a> {
         client!(self.call.requester(), ssh_client::SshClient)
     }
 
-    /// The role, or the authority, as Holdfast names it.
+    /// Returns the native name of a role or the CA.
     fn native_name(&self, name: &str) -> String {
         format!("{}{}", self.folder, to_holdfast(name))
     }
 
-    /// The role as clients of Vault name it.
+    /// Converts a native role name to the one that Vault clients use.
     fn vault_name(&self, path: &str) -> String {
         to_vault(path.strip_prefix(&self.folder).unwrap_or(path))
     }
@@ -60,21 +60,21 @@ impl<'a> SshContext<'a> {
         v1::SshRoleRequest { environment: self.environment.clone(), name: self.native_name(name) }
     }
 
-    /// The role as this node knows it. After a service has answered that is at least as new as its answer.
+    /// Returns a role from local state. After a service call, that is at least as recent as the service's response.
     fn local_role(&self, name: &str) -> Option<Arc<SshRole>> {
         let (environment, path) =
             (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.native_name(name)).ok()?);
         self.vault.services.view().state.areas().ssh.role(&environment, &path).cloned()
     }
 
-    /// The authority as this node knows it.
+    /// Returns the CA from local state.
     fn local_authority(&self) -> Option<Arc<Authority>> {
         let (environment, path) =
             (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.native_name(AUTHORITY)).ok()?);
         self.vault.services.view().state.areas().ssh.authority(&environment, &path).cloned()
     }
 
-    /// What clients wrote at this path of the mount.
+    /// Loads the settings at this path of the mount as clients wrote them.
     async fn load_verbatim(&self, path: &str, settings: &'static [Setting]) -> Result<VerbatimSettings<'a>, Refusal> {
         VerbatimSettings::load(
             self.vault,
@@ -94,7 +94,7 @@ impl<'a> SshContext<'a> {
         .await
     }
 
-    /// Texts by name, from an object. Numbers and flags are taken for texts, as Vault does.
+    /// Reads an object field as a string map. As in Vault, numbers and booleans become strings.
     fn options(&self, name: &str) -> Result<BTreeMap<String, String>, Refusal> {
         let options = self.call.object(name)?.into_iter().flatten();
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -102,7 +102,7 @@ impl<'a> SshContext<'a> {
     }
 }
 
-/// Whether a path is asked without a token: hosts do, for the key that they trust and for whom a password counts.
+/// Whether a path needs no token. Hosts use these paths to fetch the CA's public key and to verify OTPs.
 pub(super) fn is_public(vault: &Vault, path: &str) -> bool {
     let mount = path.strip_suffix("/verify").or(path.strip_suffix("/public_key"));
     mount.is_some_and(|mount| {
@@ -114,7 +114,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str)
     let ctx = SshContext::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     if parts == ["config", "zeroaddress"] {
-        // The service is asked only about roles, and does not see a denial of this path.
+        // The service authorizes only the roles, and would miss a denial of this path.
         vault.check_path(call, mount, rest).await?;
     }
     match (parts.as_slice(), call.verb) {
@@ -141,7 +141,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str)
     }
 }
 
-/// Removes everything in a mount that is taken away. Certificates that were signed there stay valid.
+/// Removes everything in a mount that is being disabled. Certificates that it signed stay valid.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
     let ctx = SshContext::new(vault, call, mount);
     let passwords = v1::RevokeSshPasswordsRequest {

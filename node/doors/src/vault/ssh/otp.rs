@@ -1,4 +1,4 @@
-//! `creds/` and `verify`: passwords that log in once.
+//! `creds/` and `verify`: SSH one-time passwords.
 
 use super::SshContext;
 use crate::vault::reply::{Envelope, Refusal, Reply, invalid_if_missing};
@@ -8,7 +8,7 @@ use proto::v1;
 use serde_json::json;
 use tonic::Code;
 
-/// What a host's helper asks to see whether it reaches the server, and what it is told.
+/// The request and response with which a host's SSH helper tests connectivity.
 const ECHO: (&str, &str) = ("verify-echo-request", "verify-echo-response");
 
 pub(super) async fn create(ctx: &SshContext<'_>, role: &str) -> Result<Reply, Refusal> {
@@ -42,7 +42,7 @@ pub(super) async fn create(ctx: &SshContext<'_>, role: &str) -> Result<Reply, Re
     Ok(envelope.into())
 }
 
-/// Asked by a host, without a token.
+/// Verifies and consumes an OTP. Hosts call this without a token.
 pub(super) async fn verify(ctx: &SshContext<'_>) -> Result<Reply, Refusal> {
     let password = ctx.call.text("otp")?.unwrap_or_default();
     if password == ECHO.0 {

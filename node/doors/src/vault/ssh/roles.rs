@@ -1,4 +1,4 @@
-//! `roles/`, and which of them give passwords for an address.
+//! SSH roles: `roles/`, `config/zeroaddress` and `lookup`.
 
 use super::SshContext;
 use crate::vault::call::Call;
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use tonic::Code;
 
-/// How long before its signing a certificate is valid already, where the client does not say it.
+/// The default `not_before_duration`: how far a certificate's validity is backdated.
 const BACKDATE_MS: u64 = 30_000;
 
 /// Flags that turn on identity templates, each with the field that may then contain them.
@@ -32,7 +32,7 @@ const CERTIFICATE_SETTINGS: &[Setting] = &[
     Setting::enforced("allowed_domains", JsonType::Text),
     Setting::enforced("allowed_extensions", JsonType::Text),
     Setting::enforced("allowed_users", JsonType::Text),
-    // They are accepted only if there is no template to fill in.
+    // These flags are accepted only if their fields contain no template.
     Setting::enforced("allowed_domains_template", JsonType::Flag),
     Setting::enforced("allowed_users_template", JsonType::Flag),
     Setting::enforced("default_extensions_template", JsonType::Flag),
@@ -45,7 +45,7 @@ const PASSWORD_SETTINGS: &[Setting] = &[
     Setting::enforced("exclude_cidr_list", JsonType::Text),
 ];
 
-/// The kind of entries for roles that clients have put on the list `config/zeroaddress` and that give no passwords.
+/// The kind of the entries that store the non-OTP roles on `config/zeroaddress`.
 const ZERO_ADDRESS: &str = "ssh-open";
 
 impl SshContext<'_> {
@@ -53,7 +53,7 @@ impl SshContext<'_> {
         format!("{}/{}", self.environment, self.mount.path.trim_end_matches('/'))
     }
 
-    /// The names that are kept in the entry.
+    /// Returns the non-OTP roles on `config/zeroaddress`.
     fn listed_ca_roles(&self) -> Vec<String> {
         let stored = self.vault.entry(ZERO_ADDRESS, &self.entry_name()).unwrap_or_default().remove("roles").unwrap_or_default();
         stored.split(',').filter(|name| !name.is_empty()).map(str::to_owned).collect()
@@ -69,7 +69,7 @@ impl SshContext<'_> {
     }
 }
 
-/// Takes roles that are gone off the list `config/zeroaddress`, so that others of their names do not begin on it.
+/// Removes deleted roles from `config/zeroaddress`, so that new roles with the same names do not start out on it.
 pub(super) async fn prune_zero_address(ctx: &SshContext<'_>, is_gone: impl Fn(&str) -> bool) -> Result<(), Refusal> {
     let existing = ctx.listed_ca_roles();
     let remaining: Vec<String> = existing.iter().filter(|name| !is_gone(name)).cloned().collect();
@@ -77,7 +77,7 @@ pub(super) async fn prune_zero_address(ctx: &SshContext<'_>, is_gone: impl Fn(&s
         return Ok(());
     }
     match ctx.set_listed_ca_roles(&remaining).await {
-        // Whoever may delete roles need not have a right to the list. The role is gone all the same.
+        // A caller who may delete roles may lack permission on the list. The role is deleted regardless.
         Err(refusal) if refusal.code == StatusCode::FORBIDDEN => Ok(()),
         result => result,
     }
@@ -145,7 +145,7 @@ pub(super) async fn write(ctx: &SshContext<'_>, name: &str) -> Result<Reply, Ref
 
 fn parse_otp_config(ctx: &SshContext<'_>, name: &str) -> Result<v1::SshPasswordTerms, Refusal> {
     let port = ctx.call.number_u32("port")?.filter(|port| *port > 0).unwrap_or(22);
-    // Clients set this by the list `config/zeroaddress`. It stays when they write the role again.
+    // This is set through `config/zeroaddress`, and is preserved when the role is rewritten.
     let existing = ctx.local_role(name);
     let any_address = existing.is_some_and(|role| matches!(&role.gives, SshRoleKind::Passwords(config) if config.any_address));
     Ok(v1::SshPasswordTerms {
@@ -187,7 +187,7 @@ fn parse_ca_config(ctx: &SshContext<'_>) -> Result<v1::SshCertificateTerms, Refu
     })
 }
 
-/// `{"rsa": [2048, 4096], "ec": 256}`.
+/// Parses `allowed_user_key_lengths`, such as `{"rsa": [2048, 4096], "ec": 256}`.
 fn key_sizes(call: &Call) -> Result<Vec<v1::SshKeySize>, Refusal> {
     let invalid = |name: &str| {
         Refusal::invalid(format!("error processing allowed_user_key_lengths: {name:?} must list key lengths in bits"))
@@ -208,7 +208,6 @@ fn key_sizes(call: &Call) -> Result<Vec<v1::SshKeySize>, Refusal> {
     Ok(sizes)
 }
 
-/// A role as Vault tells it.
 fn to_response(role: &v1::SshRole) -> Value {
     match &role.gives {
         Some(Gives::Certificates(config)) => ca_response(role, config),
@@ -266,7 +265,7 @@ fn ca_response(role: &v1::SshRole, config: &v1::SshCertificateTerms) -> Value {
     })
 }
 
-/// The terms of a role that gives passwords.
+/// Returns the role's OTP settings, if it is an OTP role.
 fn otp_config(role: &v1::SshRole) -> Option<&v1::SshPasswordTerms> {
     match &role.gives {
         Some(Gives::Passwords(config)) => Some(config),
@@ -278,7 +277,7 @@ fn allows_any_address(role: &v1::SshRole) -> bool {
     otp_config(role).is_some_and(|config| config.any_address)
 }
 
-/// Roles that give passwords for every address.
+/// Lists the roles on `config/zeroaddress`.
 pub(super) async fn read_zero_address(ctx: &SshContext<'_>) -> Result<Reply, Refusal> {
     let roles = fetch_all(ctx).await?;
     let others = ctx.listed_ca_roles();
@@ -293,7 +292,7 @@ pub(super) async fn write_zero_address(ctx: &SshContext<'_>) -> Result<Reply, Re
     set_zero_address(ctx, &names).await
 }
 
-/// Has these roles give passwords for every address, and no others.
+/// Lets exactly these roles issue OTPs for any address.
 pub(super) async fn set_zero_address(ctx: &SshContext<'_>, names: &[String]) -> Result<Reply, Refusal> {
     let roles = fetch_all(ctx).await?;
     if let Some(unknown) = names.iter().find(|name| !roles.iter().any(|role| ctx.vault_name(&role.name) == **name)) {
@@ -307,13 +306,13 @@ pub(super) async fn set_zero_address(ctx: &SshContext<'_>, names: &[String]) -> 
         let kind = Some(Gives::Passwords(v1::SshPasswordTerms { any_address, ..config }));
         ctx.service().put_role(v1::SshRole { gives: kind, ..role }).await?;
     }
-    // Vault keeps every role on the list, even if it gives no passwords.
+    // Vault also keeps non-OTP roles on the list.
     let others: Vec<String> = names.iter().filter(|name| !otp_roles.contains(name)).cloned().collect();
     ctx.set_listed_ca_roles(&others).await?;
     Ok(Reply::NoContent)
 }
 
-/// Roles that give passwords for the host with this address.
+/// Lists the OTP roles that allow any address, or whose `cidr_list` contains the given one.
 pub(super) async fn lookup(ctx: &SshContext<'_>) -> Result<Reply, Refusal> {
     let text = ctx.call.nonempty_text("ip")?.ok_or_else(|| Refusal::invalid("Missing ip"))?;
     let address: IpAddr = text.parse().map_err(|_| Refusal::invalid(format!("Invalid IP {text:?}")))?;

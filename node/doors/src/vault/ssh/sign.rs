@@ -1,4 +1,4 @@
-//! `sign/` and `issue/`.
+//! `sign/` and `issue/`: SSH certificates for existing and new keys.
 
 use super::SshContext;
 use super::authority::{NO_CA, issuer_id, key_type};
@@ -15,7 +15,7 @@ pub(super) async fn sign(ctx: &SshContext<'_>, role: &str) -> Result<Reply, Refu
     Ok(Envelope { data: to_response(ctx, &signed), warnings: signed.warnings, ..Envelope::default() }.into())
 }
 
-/// A new pair of keys, signed.
+/// Generates a key pair and signs it.
 pub(super) async fn issue(ctx: &SshContext<'_>, role: &str) -> Result<Reply, Refusal> {
     let new_key_type = key_type(ctx, "rsa")?.to_owned();
     let signed = sign_key(ctx, role, v1::SignSshKeyRequest { new_key_type, ..v1::SignSshKeyRequest::default() }).await?;

@@ -1,5 +1,5 @@
-//! `sys/audit`: audit devices. Every request is in the journal anyway. A `file` device is an audit stream, and a `journal` device is a
-//! bookmark that says from which record somebody reads it.
+//! `sys/audit`: audit devices. Every request is in the journal regardless. A `file` device is an audit stream, and a `journal`
+//! device is a bookmark of the record at which a reader starts.
 
 use super::mounts::require_root_namespace;
 use crate::in_process::client;
@@ -14,10 +14,10 @@ use node_domain::ids::Accessor;
 use proto::v1;
 use serde_json::{Map, Value, json};
 
-/// The kind under which they are kept.
+/// The kind of the entries that store `journal` devices.
 const KIND: &str = "audits";
 
-/// The journal itself, and what Vault would call the type of such a device.
+/// The path of the built-in device, and the type of all journal devices.
 const JOURNAL: &str = "journal";
 
 const FILE: &str = "file";
@@ -152,7 +152,7 @@ fn describe_file(stream: &Stream) -> Value {
     })
 }
 
-/// What stands in the records for something secret. They name tokens by their accessors, and hold nothing else of that kind.
+/// `sys/audit-hash`: returns a token's accessor, which identifies it in records. Records contain no other hashed secrets.
 pub(super) async fn hash(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     let path = path.trim_matches('/');
     if path != JOURNAL && vault.entry(KIND, path).is_none() && !has_file(vault, path) {

@@ -1,4 +1,4 @@
-//! Ways to log in, as mounts. Those that Holdfast has are there from the start, each under the name of its type.
+//! `sys/auth`: auth method mounts. The built-in methods are mounted from the start, each under the name of its type.
 
 use super::tuning::{apply_tuning, no_mount};
 use crate::vault::Vault;
@@ -13,10 +13,10 @@ use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::state::AuthMount;
 use serde_json::{Map, Value, json};
 
-/// The first segments of all paths that ways to log in answer below their own path.
+/// The first segments of the paths that auth methods serve below their mount.
 const RESERVED: [&str; 9] = ["certs", "config", "groups", "login", "oidc", "role", "roles", "tidy", "users"];
 
-/// All of them, by path. In a namespace, its own ones take the place of those of the cluster.
+/// Lists the visible auth mounts by path. A namespace's own mounts shadow cluster-wide ones.
 pub(super) fn list(vault: &Vault, call: &Call) -> Value {
     let prefix = call.qualify("");
     let (own, others): (Vec<_>, Vec<_>) = vault
@@ -75,7 +75,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
             Ok(Reply::NoContent)
         }
         Verb::Delete => {
-            // Whoever may not change the mount is refused here, before anybody in it is gone.
+            // Rewriting the entry rejects an unauthorized caller before any user or role is deleted.
             let settings = vault.auth_mounts().remove(path).unwrap_or_default();
             vault.put_entry(call, AUTH_MOUNTS, path, settings, "").await?;
             crate::vault::auth::remove_all(vault, call, path).await?;
@@ -94,7 +94,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
     if kind == AWS {
         vault.check_level(MAINTENANCE_LEVEL, "the aws auth method can be enabled")?;
     }
-    // One that is there from the start can be enabled, once: scripts that set up a server do so.
+    // A built-in mount can be enabled once, because setup scripts do that.
     if vault.entry(AUTH_MOUNTS, path).is_some_and(|settings| !settings.contains_key("off")) || path == "token" {
         return Err(Refusal::invalid(format!("path is already in use at {path}/")));
     }
@@ -105,7 +105,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
         return Err(Refusal::invalid(format!("path is already in use at {other}/")));
     }
     if kind != path {
-        // Whoever may make no mount is not told which names there are.
+        // A caller who may not create mounts must not learn which names exist.
         vault.authorize(call, "create", VAULT_ENV, &format!("{AUTH_MOUNTS}/{}", to_holdfast(path))).await?;
     }
     if kind != path && vault.services.view().state.identity().has_identities_in_mount(&kind, path) {
@@ -117,8 +117,8 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
     Ok(Reply::NoContent)
 }
 
-/// Whether a new way to log in may have a path below `first`, which is there from the start and which nobody has enabled. It may
-/// if `first` itself answers nothing at that path.
+/// Whether a new auth mount may be nested under `built_in`, a built-in mount that was never explicitly enabled. It may if
+/// `built_in` serves nothing at that path.
 fn can_nest_under(built_in: &str, path: &str) -> bool {
     let below = path.strip_prefix(built_in).and_then(|rest| rest.strip_prefix('/')).unwrap_or_default();
     built_in != "token" && !RESERVED.contains(&below.split('/').next().unwrap_or_default())

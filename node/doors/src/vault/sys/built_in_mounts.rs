@@ -12,7 +12,7 @@ use node_domain::ids::EnvironmentName;
 use node_domain::operation::ACL_LEVEL;
 use node_domain::policy::Capability;
 
-/// `database/`, once it has been enabled or has a connection.
+/// Returns the built-in `database/` mount if it should be listed: it has been enabled, or has a connection.
 pub(super) fn listed_databases(vault: &Vault, call: &Call) -> Option<Mount> {
     let mount = vault.built_in_databases(call)?;
     let environment = EnvironmentName::parse(&mount.location.environment).ok()?;
@@ -20,7 +20,8 @@ pub(super) fn listed_databases(vault: &Vault, call: &Call) -> Option<Mount> {
     (has_connections || has_settings(vault, &mount)).then_some(mount)
 }
 
-/// Stores the settings of the first request. Scripts that set up a server repeat it, so later ones succeed and change nothing.
+/// Enables a built-in mount by storing its settings. Setup scripts repeat this request, so enabling it again normally succeeds
+/// and changes nothing.
 pub(super) async fn enable(vault: &Vault, call: &Call, mount: &Mount) -> Result<Reply, Refusal> {
     vault.authenticate(call).await?;
     let path = &mount.path;
@@ -47,7 +48,7 @@ pub(super) async fn enable(vault: &Vault, call: &Call, mount: &Mount) -> Result<
     Ok(Reply::NoContent)
 }
 
-/// Removes the settings.
+/// Disables a built-in mount by removing its settings. Its contents are kept.
 pub(super) async fn disable(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
     if has_settings(vault, mount) {
         vault.delete_entry(call, BUILT_IN_KIND, &mount.built_in_name()).await?;

@@ -1,4 +1,4 @@
-//! What a token may at a path, as capabilities of Vault.
+//! `sys/capabilities`: reports a token's Vault capabilities on paths.
 
 use crate::vault::Vault;
 use crate::vault::call::{Call, Verb};
@@ -20,7 +20,7 @@ pub(super) async fn respond(vault: &Vault, call: &Call, area: &str) -> Result<Re
         "capabilities" => Ok(Accessor::from_hash(&vault.services.barrier.token_hash(&call.text("token")?.unwrap_or_default()))),
         _ => Accessor::parse(&call.text("accessor")?.unwrap_or_default()),
     };
-    // Whose rights others have is for those to know who may see tokens.
+    // Only root, or a caller authorized by a Vault policy, may inspect another token.
     let is_own = accessor.as_ref().is_ok_and(|accessor| accessor.to_string() == caller.accessor);
     let is_root = caller.policies.iter().any(|policy| policy == "root");
     let namespace = call.acl().and_then(|request| request.namespace.as_ref());
@@ -72,7 +72,7 @@ fn capabilities_at(vault: &Vault, call: &Call, token: &Token, path: &str) -> Vec
         caps.extend(default_capabilities(path.trim_start_matches('/')).iter().copied().map(AclCapability::word));
     }
     if !granted.is_deny() && acl.is_none_or(|acl| acl.has_native_rules()) {
-        // Only the native policies are asked: they decide where the Vault policies allow nothing.
+        // Evaluate only the native policies, which apply where the Vault policies allow nothing.
         let nothing = AclRequest::new(AclCapability::Deny, "", Scope::Other);
         let access = AccessContext { vault: Some(&nothing), ..access };
         let may = |(capability, env, path): &Permission| view.state.authorize(&access, *capability, Some(env), path).is_ok();
@@ -86,7 +86,7 @@ fn capabilities_at(vault: &Vault, call: &Call, token: &Token, path: &str) -> Vec
 /// A native capability on a path of an environment.
 type Permission = (Capability, EnvironmentName, String);
 
-/// The words of Vault at a path for which the native capabilities that they take pass the test.
+/// Returns the Vault capabilities at a path whose required native permissions satisfy `passes`.
 fn filter_capabilities(vault: &Vault, call: &Call, path: &str, passes: impl Fn(&[Permission]) -> bool) -> Vec<&'static str> {
     let identity = path.strip_prefix(IDENTITY_TOKENS).map(|role| (identity_token_mount(), role.to_owned()));
     let database = || Some((Mount::for_databases(&vault.environment_of(call)?), path.strip_prefix("database/")?.to_owned()));

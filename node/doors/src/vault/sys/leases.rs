@@ -1,5 +1,5 @@
-//! `sys/leases/`: of tokens, each named by where the token was asked for, and its accessor; credentials of databases,
-//! passwords for SSH, and certificates.
+//! `sys/leases/`: handles token leases, and routes database, SSH and PKI leases to their engines. A token's lease id is its
+//! creation path followed by its accessor.
 
 use crate::vault::auth::{find, is_renewable, revoke, token_path};
 use crate::vault::call::{Call, Verb};
@@ -10,13 +10,13 @@ use crate::vault::{Vault, client, database, pki, ssh};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use proto::v1;
 
-/// How many tokens are ended at the same time.
+/// How many tokens are revoked concurrently.
 const CONCURRENCY: usize = 32;
 
 pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     let (operation, rest) = path.split_once('/').unwrap_or((path, ""));
     let lease_id = if rest.is_empty() { call.text("lease_id")?.unwrap_or_default() } else { rest.to_owned() };
-    // Leases of what a namespace has of its own begin with its name.
+    // Lease ids of a namespace's own mounts already start with its name.
     let at_root =
         call.namespace.as_ref().filter(|name| lease_id.starts_with(&format!("{name}/"))).map(|_| call.with_namespace(None));
     let call = at_root.as_ref().unwrap_or(call);
@@ -48,7 +48,8 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
         }
         ("revoke", Verb::Write) => {
             let lease = require_id(lease_id)?;
-            // A Vault policy may allow only the leases of one auth method.
+            // A Vault policy may allow revoking only one auth method's leases, so the whole lease id in the path must match the
+            // token.
             let is_misnamed = call.acl().is_some() && !rest.is_empty() && !is_token_lease(vault, call, &lease).await?;
             match accessor(&lease).filter(|_| !is_misnamed) {
                 Some(accessor) => revoke(call, accessor.to_owned()).await,
@@ -61,7 +62,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
     }
 }
 
-/// The lease that a request names, in its address or beside it.
+/// Rejects a request that has no lease id in its path or its body.
 fn require_id(lease_id: String) -> Result<String, Refusal> {
     if lease_id.is_empty() { Err(Refusal::invalid("lease_id must be specified")) } else { Ok(lease_id) }
 }
@@ -71,7 +72,7 @@ fn accessor(lease: &str) -> Option<&str> {
     lease.starts_with("auth/").then(|| lease.rsplit('/').next())?
 }
 
-/// Whether a token has exactly this lease, and not only its accessor.
+/// Whether the whole lease id matches a token, and not only its accessor.
 async fn is_token_lease(vault: &Vault, call: &Call, lease: &str) -> Result<bool, Refusal> {
     let Some(accessor) = accessor(lease) else { return Ok(false) };
     match find(call, accessor).await {
@@ -81,7 +82,7 @@ async fn is_token_lease(vault: &Vault, call: &Call, lease: &str) -> Result<bool,
     }
 }
 
-/// Every lease, with the accessor of its token. A token without an end, such as the first, has none.
+/// Fetches every token lease with its accessor. A token that never expires, such as the initial root token, has no lease.
 async fn fetch_all(vault: &Vault, call: &Call) -> Result<Vec<(String, String)>, Refusal> {
     let listed = client!(call.requester(), tokens_client::TokensClient).list(v1::ListTokensRequest {}).await?.into_inner();
     let lease = |token: v1::Token| {
@@ -103,15 +104,15 @@ async fn look_up(vault: &Vault, call: &Call, lease: &str) -> Result<Reply, Refus
     Ok(Reply::lease(lease, (token.created_at_ms, token.expires_at_ms), is_renewable(&token), call.now))
 }
 
-/// Ends every token that was asked for there.
+/// Revokes every token whose lease id is under `prefix`.
 async fn revoke_prefix(vault: &Vault, call: &Call, prefix: &str) -> Result<Reply, Refusal> {
     let folder = format!("{}/", prefix.trim_end_matches('/'));
-    // All other engines have none.
+    // The remaining engines have no leases.
     if !folder.starts_with("auth/") {
         return vault.authenticate(call).await.map(|_| Reply::NoContent);
     }
     let matching = fetch_all(vault, call).await?.into_iter().filter(|(lease, _)| format!("{lease}/").starts_with(&folder));
-    // The caller's own last: the others are ended in its name.
+    // Revoke the caller's own token last, because it authorizes the other revocations.
     let own = vault.authenticate(call).await?.accessor;
     let (own_token, others): (Vec<_>, Vec<_>) = matching.map(|(_, accessor)| accessor).partition(|accessor| *accessor == own);
     for accessors in [others, own_token] {

@@ -1,4 +1,4 @@
-//! `sys/`: the server itself, mounts, policies, wrapping.
+//! Routes `sys/`: server status, mounts, policies, leases and response wrapping.
 
 mod audit_devices;
 mod auth_mounts;
@@ -22,7 +22,7 @@ use super::reply::{Refusal, Reply};
 use super::{Vault, client, transit};
 use proto::v1;
 
-/// Parts of Vault's system that have no equal, and what there is instead.
+/// Unsupported parts of Vault's `sys/`, each with its alternative.
 const UNSUPPORTED: [(&str, &str); 6] = [
     ("config", "the server's settings are in holdfast.toml"),
     ("ha-status", "`holdfast cluster status` and `vault operator raft list-peers` show the members"),
@@ -32,7 +32,7 @@ const UNSUPPORTED: [(&str, &str); 6] = [
     ("replication", "every node holds a full replica: see `holdfast cluster status`"),
 ];
 
-/// Refuses settings of a mount that come as a text: a version that is not found in them would be taken for the usual one.
+/// Rejects a mount's `options` or `config` if sent as a string. A version inside it would be missed, and the default used.
 fn check_settings(call: &Call, area: &str) -> Result<(), Refusal> {
     if matches!(area, "mounts" | "auth") {
         call.object("options")?;
@@ -88,14 +88,14 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
         }
         ("leases", ..) => leases::route(vault, call, path).await,
         ("tools", _, Verb::Write) => transit::tools(vault, call, path).await,
-        // As they were called once.
+        // Legacy paths of `sys/leases/`.
         ("renew" | "revoke" | "revoke-prefix" | "revoke-force", ..) => leases::route(vault, call, rest).await,
         ("quotas", ..) => quotas::route(vault, call, path.trim_matches('/')).await,
         ("step-down", "", Verb::Write) => raft::step_down(call).await,
         ("audit", ..) => audit_devices::route(vault, call, path).await,
         ("audit-hash", path, Verb::Write) => audit_devices::hash(vault, call, path).await,
         ("plugins", "reload/backend", Verb::Write) => mounts::reload(vault, call).await,
-        // `plugin list` shows an error only if the answer has a second field.
+        // The CLI's `plugin list` displays the error only if the response has another field besides `errors`.
         ("plugins", "catalog", Verb::Read | Verb::List) => {
             vault.authenticate(call).await?;
             let Refusal { code, errors, .. } = unsupported(area);
@@ -105,18 +105,18 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
     }
 }
 
-/// The root key and the unseal keys.
+/// Routes the endpoints for the root key and the unseal keys.
 async fn route_keys(vault: &Vault, call: &Call, area: &str, path: &str) -> Result<Reply, Refusal> {
     match (area, path, call.verb) {
         ("key-status", "", Verb::Read) => {
             let status = client!(call.requester(), keys_client::KeysClient).status(v1::KeyStatusRequest {}).await?;
             let term = status.into_inner().root_version;
-            // The state does not say when the root key was made. Clients need a valid time, and this is Go's zero time.
+            // The root key's creation time is not stored. Clients need a valid time, so this is Go's zero time.
             Ok(Reply::flattened(serde_json::json!({ "term": term, "install_time": "0001-01-01T00:00:00Z", "encryptions": 0 })))
         }
         ("generate-root", operation, _) => shares::route(vault, call, false, operation).await,
         ("rekey", operation, _) => shares::route(vault, call, true, operation).await,
-        // As OpenBao names them, for those who show a token.
+        // OpenBao's names for the authenticated variants.
         ("generate-root-token", operation, _) => shares::route(vault, call, false, operation).await,
         ("rotate", "root/init" | "root/update" | "root/verify" | "root/backup", _) => {
             shares::route(vault, call, true, path.trim_start_matches("root/")).await
@@ -129,7 +129,7 @@ async fn route_keys(vault: &Vault, call: &Call, area: &str, path: &str) -> Resul
     }
 }
 
-/// Refuses a part of the system that Holdfast does not have, and names what it has instead.
+/// The error for an unsupported part of `sys/`, naming the alternative if there is one.
 fn unsupported(area: &str) -> Refusal {
     match UNSUPPORTED.iter().find(|(name, _)| *name == area) {
         Some((name, instead)) => Refusal::invalid(format!("sys/{name} is not supported by Holdfast: {instead}")),

@@ -1,4 +1,4 @@
-//! Mounts of secrets: which there are, new ones, their settings.
+//! `sys/mounts` and `sys/remount`: lists, enables, tunes, moves and disables secrets engines.
 
 use super::tuning::{apply_tuning, no_mount};
 use super::{built_in_mounts, policies};
@@ -24,7 +24,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
     }
     if let Some(path) = path.strip_suffix("/tune") {
         return match path.strip_prefix("auth/") {
-            // The command line of Vault changes settings of ways to log in at this path.
+            // Vault's CLI tunes auth methods at this path.
             Some(auth_path) => super::auth_mounts::route(vault, call, &format!("{auth_path}/tune")).await,
             None => tune(vault, call, path).await,
         };
@@ -59,11 +59,11 @@ fn list(vault: &Vault, call: &Call) -> Value {
     all.into()
 }
 
-/// Settings of a mount that was moved: the id of its last move, and its path before that.
+/// Keys in the entry of a remounted mount: the id of its last remount, and its previous path.
 const MIGRATION_ID: &str = "migration_id";
 const MOVED_FROM: &str = "moved_from";
 
-/// Where each token has a place of its own.
+/// The mount of per-token private storage.
 const CUBBYHOLE: &str = "cubbyhole/";
 
 fn cubbyhole() -> Value {
@@ -73,7 +73,7 @@ fn cubbyhole() -> Value {
     data
 }
 
-/// What the command line asks before each `kv` command: where a path is mounted, and which version that is.
+/// `sys/internal/ui/mounts`: the CLI's preflight request before each `kv` command, for a path's mount and KV version.
 pub(super) async fn preflight(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     // An answer within a namespace would tell an unauthenticated client that the environment exists.
     if path.is_empty() && call.verb == Verb::Read && call.namespace.is_none() && call.token_and_ip().0.is_none() {
@@ -109,7 +109,7 @@ pub(super) async fn preflight(vault: &Vault, call: &Call, path: &str) -> Result<
 async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     let (kind, mut existing) = (call.text("type")?.unwrap_or_default(), vault.mounts(call));
     if (kind.as_str(), path) == (DATABASE, DATABASE) {
-        // It is there from the start, but earlier releases let others mount something at its paths.
+        // `database/` is built in, but earlier releases allowed other mounts on its paths.
         let shadows = |mount: &&Mount| {
             let (path, engine) = (mount.path.trim_end_matches('/'), mount.engine().unwrap_or_default());
             mount.path.starts_with("database/") && is_reserved_mount(path, engine)
@@ -136,7 +136,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
         existing.remove("secret/");
     }
     check_free(path, engine(&kind), &existing)?;
-    // Among all that somebody has mounted, also in other namespaces.
+    // Check against the mounts of all namespaces.
     let (all_mounts, qualified) = (vault.mounts(&call.with_namespace(None)), call.qualify(path));
     if call.namespace.is_some() {
         check_namespace_path(path, &qualified, &all_mounts)?;
@@ -145,7 +145,8 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
     if kind == DATABASE {
         database::check_path(path, &all_mounts)?;
     }
-    // At the name of an environment, a new mount is a separate store unless the client asks for the environment.
+    // Enabling a mount at an environment's name creates separate storage, unless `options.environment` requests the environment's
+    // secrets.
     let wants_environment = path == "secret"
         || call.object("options")?.is_some_and(|options| options.get("environment").is_some_and(|name| name == path));
     if version == "2"
@@ -177,7 +178,7 @@ fn initial_version(call: &Call, kind: &str) -> Result<&'static str, Refusal> {
     let version = options.as_str().map_or_else(|| options.to_string(), str::to_owned);
     let version = match (kind, version.as_str()) {
         ("kv-v2", _) | ("kv", "2") => "2",
-        // Without a version in the request, answers name none either.
+        // If the request has no version, responses report none either.
         ("kv" | "generic", "" | "null") => "",
         ("kv" | "generic", _) => "1",
         (kind, version) if engine(kind).is_some() => match version {
@@ -189,13 +190,13 @@ fn initial_version(call: &Call, kind: &str) -> Result<&'static str, Refusal> {
     Ok(version)
 }
 
-/// Whether a client enables something that is there from the start, such as `secret/` or the engines of a namespace.
+/// Whether `mount` is built in, such as `secret/` or a namespace's engines, and has the requested type and version.
 fn matches_built_in(mount: &Mount, kind: &str, version: &str) -> bool {
     !mount.is_user_created() && mount.engine() == engine(kind) && mount.is_versioned == (version == "2")
 }
 
-/// Whether clients have found no secret yet at a mount that shows an environment, because there is none in any. In Vault, whoever sets up a server
-/// says what is at `secret/`.
+/// Whether a built-in mount can be replaced, because no environment other than `vault` has secrets yet. In Vault, the operator
+/// chooses what to mount at `secret/`.
 fn is_unused(vault: &Vault, mount: Option<&Mount>) -> bool {
     let view = vault.services.view();
     let mut environments = view.state.environments().filter(|environment| environment.metadata.name.as_str() != VAULT_ENV);
@@ -206,7 +207,7 @@ fn in_use(path: &str) -> Refusal {
     Refusal::invalid(format!("path is already in use at {path}"))
 }
 
-/// Whether a mount of this engine can be made at this path.
+/// Rejects a mount path that is reserved or overlaps an existing mount.
 fn check_free(path: &str, engine: Option<&str>, existing: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
     let slashed = format!("{path}/");
     let is_taken = |other: &String| slashed.starts_with(other.as_str()) || other.starts_with(&slashed);
@@ -219,13 +220,13 @@ fn check_free(path: &str, engine: Option<&str>, existing: &BTreeMap<String, Moun
     Ok(())
 }
 
-/// Refuses a mount of a namespace whose path means something else already: `path` in the namespace, or `whole` outside it.
+/// Rejects a namespace's mount if its path is already taken: `path` inside the namespace, or `qualified` outside it.
 fn check_namespace_path(path: &str, qualified: &str, all_mounts: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
     let [first, namespace] = [path, qualified].map(|path| path.split('/').next().unwrap_or_default());
     if KV_ENDPOINTS.contains(&first) || first == DATABASE || [DATABASE, VAULT_ENV].contains(&namespace) {
         return Err(Refusal::invalid(format!("path \"{path}/\" is reserved")));
     }
-    // One of the cluster may be above it, and what stands there would be out of reach.
+    // It could shadow part of a cluster-wide mount above it.
     let user_created = all_mounts.iter().filter(|(_, mount)| mount.is_user_created());
     check_free(qualified, None, &user_created.map(|(path, mount)| (path.clone(), mount.clone())).collect())
 }
@@ -251,12 +252,12 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusa
     }
     require_root_namespace(call, "mounts")?;
     let mut warnings = Vec::new();
-    // The secrets of an environment belong to all its users: only this view of them goes.
+    // An environment's secrets are shared with other APIs, so only this view of them is removed.
     if mount.is_user_created() {
-        // Whoever may not change the mount is refused here, before a secret is gone.
+        // Rewriting the entry rejects an unauthorized caller before any secret is deleted.
         vault.put_entry(call, MOUNT_KIND, path, mount.entry.clone(), "").await?;
         match mount.engine() {
-            // Where another mount holds the same, nothing is deleted.
+            // Delete nothing if another mount shares this storage.
             _ if existing.values().any(|other| other.overlaps(&mount)) => {}
             Some(DATABASE) => warnings = database::remove_all(vault, call, &mount).await?,
             Some(SSH) => ssh::remove_all(vault, call, &mount).await?,
@@ -270,13 +271,14 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusa
     }
     let affected = policies_for_mount(vault, &mount, |_| true);
     unmount(vault, call, path, if mount.is_user_created() { mount.entry } else { Entry::new() }).await?;
-    // The next mount with this path may be of another kind, and policies mean something else there.
+    // Retranslate, because the next mount at this path may have another type, for which the same policy paths mean something
+    // else.
     warnings.extend(policies::retranslate_all(vault, call, affected).await);
     Ok(Reply::done(warnings))
 }
 
-/// Leaves a path without a mount. If an environment has this path, clients do not find it there, and `about` is kept: a mount that comes back gets
-/// its folder again.
+/// Unmounts a path. For `secret` or an environment's name, `settings` is stored as disabled instead. That hides the built-in
+/// mount, and lets a re-enabled mount reuse its folder.
 async fn unmount(vault: &Vault, call: &Call, path: &str, mut settings: Entry) -> Result<(), Refusal> {
     if path != "secret" && !vault.has_environment(path) {
         return vault.delete_entry(call, MOUNT_KIND, path).await;
@@ -293,7 +295,7 @@ async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> 
         return Ok(Reply::flattened(tune_response(&mount)));
     }
     let version = if mount.engine().is_some() { None } else { requested_version(call, mount.is_versioned)? };
-    // Once a mount has versions, paths in policies mean something else there.
+    // Upgrading to KV version 2 changes the meaning of policy paths in this mount.
     let gets_versions = version == Some("2") && !mount.is_versioned;
     let affected = if gets_versions { policies_for_mount(vault, &mount, |_| true) } else { Vec::new() };
     let change = |settings: Entry| {
@@ -305,7 +307,7 @@ async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> 
     Ok(Reply::done(policies::retranslate_all(vault, call, affected).await))
 }
 
-/// The version that this request gives a mount of secrets, if any: one with versions keeps them.
+/// Returns the KV version that a tune request sets, if any. Downgrades are rejected.
 fn requested_version(call: &Call, is_versioned: bool) -> Result<Option<&'static str>, Refusal> {
     let requested = call.body.get("options").and_then(|options| options.get("version")).filter(|version| !version.is_null());
     let requested = requested.map(|version| version.as_str().map_or_else(|| version.to_string(), str::to_owned));
@@ -333,7 +335,7 @@ fn tune_response(mount: &Mount) -> Value {
     tuning
 }
 
-/// Another path for a mount; its secrets stay where they are.
+/// Moves a mount to another path. Its secrets stay where they are stored.
 pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     if call.peek("from").is_some_and(|from| from.as_str().is_some_and(|from| from.starts_with("auth/"))) {
         return Err(Refusal::invalid(
@@ -351,9 +353,9 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal
         check_namespace_path(&to, &call.qualify(&to), &vault.mounts(&call.with_namespace(None)))?;
     }
     let (from, to) = (call.qualify(&from), call.qualify(&to));
-    // Whoever may not change the mount is refused here, before it has two paths.
+    // Rewriting the entry rejects an unauthorized caller before the mount has two paths.
     vault.put_entry(call, MOUNT_KIND, &from, mount.entry.clone(), "").await?;
-    // Policies that only deny something there do not matter: nobody gets more when their rules go with the secrets.
+    // Deny rules may follow the secrets, because they cannot widen access.
     if let Some(policy) = policies_for_mount(vault, mount, |rule| !rule.deny).first() {
         let why = format!(
             "policy {policy:?} refers to \"{from}/\" and would follow its secrets to the new path: remove that path from the \
@@ -365,7 +367,7 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal
     let mut moved = mount.entry.clone();
     moved.extend(entry([(MIGRATION_ID, migration_id.clone()), (MOVED_FROM, format!("{from}/"))]));
     vault.put_entry(call, MOUNT_KIND, &to, moved, "").await?;
-    // Its folder goes along, and does not come back with what is mounted here next.
+    // The folder moves with the mount, and must not be reused by the next mount at the old path.
     vault.put_entry(call, MOUNT_KIND, &from, entry([(UNMOUNTED, "true".into())]), "").await?;
     unmount(vault, call, &from, Entry::new()).await?;
     let warnings = policies::retranslate_all(vault, call, policies::pending_policies(vault)).await;
@@ -373,7 +375,7 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal
     Ok(Envelope { data, is_flattened: true, warnings, ..Envelope::default() }.into())
 }
 
-/// A move is complete when it is answered. Each mount remembers its last one.
+/// Reports a remount's status. Remounts are synchronous, and each mount stores its latest one.
 pub(super) async fn remount_status(vault: &Vault, call: &Call, id: &str) -> Result<Reply, Refusal> {
     vault.authenticate(call).await?;
     let is_match = |mount: &Mount| mount.entry.get(MIGRATION_ID).is_some_and(|existing| existing == id);
@@ -383,7 +385,8 @@ pub(super) async fn remount_status(vault: &Vault, call: &Call, id: &str) -> Resu
     Ok(Reply::flattened(json!({ "migration_id": id, "migration_info": info })))
 }
 
-/// `sys/plugins/reload/backend`, which clients call to make new settings take effect. Here they already have.
+/// `sys/plugins/reload/backend`, which clients call to apply new settings. It only validates the request, because settings
+/// already apply immediately.
 pub(super) async fn reload(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     vault.authenticate(call).await?;
     let (plugin, paths) = (call.nonempty_text("plugin")?, call.texts("mounts")?.unwrap_or_default());
@@ -401,11 +404,11 @@ pub(super) async fn reload(vault: &Vault, call: &Call) -> Result<Reply, Refusal>
     Ok(Reply::data(json!({ "reload_id": uuid::Uuid::new_v4().to_string() })))
 }
 
-/// Policies with a rule about something in a mount that somebody has made. Only rules that fit `is_meant` count.
+/// Returns the native policies that have a rule which matches `include` and refers to this user-created mount.
 fn policies_for_mount(vault: &Vault, mount: &Mount, include: fn(&Rule) -> bool) -> Vec<String> {
     let view = vault.services.view();
     let applies = |rule: &Rule| include(rule) && targets_mount(rule, &mount.entry);
-    // A policy that is evaluated by its text stays with its paths.
+    // Policies that are evaluated from their Vault text refer to paths, so they do not follow the mount.
     let translated = view.state.policies().filter_map(PolicyView::native);
     let found = translated.filter(|policy| mount.is_user_created() && policy.rules.iter().any(applies));
     found.map(|policy| policy.name.to_string()).collect()

@@ -15,9 +15,10 @@ use proto::v1;
 use serde_json::{Map, Value, json};
 use tonic::Code;
 
-/// What the keys of `custom_metadata` begin with in the entry of a namespace.
+/// The prefix of `custom_metadata` keys in a namespace's entry.
 const METADATA_PREFIX: &str = "m.";
-/// Setting of a namespace: secrets were written to its environment while it was deleted, so they are not the namespace's to destroy.
+/// Flag in a namespace's entry: its environment was written through another API while the namespace was deleted. Such a namespace
+/// cannot be deleted again, because that would destroy this data.
 const HAS_NATIVE_DATA: &str = "native";
 
 /// First segments of paths that every namespace has.
@@ -27,7 +28,7 @@ const PATH_BYTES_MAX: usize = 256;
 /// A namespace that a request names, whether it exists or not.
 struct Namespace<'a> {
     vault: &'a Vault,
-    /// From the root, without a slash at the end.
+    /// The full path from the root namespace, without a trailing slash.
     path: String,
     environment: String,
 }
@@ -37,7 +38,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, name: &str) -> Result<Repl
     let path = format!("{parent}{name}");
     let namespace = Namespace { vault, environment: environment_name(&path), path };
     if call.verb != Verb::Write {
-        // This node then knows every namespace that was created before the request.
+        // This call brings the node's state up to date, so that it includes every namespace created before the request.
         client!(call.requester(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
     }
     match (call.verb, name) {
@@ -60,7 +61,8 @@ async fn visible(vault: &Vault, call: &Call) -> Result<Vec<String>, Refusal> {
     let listed = client!(call.requester(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
     let mut names: Vec<String> = listed.into_inner().environments.into_iter().map(|environment| environment.name).collect();
     if call.namespace.is_some() && vault.acl_sudo(call).is_some() {
-        // A token that is bound to a namespace sees its children if a policy says so. Callers show nothing but these.
+        // A token that is bound to a namespace may see its child namespaces if a Vault policy allows the request. All names are
+        // returned here, and the callers of this function expose only those below the namespace.
         names = vault.services.view().state.environments().map(|environment| environment.metadata.name.to_string()).collect();
     }
     Ok(names.into_iter().filter(|name| vault.has_namespace(name)).map(|name| vault.namespace_path(&name)).collect())
@@ -122,7 +124,7 @@ impl Namespace<'_> {
             entry.retain(|key, _| !key.starts_with(METADATA_PREFIX));
         }
         let entry = with_metadata(call, entry)?;
-        // The environment of the API's own settings is no namespace of a client's.
+        // The API's own settings environment is not a client's namespace.
         let description = if self.environment == VAULT_ENV { String::new() } else { description(&self.path) };
         let request = v1::CreateEnvironmentRequest { name: self.environment.clone(), description };
         ignore_code(

@@ -23,10 +23,10 @@ use tonic::Code;
 
 pub(in crate::vault) const POLICY_KIND: &str = "policies";
 
-/// In which namespace it was written: its paths are those that the namespace has.
+/// Stores the namespace in which a policy was written. Its paths are relative to that namespace.
 pub(in crate::vault) const NAMESPACE: &str = "namespace";
 
-/// `is_new`: `sys/policies/acl`; otherwise `sys/policy`, which names things otherwise.
+/// Routes `sys/policies/acl` if `is_acl_path`, or else the legacy `sys/policy`, whose responses use other field names.
 pub(super) async fn route(vault: &Vault, call: &Call, name: &str, is_acl_path: bool) -> Result<Reply, Refusal> {
     let name = name.trim_end_matches('/').to_lowercase();
     match (call.verb, name.as_str()) {
@@ -43,7 +43,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, name: &str, is_acl_path: b
 }
 
 async fn list(vault: &Vault, call: &Call, is_acl_path: bool) -> Result<Reply, Refusal> {
-    // Callers who may only list names see those of policies that clients of Vault have written.
+    // Callers with only list permission see the policies that were written through the Vault API.
     let may_read = vault.authorize(call, "policies", "", "").await.is_ok();
     let mut names = if may_read {
         written_names(vault, call).await?
@@ -102,7 +102,7 @@ async fn read(vault: &Vault, call: &Call, name: &str, is_acl_path: bool) -> Resu
     Ok(Reply::flattened(json!({ "name": name, "rules": text })))
 }
 
-/// Whether a policy was only named until now, and stands there for that alone.
+/// Whether a policy is only a placeholder for a name that was referenced before being written.
 fn is_placeholder(vault: &Vault, name: &str, rules: usize, version: u64) -> bool {
     rules == 0
         && version == 1
@@ -110,7 +110,7 @@ fn is_placeholder(vault: &Vault, name: &str, rules: usize, version: u64) -> bool
         && vault.services.view().state.areas().acl.get(name).is_none()
 }
 
-/// Whether there is a policy of this name that was not only named until now.
+/// Whether a policy with this name exists and is not a placeholder.
 pub(in crate::vault) fn is_written(vault: &Vault, name: &str) -> bool {
     let view = vault.services.view();
     let existing = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
@@ -119,8 +119,8 @@ pub(in crate::vault) fn is_written(vault: &Vault, name: &str) -> bool {
     })
 }
 
-/// The policy that is meant by a name in a namespace: its own, which is `whole`, or else that of the cluster. One of its own
-/// that nobody has written yet does not hide that of the cluster.
+/// Resolves a policy name in a namespace: its own policy (`qualified`), or else the cluster-wide one. A placeholder does not
+/// shadow a cluster-wide policy.
 pub(in crate::vault) fn resolve_policy(vault: &Vault, qualified: String, name: &str) -> String {
     let view = vault.services.view();
     let exists = |name: &str| PolicyName::parse(name).is_ok_and(|name| view.state.policy(&name).is_some());
@@ -128,15 +128,15 @@ pub(in crate::vault) fn resolve_policy(vault: &Vault, qualified: String, name: &
     if is_own { qualified } else { name.to_owned() }
 }
 
-/// Whether a text is that of the policy as it stands: of this version, made at this time. One that was deleted and made anew counts its versions
-/// from 1 again.
+/// Whether a stored text belongs to this policy version and update time. The time matters, because a recreated policy restarts at
+/// version 1.
 fn matches_version(stored: &Entry, version: u64, updated_ms: u64) -> bool {
     let is_same_time = stored.get("updated").is_none_or(|time| *time == updated_ms.to_string());
     stored.get("version") == Some(&version.to_string()) && is_same_time
 }
 
-/// Whether this text is that of the policy in force. A text that is older than the policy does not count: its writer may hold the policy by now, and
-/// could not change it any more.
+/// Whether the stored text is the source of the current policy. A text that is older than the policy is not trusted: its author
+/// may hold the policy by now, and so could no longer change it.
 pub(in crate::vault) fn is_text_current(vault: &Vault, name: &str, stored: &Entry) -> bool {
     let view = vault.services.view();
     let policy = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
@@ -146,8 +146,8 @@ pub(in crate::vault) fn is_text_current(vault: &Vault, name: &str, stored: &Entr
     })
 }
 
-/// Whether a policy gives nothing outside this namespace: it was written there, and not changed by other means since. One that gives nothing may be
-/// written later, and then its name says where.
+/// Whether a policy grants nothing outside this namespace: it was written there, and not changed through another API since. A
+/// policy without grants may still be written later, so its name decides.
 pub(in crate::vault) fn is_confined_to(vault: &Vault, namespace: &str, name: &str) -> bool {
     let (view, stored) = (vault.services.view(), vault.entry(POLICY_KIND, name).unwrap_or_default());
     if let Some(policy) = view.state.areas().acl.get(name) {
@@ -159,7 +159,7 @@ pub(in crate::vault) fn is_confined_to(vault: &Vault, namespace: &str, name: &st
     is_own || (grants_nothing && (name == "default" || name.starts_with(&format!("{namespace}/"))))
 }
 
-/// The text that the policy was written as; where it was changed since by other means, its rules as a comment.
+/// Returns a policy's source text, or its rules as comments if it was last written through another API.
 async fn policy_text(vault: &Vault, call: &Call, policy: &v1::Policy) -> Result<String, Refusal> {
     if !policy.vault_text.is_empty() {
         return Ok(policy.vault_text.clone());
@@ -178,7 +178,7 @@ async fn stored_text(vault: &Vault, call: &Call, name: &str) -> Result<String, R
     Ok(vault.entry_text(call, POLICY_KIND, name).await?.unwrap_or_default())
 }
 
-/// What is said of a text that somebody keeps again, with who wrote it.
+/// Returns a policy's entry with its last writer added to the authors, ready to be stored again.
 pub(in crate::vault) fn entry_with_authors(vault: &Vault, name: &str) -> Entry {
     let mut stored = vault.entry(POLICY_KIND, name).unwrap_or_default();
     if let Some((writer, _)) = vault.last_write(POLICY_KIND, name) {
@@ -187,7 +187,7 @@ pub(in crate::vault) fn entry_with_authors(vault: &Vault, name: &str) -> Entry {
     stored
 }
 
-/// Keeps the text that is kept already, and answers with the number of its version. Whoever may not is refused here, before anything is changed.
+/// Stores the current text again, and returns the new version. This rejects an unauthorized caller before anything changes.
 pub(in crate::vault) async fn touch_entry(vault: &Vault, call: &Call, name: &str, expected: Option<u64>) -> Result<u64, Refusal> {
     let text = if vault.entry(POLICY_KIND, name).is_some() { stored_text(vault, call, name).await? } else { String::new() };
     vault.put_entry_if(call, (POLICY_KIND, name), entry_with_authors(vault, name), &text, expected).await
@@ -203,10 +203,10 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal>
     }
     let sent = call.text("policy")?.or(call.text("rules")?).filter(|text| !text.is_empty());
     let sent = sent.ok_or_else(|| Refusal::invalid("'policy' parameter not supplied or empty"))?;
-    // Older clients encode it.
+    // Older clients send it in Base64.
     let decoded = STANDARD.decode(&sent).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let text = decoded.filter(|text| text.contains("path")).unwrap_or(sent);
-    // Parsing is work, which is done for those alone who may change policies.
+    // Authorize before parsing, which is expensive.
     vault.authorize(call, "policies", "", name).await?;
     let call = &in_policy_namespace(vault, call, name)?;
     if vault.services.view().state.members().level() >= ACL_LEVEL {
@@ -216,22 +216,23 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal>
         vault.check_level(ACL_LEVEL, "the policy default can be changed")?;
     }
     if call.namespace.is_some() {
-        // A node of an earlier release would take its paths for those of the cluster.
+        // A node of an earlier release would treat its paths as cluster-wide.
         vault.check_entities_level("namespaces can have their own policies")?;
     }
-    // What is denied everywhere counts before this text gives something. That goes for the text before it, too: this one may be refused.
+    // Enforce pending denials before this text grants anything. That includes those of the previous text, because this one may be
+    // rejected.
     retranslate_all(vault, call, outdated_policies(vault)).await;
     let own_warnings = {
         let _guard = vault.policy_lock.lock().await;
         legacy_policies::translation::put(vault, call, name, &text).await?
     };
-    // Others may have waited for this one.
+    // Other policies may have been held back by this one.
     let mut warnings = retranslate_all(vault, call, outdated_policies(vault)).await;
     warnings.extend(own_warnings);
     Ok(Reply::done(warnings))
 }
 
-/// Stores a policy that is evaluated by its text.
+/// Stores a policy that is evaluated directly with Vault's semantics. Its native rules are only a summary for reports.
 async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<Reply, Refusal> {
     let refused = |why: String| Refusal::invalid(format!("failed to parse policy: {why}")).recorded();
     let rules = vault_policy::parse(&text).map_err(refused)?;
@@ -258,7 +259,7 @@ async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<R
     Ok(Reply::done(warnings))
 }
 
-/// What a rule does not do although its author may expect it.
+/// Warns about a rule that does not do what its author may expect.
 fn warning(rule: &AclRule) -> Option<String> {
     let detail = if rule.has_unknown_template() {
         "grants nothing: Holdfast does not store this alias metadata"
@@ -272,8 +273,8 @@ fn warning(rule: &AclRule) -> Option<String> {
     Some(format!("path {:?} {detail}", rule.pattern))
 }
 
-/// The request in the namespace that a known policy was written in, because the paths of its text begin there. A policy of the whole cluster stays
-/// one, even if its name begins like that of a namespace.
+/// Scopes the request to the namespace in which an existing policy was written, because its paths are relative to it. A
+/// cluster-wide policy stays cluster-wide, even if its name starts with a namespace's.
 fn in_policy_namespace(vault: &Vault, call: &Call, name: &str) -> Result<Call, Refusal> {
     let view = vault.services.view();
     let existing = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
@@ -293,7 +294,7 @@ fn in_policy_namespace(vault: &Vault, call: &Call, name: &str) -> Result<Call, R
 }
 
 async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
-    // There is none of a name that none can have.
+    // No policy can have an invalid name.
     if PolicyName::parse(name).is_err() {
         return vault.authenticate(call).await.map(|_| Reply::NoContent);
     }

@@ -1,4 +1,4 @@
-//! `sys/quotas`: how many requests an address may send.
+//! `sys/quotas`: manages rate limit quotas.
 
 use super::mounts::require_root_namespace;
 use crate::vault::Vault;
@@ -9,7 +9,7 @@ use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{VAULT_ENV, encode_flag, entry};
 use serde_json::{Map, Value, json};
 
-/// The only type of quotas that there is.
+/// The only supported quota type.
 const KIND: &str = "rate-limit";
 
 pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
@@ -102,14 +102,14 @@ async fn put(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
     Ok(Reply::NoContent)
 }
 
-/// A path that begins with a namespace, with the name of its environment instead. Requests are counted under that name.
+/// Replaces a leading namespace path with its environment's name, under which requests are counted.
 fn with_environment(vault: &Vault, path: &str) -> String {
     let ends = path.match_indices('/').map(|(at, _)| at).chain([path.len()]);
     let deepest = ends.map_while(|end| Some(format!("{}{}", vault.namespace_at(&path[..end])?, &path[end..]))).last();
     deepest.unwrap_or_else(|| path.to_owned())
 }
 
-/// A path as quotas name it: that of a whole mount ends in `/`.
+/// Validates and normalizes a quota path. The path of a whole mount ends in `/`.
 fn normalize_path(vault: &Vault, call: &Call, path: &str) -> Result<String, Refusal> {
     if path.is_empty() {
         return Ok(String::new());

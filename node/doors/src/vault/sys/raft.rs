@@ -32,7 +32,7 @@ pub(super) async fn route(call: &Call, path: &str) -> Result<Reply, Refusal> {
     }
 }
 
-/// Hands leadership to another node. A node without others stays the leader.
+/// Transfers leadership to another node. A single node stays the leader.
 pub(super) async fn step_down(call: &Call) -> Result<Reply, Refusal> {
     match client!(call.requester(), cluster_client::ClusterClient).transfer_leader(v1::MemberRequest::default()).await {
         Err(status) if status.code() != Code::FailedPrecondition => Err(status.into()),

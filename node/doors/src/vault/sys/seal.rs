@@ -1,4 +1,4 @@
-//! Whether a node is there, sealed, or the leader; its seal. Most of it anybody may ask, as in Vault.
+//! Health, leader, init and seal endpoints. As in Vault, most need no authentication.
 
 use crate::vault::call::{Call, Verb};
 use crate::vault::reply::{Refusal, Reply};
@@ -9,20 +9,20 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The release of Vault whose API this is: clients read it, and some refuse to work with less.
+/// The Vault version that this API reports. Some clients refuse to work with a lower one.
 const VERSION: &str = "1.15.0+holdfast";
 
-/// How long a change of the seal is waited for, and how often it is looked at.
+/// How long to wait for a seal state change, and how often to poll.
 const TRANSITION_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// What a node that is not unsealed answers.
+/// Routes a request on a node that is not unsealed.
 pub(in crate::vault) async fn route_sealed(call: &Call) -> Result<Reply, Refusal> {
     match call.path.strip_prefix("sys/") {
         Some("health") => health(call, &seal_status(call).await?, None),
         Some(area @ ("seal-status" | "init" | "unseal")) => route(call, area).await,
         Some("leader") => Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["Vault is sealed".into()])),
-        // Sealing what is sealed.
+        // Already sealed.
         Some("seal") if call.verb == Verb::Write => Ok(Reply::NoContent),
         _ => Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["Vault is sealed".into()])),
     }
@@ -42,10 +42,11 @@ pub(in crate::vault) async fn route(call: &Call, area: &str) -> Result<Reply, Re
     }
 }
 
-/// Seals this node. Clients go on as soon as they are told: what they ask next is for a sealed node to answer, on a new connection.
+/// Seals this node and waits for that to take effect. Clients continue immediately, and their next request must reach a sealed
+/// node on a new connection.
 pub(super) async fn seal(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     client!(call.requester(), seal_client::SealClient).seal(v1::SealRequest {}).await?;
-    // Where it takes longer, the next answer does.
+    // After a timeout, the next request is delayed instead.
     let _ = tokio::time::timeout(TRANSITION_TIMEOUT, vault.services.gate.clone().closed()).await;
     Ok(Reply::NoContent)
 }
@@ -55,7 +56,7 @@ async fn seal_status(call: &Call) -> Result<v1::SealStatusResponse, Refusal> {
     Ok(status?.into_inner())
 }
 
-/// How the node is once it is no longer `passing`, or after a while.
+/// Polls until the node leaves `phase` or the timeout passes, and returns its seal status.
 async fn wait_while(call: &Call, phase: &str) -> Result<v1::SealStatusResponse, Refusal> {
     let deadline = Instant::now() + TRANSITION_TIMEOUT;
     loop {
@@ -93,7 +94,8 @@ fn to_response(status: &v1::SealStatusResponse) -> Value {
     body
 }
 
-/// Clients ask as soon as they are told that a node is unsealed. It is ready a moment later, and says so then.
+/// `sys/health` on an unsealed node. Clients call it right after unsealing, so it briefly waits for a newly unsealed node to
+/// become ready.
 pub(super) async fn unsealed_health(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     loop {
         let health = client!(call.requester(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
@@ -104,8 +106,9 @@ pub(super) async fn unsealed_health(vault: &Vault, call: &Call) -> Result<Reply,
     }
 }
 
-/// The status says how the node is, as load balancers ask; each of them can be chosen. Every node answers every request, so each that is ready
-/// is what Vault calls active. Vault's standbys serve requests too, so a check that accepts them must still fail for any other node.
+/// Reports the node's state as an HTTP status code for load balancers, which can override each code. Every node serves every
+/// request, so every ready node is active in Vault's terms. Vault's standbys serve requests too, so a check that accepts them
+/// must still fail for a node that is not ready.
 fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) -> Result<Reply, Refusal> {
     let accepts_standbys =
         call.is_on("standbyok")? || call.is_on("perfstandbyok")? || call.number("standbycode")?.is_some_and(|code| code < 400);
@@ -131,7 +134,8 @@ fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) ->
     Ok(Reply::Json(code, body))
 }
 
-/// Where the leader is, for those who show a token; that there is one, for all.
+/// Reports whether this node is the leader. The leader's addresses are included only for callers whose token may read the cluster
+/// status.
 async fn leader(call: &Call) -> Result<Reply, Refusal> {
     let mut cluster = client!(call.requester(), cluster_client::ClusterClient);
     let is_self = cluster.health(v1::HealthRequest {}).await?.into_inner().role == "leader";
@@ -191,11 +195,11 @@ async fn unseal(call: &Call) -> Result<Reply, Refusal> {
         _ => request.share = key,
     }
     match client!(call.requester(), seal_client::SealClient).unseal(request).await {
-        // Vault accepts a repeated share without an error. It costs an attempt all the same.
+        // Vault accepts a repeated share without an error. It still uses up an unseal attempt.
         Err(refusal) if !node_core::status::is_case(&refusal, node_core::status::REPEATED_SHARE) => return Err(refusal.into()),
         _ => {}
     }
-    // Clients go on as soon as they are told that it is unsealed: it has to be then.
+    // Clients continue as soon as they get the response, so wait for unsealing to finish.
     let status = wait_while(call, "unsealing").await?;
     Ok(Reply::Json(StatusCode::OK, to_response(&status)))
 }

@@ -1,7 +1,7 @@
-//! Shares of the seal that come one by one, until there are enough: for a new root token (`sys/generate-root`), or for another seal
-//! (`sys/rekey`).
+//! Collects unseal key shares up to the threshold, to generate a root token (`sys/generate-root`) or to rekey (`sys/rekey`).
 //!
-//! They wait in the memory of this node, for a quarter of an hour at most. Whoever asks shows a token, unless a setting lets others begin, too.
+//! Shares are held in this node's memory, and an attempt expires after 15 minutes. Callers need a token, unless
+//! `vault.unauthenticated_shares` is set.
 
 mod rekey;
 mod root;
@@ -18,17 +18,17 @@ use tokio::time::Instant;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-/// How long an attempt waits to come to its end.
+/// How long an attempt stays valid.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// What is under way on this node.
+/// The attempts in progress on this node.
 #[derive(Default)]
 pub(in crate::vault) struct Attempts {
     root: Mutex<Option<root::Attempt>>,
     rekey: Mutex<Option<rekey::Attempt>>,
 }
 
-/// Shares that were given so far.
+/// The shares submitted so far.
 struct ShareCollector {
     nonce: String,
     threshold: usize,
@@ -45,14 +45,15 @@ impl ShareCollector {
         self.started.elapsed() > ATTEMPT_TIMEOUT
     }
 
-    /// Takes one more share; all of them once there are enough. Then it begins anew, in case they are not the right ones.
+    /// Adds a share, and returns all of them once the threshold is reached. The collector is then emptied, in case they are
+    /// wrong.
     fn add(&mut self, key: Zeroizing<String>, nonce: &str) -> Result<Option<Vec<String>>, Refusal> {
         if nonce != self.nonce {
             return Err(
                 Refusal::invalid(format!("incorrect nonce supplied; nonce for this operation is {:?}", self.nonce)).recorded()
             );
         }
-        // What opens a seal alone may be a passphrase, and is tried at once.
+        // With a threshold of 1 the key may be a passphrase, and is tried immediately.
         if self.threshold > 1 {
             Share::parse(&key).map_err(|error| Refusal::invalid(error.to_string()).recorded())?;
         }
@@ -65,7 +66,7 @@ impl ShareCollector {
     }
 }
 
-/// The share in a request, and the attempt that it is for.
+/// Reads the share and the attempt's nonce from a request.
 fn parse_share(call: &Call) -> Result<(Zeroizing<String>, String), Refusal> {
     let key = call.nonempty_text("key")?;
     let key = key.ok_or_else(|| Refusal::invalid("'key' must be specified in request body as JSON").recorded())?;
@@ -75,11 +76,11 @@ fn parse_share(call: &Call) -> Result<(Zeroizing<String>, String), Refusal> {
 /// How many shares open the seal.
 async fn seal_threshold(call: &Call) -> Result<usize, Refusal> {
     let status = client!(call.requester(), seal_client::SealClient).status(v1::SealStatusRequest {}).await?;
-    // A passphrase, or the text of a key file, is one.
+    // A passphrase or a key file is treated as one share.
     Ok(usize::try_from(status.into_inner().threshold).unwrap_or(usize::MAX).max(1))
 }
 
-/// Whether the caller has shown a valid token. Whoever has not goes on only where a setting lets him.
+/// Whether the caller has a valid token. A caller without one is rejected, unless unauthenticated shares are allowed.
 async fn is_authenticated(vault: &Vault, call: &Call) -> Result<bool, Refusal> {
     match vault.authenticate(call).await {
         Ok(_) => Ok(true),
@@ -93,7 +94,7 @@ async fn is_authenticated(vault: &Vault, call: &Call) -> Result<bool, Refusal> {
     }
 }
 
-/// `operation` is what follows the name of the area: `attempt`, `init`, `update`, `verify`, `backup`.
+/// `operation` is the rest of the path: `attempt`, `init`, `update`, `verify` or `backup`.
 pub(super) async fn route(vault: &Vault, call: &Call, is_rekey: bool, operation: &str) -> Result<Reply, Refusal> {
     let has_token = is_authenticated(vault, call).await?;
     if is_rekey { rekey::route(vault, call, operation, has_token).await } else { root::route(vault, call, operation).await }

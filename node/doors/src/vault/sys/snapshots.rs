@@ -1,4 +1,5 @@
-//! A snapshot as clients of Vault save it: a gzip archive. It holds Holdfast's own snapshot with its signed entry, a backup set of one.
+//! Snapshot downloads for Vault clients: a gzip archive with one Holdfast snapshot and its signed entry, which together form a
+//! backup set.
 
 use crate::vault::call::Call;
 use crate::vault::client;
@@ -14,8 +15,7 @@ use tonic::{Status, Streaming};
 
 const TAR_BLOCK: usize = 512;
 
-/// An archive as it is written: files in the format of tar, one after the other, in blocks of gzip that are not compressed. What is in it is
-/// encrypted and would not get smaller.
+/// Streams a tar archive in uncompressed gzip blocks. The contents are encrypted and would not compress.
 struct Archive {
     parts: Streaming<v1::SnapshotPart>,
     crc: Hasher,
@@ -28,7 +28,6 @@ struct Archive {
     is_finished: bool,
 }
 
-/// The header of a file.
 fn tar_header(name: &str, bytes: u64) -> [u8; TAR_BLOCK] {
     let mut header = [0; TAR_BLOCK];
     let mut put = |offset: usize, text: &str| header[offset..offset + text.len()].copy_from_slice(text.as_bytes());
@@ -57,7 +56,7 @@ fn tar_entry(name: &str, contents: &[u8]) -> Vec<u8> {
 }
 
 impl Archive {
-    /// Bytes of the archive, as gzip has them.
+    /// Frames `bytes` as stored (uncompressed) deflate blocks.
     fn pack(&mut self, bytes: &[u8]) -> Vec<u8> {
         self.crc.update(bytes);
         self.bytes += bytes.len() as u64;
@@ -109,7 +108,7 @@ impl Archive {
             return Err(io::Error::other("the snapshot transfer was interrupted"));
         }
         let sums = std::mem::take(&mut self.sums).into_bytes();
-        // Clients look for this file to know that the archive is whole. What seals it here is the signed entry.
+        // Clients look for `SHA256SUMS.sealed` to know that the archive is complete. Here the signed entry authenticates it.
         let trailer = [tar_entry("SHA256SUMS", &sums), tar_entry("SHA256SUMS.sealed", &sums), vec![0; 2 * TAR_BLOCK]].concat();
         let mut packed = self.pack(&trailer);
         packed.extend_from_slice(&[1, 0, 0, 0xff, 0xff]);

@@ -1,4 +1,4 @@
-//! Settings of mounts, both of secrets and of ways to log in.
+//! Tuning of secrets engine mounts and auth mounts.
 
 use crate::vault::auth::is_supported_type;
 use crate::vault::call::{Call, Verb};
@@ -10,7 +10,7 @@ use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::state::AuthMount;
 use serde_json::{Map, Value};
 
-/// Settings with the client's changes. What it does not name stays.
+/// Applies the request's changes to a mount's settings. Omitted settings are unchanged.
 pub(super) fn apply_tuning(call: &Call, mut settings: Entry) -> Result<Entry, Refusal> {
     let is_auth = settings.get("type").is_some_and(|kind| is_supported_type(kind));
     // Clients send these settings within `config` or beside it.
@@ -92,14 +92,15 @@ fn tune_auth(call: &Call, settings: &mut Entry) -> Result<(), Refusal> {
         Some(_) => return Err(Refusal::invalid("invalid token_type. Use default-service, default-batch, service or batch")),
     };
     set_field(settings, AuthMount::TOKEN_TYPE, token_type);
-    // hvac expects 204 for a longer `max_lease_ttl`, so that is warned of when the tuning is read, and when a role asks for more.
+    // Do not warn here about an excessive `max_lease_ttl`, because hvac expects a 204. That warning is given when the tuning is
+    // read, and when a role requests a longer TTL.
     if !is_token_store && call.is_set("default_lease_ttl") && number(settings, "default_lease_ttl") > LEASE_SECONDS {
         call.warn("default_lease_ttl is longer than 32 days, which is the longest that a login lasts");
     }
     Ok(())
 }
 
-/// Vault's words for a mount that does not exist, when its settings are read or changed.
+/// Vault's error for reading or tuning a mount that does not exist.
 pub(super) fn no_mount(call: &Call, path: &str) -> Refusal {
     Refusal::invalid(match call.verb {
         Verb::Read => format!("cannot fetch sysview for path \"{path}\""),
@@ -107,7 +108,7 @@ pub(super) fn no_mount(call: &Call, path: &str) -> Refusal {
     })
 }
 
-/// A duration in seconds, as text; empty where the mount is to have the usual one.
+/// Parses a TTL field into seconds, as a string. An empty string selects the default.
 fn parse_ttl(call: &Call, name: &str) -> Result<Option<String>, Refusal> {
     let Some(text) = call.nonempty_text(name)? else { return Ok(None) };
     let ms = if text == "system" { Some(0) } else { times::parse_ms(&text).and_then(|ms| u64::try_from(ms).ok()) };

@@ -1,4 +1,4 @@
-//! Wrapping: any answer can wait for whoever has the token that opens it, once.
+//! Response wrapping: stores a response behind a single-use token.
 
 use crate::vault::call::{Call, Verb};
 use crate::vault::reply::{Envelope, Refusal, Reply, Source};
@@ -15,18 +15,19 @@ use proto::v1::unwrap_response::Contents;
 use serde_json::{Value, json};
 use tonic::{Code, Status};
 
-/// How it begins what is said of an answer of this door. The service of wrapping lets nobody say so of what he brings.
+/// Prefix of the description of a wrapped Vault API response. The wrapping service does not let callers use it for their own
+/// data.
 const RESPONSE_PREFIX: &str = "answer to ";
 
-/// What a client is told of everything else.
+/// The creation path reported for all other wrapped contents.
 const DEFAULT_CREATION_PATH: &str = "sys/wrapping/wrap";
 
-/// The path whose response was wrapped, by the description of the wrapping.
+/// Extracts the path whose response was wrapped from the wrapping's description.
 pub(in crate::vault) fn creation_path(description: &str) -> &str {
     description.strip_prefix(RESPONSE_PREFIX).unwrap_or(DEFAULT_CREATION_PATH)
 }
 
-/// Whether the answer can wait so long: asked before anything is done that it would tell of.
+/// Validates the wrapping TTL. Called before the request has any effect.
 pub(in crate::vault) fn check_ttl(call: &Call) -> Result<(), Refusal> {
     match call.wrap_ms {
         Some(ttl_ms) if ttl_ms > WRAP_TTL_MS_MAX => Err(Refusal::invalid("the wrapping TTL can be at most 7 days")),
@@ -34,12 +35,12 @@ pub(in crate::vault) fn check_ttl(call: &Call) -> Result<(), Refusal> {
     }
 }
 
-/// The answer, wrapped.
+/// Wraps a response. One without an envelope is returned unchanged.
 pub(in crate::vault) async fn wrap_response(vault: &Vault, call: &Call, reply: Reply, ttl_ms: u64) -> Result<Reply, Refusal> {
     let Reply::Enveloped(mut envelope) = reply else { return Ok(reply) };
     let source = envelope.source.take().or_else(|| source_environment(vault, call));
     let body = envelope.into_json();
-    // Whoever logs in has no other token to wrap it with.
+    // A login request has no other token to wrap with.
     let login_token = body["auth"]["client_token"].as_str().filter(|_| auth::is_login(vault, &call.path));
     let token = login_token.unwrap_or(call.token.as_str());
     let mut info = wrap(vault, call, token, (&call.path, source), (body.to_string(), ttl_ms)).await?;
@@ -50,9 +51,9 @@ pub(in crate::vault) async fn wrap_response(vault: &Vault, call: &Call, reply: R
     Ok(Envelope { wrap_info: info, ..Envelope::default() }.into())
 }
 
-/// The environment that answers to such a request tell of, where it is one: a key, a user of a database, what was decrypted.
+/// Returns the environment that the response comes from, if any, as for a key, database credentials or a plaintext.
 fn source_environment(vault: &Vault, call: &Call) -> Option<Source> {
-    // A leader of an older release would take it for a secret that is gone.
+    // A leader of an older release would mistake a source without a secret for a secret that no longer exists.
     if vault.services.view().state.members().level() < WRAP_SOURCES_LEVEL {
         return None;
     }
@@ -64,8 +65,8 @@ fn source_environment(vault: &Vault, call: &Call) -> Option<Source> {
     Some((EnvironmentName::parse(&environment).ok()?, WrapSource::NO_SECRET, 0))
 }
 
-/// Wraps the answer to a request for `path`, in the name of whoever has the token. The service would say that somebody brought it. An answer
-/// `of` a value does not open once that cannot be read any more.
+/// Wraps the response for `path` on behalf of `token`, bypassing the gRPC handler, which would label it as caller-supplied. A
+/// response with a `source` cannot be unwrapped once that source is no longer readable.
 async fn wrap(
     vault: &Vault,
     call: &Call,
@@ -109,7 +110,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
     }
 }
 
-/// What is opened is gone, so all that can be refused is refused before.
+/// Unwrapping consumes the token, so all checks come first.
 async fn rewrap(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     if vault.authenticate(call).await?.uses_left == Some(0) {
         return Err(Refusal::invalid("the token has no uses left to rewrap the response").recorded());
@@ -130,13 +131,14 @@ async fn look_up(call: &Call) -> Result<v1::WrapToken, Refusal> {
     Ok(found.map_err(invalid_token)?.into_inner())
 }
 
-/// The wrapping token: in the body, or shown as the caller's own.
+/// Takes the wrapping token from the body, or else uses the request's own token.
 fn unwrap_request(call: &Call) -> Result<v1::UnwrapRequest, Refusal> {
     let token = call.nonempty_text("token")?.unwrap_or_else(|| call.token.to_string());
     Ok(v1::UnwrapRequest { token })
 }
 
-/// Which value is wrapped there, where one is. A service has to have answered for the same token before: this node knows the wrapping then.
+/// Returns the source of the wrapped value, if any. Call it after a service call for the same token, so that this node knows the
+/// wrapping.
 fn wrapped_source(vault: &Vault, call: &Call) -> Result<Option<Source>, Refusal> {
     let hash = vault.services.barrier.token_hash(unwrap_request(call)?.token.trim());
     let view = vault.services.view();
@@ -147,7 +149,7 @@ fn wrapped_source(vault: &Vault, call: &Call) -> Result<Option<Source>, Refusal>
 fn invalid_token(status: Status) -> Refusal {
     match status.code() {
         Code::Unauthenticated | Code::PermissionDenied | Code::NotFound => {
-            // It says whether somebody was there before.
+            // The message says whether the token was already unwrapped.
             let why = format!("wrapping token is not valid or does not exist: {}", status.message());
             Refusal::invalid(why).recorded()
         }
@@ -155,12 +157,12 @@ fn invalid_token(status: Status) -> Refusal {
     }
 }
 
-/// What was wrapped, as a text in the cubbyhole of its token: clients of the first releases with wrapping look for it there.
+/// Serves `cubbyhole/response`, where clients of early Vault releases read the wrapped response as a string.
 pub(in crate::vault) async fn cubbyhole_response(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let contents = match unwrap(vault, call).await {
         Ok(Reply::Unwrapped(contents)) => String::from_utf8_lossy(&contents).into_owned(),
         Ok(Reply::Enveloped(envelope)) => envelope.into_json().to_string(),
-        // The client shows the wrapping token as its own, so an invalid one is answered like an invalid token.
+        // The client authenticates with the wrapping token, so an invalid one gets the same error as any invalid token.
         Err(refusal) if refusal.code == StatusCode::BAD_REQUEST => {
             return Err(Refusal::new(StatusCode::FORBIDDEN, vec!["permission denied".into()]).recorded());
         }

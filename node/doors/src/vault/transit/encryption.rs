@@ -1,4 +1,4 @@
-//! Encrypting, decrypting and rewrapping, one text or many.
+//! Encrypts, decrypts and rewraps, singly or in batches, and generates data keys.
 
 use super::TransitContext;
 use super::keys::{create_on_demand, invalid_batch};
@@ -12,7 +12,7 @@ use tonic::Code;
 
 const NO_KEY: &str = "encryption key not found";
 
-/// The texts of a request: one, or those of `batch_input`.
+/// The items of a request: those of `batch_input`, or else the body as a single item.
 pub(super) struct Batch {
     pub(super) items: Vec<Map<String, Value>>,
     pub(super) is_batch: bool,
@@ -20,7 +20,7 @@ pub(super) struct Batch {
 
 impl Batch {
     /// # Errors
-    /// When `batch_input` is no list of objects.
+    /// If `batch_input` is not a non-empty list of objects.
     pub(super) fn parse(call: &Call) -> Result<Batch, Refusal> {
         match call.body.get("batch_input") {
             None | Some(Value::Null) => Ok(Batch { items: vec![call.body.clone()], is_batch: false }),
@@ -36,7 +36,7 @@ impl Batch {
         }
     }
 
-    /// A field of each item, where it is a text.
+    /// Returns a string field of each item.
     pub(super) fn strings<'a>(&'a self, name: &str) -> Result<Vec<Option<&'a str>>, Refusal> {
         let text = |(index, item): (usize, &'a Map<String, Value>)| match item.get(name) {
             None | Some(Value::Null) => Ok(None),
@@ -47,7 +47,7 @@ impl Batch {
         self.items.iter().enumerate().map(text).collect()
     }
 
-    /// The version that each item names; 0 where it names none.
+    /// Returns each item's `key_version`; 0 if it is omitted.
     fn versions(&self, call: &Call) -> Result<Vec<u32>, Refusal> {
         if !self.is_batch {
             return Ok(vec![call.number_u32("key_version")?.unwrap_or(0)]);
@@ -62,7 +62,7 @@ impl Batch {
         self.items.iter().enumerate().map(version).collect()
     }
 
-    /// Whether the items name contexts: all do, or none.
+    /// Whether the items have contexts. Either all or none must have one.
     fn has_contexts(contexts: &[Option<&str>]) -> Result<bool, Refusal> {
         let is_set = |context: &Option<&str>| context.is_some_and(|context| !context.is_empty());
         let first = contexts.first().is_some_and(is_set);
@@ -72,7 +72,7 @@ impl Batch {
         Err(Refusal::invalid("context should be set either in all the request blocks or in none"))
     }
 
-    /// What each item led to, beside the name that its sender gave it; `blank` is what Vault says of one that failed.
+    /// Builds the response. In a batch each result carries its item's `reference`, and a failed one has the fields in `defaults`.
     pub(super) fn respond(&self, results: Vec<Result<Value, String>>, defaults: &Value) -> Result<Reply, Refusal> {
         Ok(match self.collect_results(results, defaults)? {
             Results::One(reply) => reply,
@@ -80,7 +80,8 @@ impl Batch {
         })
     }
 
-    /// As `answer`, where a batch fails as a whole when one item does.
+    /// Like `respond`, but a failed item sets the batch's status to 400, or to `partial_failure_response_code` if others
+    /// succeeded.
     pub(super) fn respond_strict(
         &self,
         call: &Call,
@@ -122,13 +123,13 @@ impl Batch {
     }
 }
 
-/// What a request is answered with.
+/// The response to a single item or to a batch.
 enum Results {
     One(Reply),
     Many { envelope: Envelope, some_failed: bool, some_succeeded: bool },
 }
 
-/// Puts what the service says of the items that it was given among those that never came to it.
+/// Merges the service's results with the errors of items that failed to parse, in request order.
 pub(super) fn merge_results<T, R>(
     parsed: Vec<Result<T, String>>,
     results: Vec<R>,
@@ -143,7 +144,7 @@ fn decode(text: Option<&str>) -> Result<Vec<u8>, String> {
     from_base64(text.unwrap_or_default())
 }
 
-/// The result of an item: its error, if it has one.
+/// Returns `error` if it is not empty, and otherwise `data`.
 pub(super) fn item_result(error: String, data: Value) -> Result<Value, String> {
     if error.is_empty() { Ok(data) } else { Err(error) }
 }
@@ -184,7 +185,6 @@ pub(super) async fn encrypt(ctx: &TransitContext<'_>, name: &str) -> Result<Repl
     batch.respond_strict(ctx.call, merge_results(parsed, response.into_inner().items, ciphertext_result), &json!({}))
 }
 
-/// Ciphertexts as the service takes them.
 fn parse_ciphertexts(ctx: &TransitContext<'_>, batch: &Batch) -> Result<Vec<Result<v1::SealedText, String>>, Refusal> {
     let (texts, contexts) = (batch.strings("ciphertext")?, batch.strings("context")?);
     let (associated, versions) = (batch.strings("associated_data")?, batch.versions(ctx.call)?);
@@ -239,7 +239,7 @@ pub(super) async fn data_key(ctx: &TransitContext<'_>, form: &str, name: &str) -
     let request = v1::DataKeyRequest {
         environment: ctx.environment.clone(),
         name: ctx.key_path(name),
-        // Vault refuses 0. To the service 0 means the usual length, so it is asked for 1, which it refuses.
+        // Vault rejects 0, but the service reads it as the default length. So 1 is sent, which the service rejects.
         bits: call.number_u32("bits")?.map_or(256, |bits| if bits == 0 { 1 } else { bits }),
         context: bytes("context", "failed to base64-decode context")?.into(),
         associated_data: bytes("associated_data", "failed to base64-decode associated_data")?.into(),

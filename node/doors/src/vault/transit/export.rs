@@ -1,4 +1,4 @@
-//! Exports and backups.
+//! Exports, backs up and restores transit keys.
 
 use super::TransitContext;
 use crate::vault::reply::{Refusal, Reply, internal_error, or_not_found};
@@ -28,7 +28,7 @@ pub(super) async fn export(ctx: &TransitContext<'_>, part: &str, name: &str, ver
     Ok(Reply::data(json!({ "name": name, "type": exported.r#type, "keys": keys })))
 }
 
-/// Vault calls it a fault of the server when a key cannot be backed up or restored.
+/// Vault reports a failed backup or restore as a server error.
 fn backup_error(name: &str) -> impl FnOnce(Status) -> Refusal {
     let name = name.to_owned();
     move |status| match status.code() {

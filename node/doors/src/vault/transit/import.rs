@@ -1,4 +1,4 @@
-//! `transit/keys/NAME/import`: keys that clients bring, wrapped with the wrapping key of the mount.
+//! `transit/keys/NAME/import`: imports keys that clients have wrapped with the mount's wrapping key (BYOK).
 
 use super::TransitContext;
 use super::keys::create_request;
@@ -22,7 +22,7 @@ impl TransitContext<'_> {
     }
 }
 
-/// The public half of the wrapping key, which is no secret. The first request for it makes the key.
+/// Returns the public half of the wrapping key. The first request generates the key.
 pub(super) async fn wrapping_key(ctx: &TransitContext<'_>) -> Result<Reply, Refusal> {
     ctx.vault.authenticate(ctx.call).await?;
     if let Some(public) = public_key(ctx) {

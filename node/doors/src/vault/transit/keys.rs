@@ -1,4 +1,4 @@
-//! `transit/keys/`.
+//! `transit/keys/`: creates, reads, configures, rotates and deletes keys.
 
 use super::TransitContext;
 use crate::vault::Vault;
@@ -33,7 +33,7 @@ pub(super) async fn create(ctx: &TransitContext<'_>, name: &str) -> Result<Reply
         ..create_request(ctx, name)?
     };
     match ctx.service().create(request).await {
-        // It stays as it is.
+        // An existing key is left unchanged.
         Err(status) if status.code() == Code::AlreadyExists => {
             if ["type", "derived", "exportable", "allow_plaintext_backup", "auto_rotate_period"]
                 .iter()
@@ -47,7 +47,7 @@ pub(super) async fn create(ctx: &TransitContext<'_>, name: &str) -> Result<Reply
     }
 }
 
-/// What clients can say of every new key, whether the node makes it or they import it.
+/// Parses the settings that generated and imported keys share.
 pub(super) fn create_request(ctx: &TransitContext<'_>, name: &str) -> Result<v1::CreateTransitKeyRequest, Refusal> {
     let call = ctx.call;
     call.refuse_any(&["external_key_ref", "managed_key_name", "managed_key_id"], "Keys are always stored in the cluster")?;
@@ -63,7 +63,7 @@ pub(super) fn create_request(ctx: &TransitContext<'_>, name: &str) -> Result<v1:
     })
 }
 
-/// The type of key that the client names, or else the usual one.
+/// Parses the requested key type, or returns the default.
 fn key_kind(call: &Call) -> Result<KeyKind, Refusal> {
     match call.nonempty_text("type")? {
         Some(word) => KeyKind::parse(&word).map_err(|_| Refusal::invalid(format!("unknown key type {word}"))),
@@ -88,7 +88,7 @@ async fn remove(ctx: &TransitContext<'_>, name: String, force: bool) -> Result<(
     ctx.service().delete(request).await.map(drop)
 }
 
-/// All keys of a mount that goes: whatever was encrypted by them is lost, as in Vault.
+/// Deletes all keys of a mount that is being disabled. As in Vault, their ciphertexts can no longer be decrypted.
 pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
     let ctx = TransitContext::new(vault, call, mount);
     for path in key_paths(&ctx).await? {
@@ -136,7 +136,7 @@ pub(super) async fn trim(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, 
     Ok(Reply::data(key_json(ctx, &trimmed.into_inner())))
 }
 
-/// A key as Vault tells it.
+/// Formats a key as Vault returns it.
 fn key_json(ctx: &TransitContext<'_>, key: &v1::TransitKey) -> Value {
     let kind = KeyKind::parse(&key.r#type).unwrap_or_default();
     let imported = ctx.local_key(&key.name).and_then(|stored| stored.import.clone());
@@ -169,7 +169,7 @@ fn key_json(ctx: &TransitContext<'_>, key: &v1::TransitKey) -> Value {
         body["kdf"] = "hkdf_sha256".into();
         body["convergent_encryption"] = key.convergent.into();
         if key.convergent {
-            // With -1 Vault says that each version of the key has its own.
+            // In Vault, -1 means that the convergent encryption version is stored per key version.
             body["convergent_encryption_version"] = (-1).into();
         }
     }
@@ -197,12 +197,12 @@ fn version_json(key: &v1::TransitKey, kind: KeyKind, version: &v1::TransitKeyVer
     })
 }
 
-/// The refusal of a `batch_input` that cannot be read.
+/// The error for a malformed `batch_input`.
 pub(super) fn invalid_batch(why: &str) -> Refusal {
     internal_error(&format!("failed to parse batch input: {why}"))
 }
 
-/// Makes a key that a client encrypts with before anybody has made it, as Vault does.
+/// Creates a missing key on its first use for encryption, as Vault does.
 pub(super) async fn create_on_demand(ctx: &TransitContext<'_>, name: &str, derived: bool) -> Result<(), Refusal> {
     let convergent = ctx.call.is_on("convergent_encryption")?;
     if convergent && !derived {

@@ -1,4 +1,4 @@
-//! Encryption as a service, as Vault's `transit` has it. The keys are those of the node's service `Transit`: a mount is a folder of them.
+//! Vault's `transit` engine (encryption as a service), backed by the `Transit` service. Each mount is a folder of its keys.
 
 mod encryption;
 mod export;
@@ -21,15 +21,15 @@ use proto::v1;
 use serde_json::json;
 use std::sync::Arc;
 
-/// The setting of a mount that says how many of its keys are held in memory.
+/// The mount setting that stores the size from `cache-config`.
 const CACHE_SIZE: &str = "cache_size";
 
-/// A request to one mount of keys.
+/// The context of a request to one transit mount.
 struct TransitContext<'a> {
     vault: &'a Vault,
     call: &'a Call,
     environment: String,
-    /// Where its keys are among those of the environment: empty, or ends in `/`.
+    /// The path prefix of the mount's keys within the environment: empty, or ending in `/`.
     folder: String,
 }
 
@@ -44,17 +44,17 @@ impl<'a> TransitContext<'a> {
         client!(self.call.requester(), transit_client::TransitClient)
     }
 
-    /// The key as Holdfast names it.
+    /// Converts a Vault key name to its Holdfast path.
     fn key_path(&self, name: &str) -> String {
         format!("{}{}", self.folder, to_holdfast(name))
     }
 
-    /// The key as clients of Vault name it.
+    /// Converts a Holdfast key path to its Vault name.
     fn key_name(&self, path: &str) -> String {
         to_vault(path.strip_prefix(&self.folder).unwrap_or(path))
     }
 
-    /// The key at this place as this node knows it. After a service has answered that is at least as new as its answer.
+    /// Looks up a key in this node's state, which is at least as new as any earlier service response.
     fn local_key(&self, path: &str) -> Option<Arc<TransitKey>> {
         let (environment, path) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(path).ok()?);
         self.vault.services.view().state.areas().transit.key(&environment, &path).cloned()
@@ -104,7 +104,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str)
     }
 }
 
-/// How many keys a client wants held in memory. Holdfast holds all of them, so this setting is kept and changes nothing.
+/// Serves `cache-config`. The size is stored but has no effect, because all keys are held in memory.
 async fn cache_config(vault: &Vault, call: &Call, mount: &Mount) -> Result<Reply, Refusal> {
     if call.verb == Verb::Read {
         vault.authenticate(call).await?;
@@ -125,7 +125,7 @@ async fn cache_config(vault: &Vault, call: &Call, mount: &Mount) -> Result<Reply
     Ok(Reply::data(json!({ "size": size })))
 }
 
-/// What needs no key. It is below `sys/tools/`, too.
+/// Routes the operations that need no key. They are also served under `sys/tools/`.
 pub(super) async fn tools(vault: &Vault, call: &Call, rest: &str) -> Result<Reply, Refusal> {
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     match parts.as_slice() {
@@ -146,7 +146,7 @@ fn declare_item_fields(call: &Call, operation: &str) {
     };
     if call.body.get("batch_input").is_some_and(|batch| !batch.is_null()) {
         call.mark_nested_read("batch_input", used);
-        // It is read only if an item fails.
+        // Mark it as used now, because the handler reads it only if an item fails.
         call.mark_read("partial_failure_response_code");
     } else {
         used.iter().filter(|name| call.body.contains_key(**name)).for_each(|name| call.mark_read(name));

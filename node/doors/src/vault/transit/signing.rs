@@ -1,4 +1,4 @@
-//! Signatures and HMACs, of one text or many.
+//! Creates and verifies signatures and HMACs, singly or in batches.
 
 use super::TransitContext;
 use super::encryption::{Batch, item_result, merge_results};
@@ -7,7 +7,7 @@ use node_services::transit::{from_base64, to_base64};
 use proto::v1;
 use serde_json::{Value, json};
 
-/// What a request says of all its texts. The hash may stand in the address, and under an older name in the body.
+/// Builds a request without items. The hash algorithm is `hash` from the URL, or else the first of `hash_fields` that is set.
 fn base_request(ctx: &TransitContext<'_>, name: &str, hash: &str, hash_fields: [&str; 2]) -> Result<v1::SignRequest, Refusal> {
     let call = ctx.call;
     let text = |name: &str| Ok::<_, Refusal>(call.text(name)?.unwrap_or_default());
@@ -26,7 +26,7 @@ fn base_request(ctx: &TransitContext<'_>, name: &str, hash: &str, hash_fields: [
     })
 }
 
-/// The texts of a request, and what is to be verified where `proof` names its field. `missing` is said where a batch leaves out a text.
+/// Parses the inputs, and the signatures or HMACs in `proof_field`. `missing` is the error for a batch item without input.
 fn parse_items(batch: &Batch, proof_field: Option<&str>, missing: &str) -> Result<Vec<Result<v1::SignedText, String>>, Refusal> {
     let (inputs, contexts) = (batch.strings("input")?, batch.strings("context")?);
     let proofs = proof_field.map(|name| batch.strings(name)).transpose()?;
@@ -82,7 +82,7 @@ pub(super) async fn verify(ctx: &TransitContext<'_>, name: &str, hash: &str) -> 
     batch.respond(merge_results(parsed, response.items, to_json), &json!({ "valid": false }))
 }
 
-/// Whether HMACs are to be verified rather than signatures: all items say the same.
+/// Whether HMACs are to be verified rather than signatures. All items must agree.
 fn has_hmacs(batch: &Batch) -> Result<bool, Refusal> {
     let has = |name: &str| {
         let found = move |item: &serde_json::Map<String, Value>| item.get(name).is_some_and(|value| !value.is_null());

@@ -1,4 +1,4 @@
-//! What needs no key: hashes and random bytes.
+//! Transit operations that need no key: hashes and random bytes.
 
 use crate::vault::Vault;
 use crate::vault::call::Call;
@@ -6,10 +6,10 @@ use crate::vault::reply::{Refusal, Reply};
 use node_services::transit::{digest, from_base64, to_base64};
 use serde_json::json;
 
-/// Most random bytes at once, as in Vault.
+/// Maximum number of random bytes per request, as in Vault.
 const RANDOM_BYTES_MAX: usize = 128 << 10;
 
-/// Bytes in the form that the client wants.
+/// Encodes bytes in the requested `format`.
 fn encode(call: &Call, default_format: &str, bytes: &[u8]) -> Result<String, Refusal> {
     match call.nonempty_text("format")?.as_deref().unwrap_or(default_format) {
         "hex" => Ok(storage_crypto::hex::encode(bytes).to_string()),

@@ -1,4 +1,4 @@
-//! Who has read what, and how often.
+//! Access reports: who read which secrets, and how often.
 
 use super::coverage::{self, SearchDepth};
 use super::moves::{self, Scope};
@@ -141,7 +141,7 @@ impl AuditService {
         Ok(v1::TotalsResponse { secrets: secrets.collect(), counted_from_ms, coverage: Some(covered) })
     }
 
-    /// Under which word a question is recorded. While a member runs that does not know it, it is a search of the journal as any other.
+    /// The operation to record for a report. Falls back to `AuditQuery` until all members support the specific one.
     fn supported_operation(&self, operation: Operation) -> Operation {
         if self.0.view().state.members().level() >= READERS_LEVEL { operation } else { Operation::AuditQuery }
     }

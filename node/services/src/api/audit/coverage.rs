@@ -1,4 +1,5 @@
-//! What an answer from the journal covers. Every answer that could be read as "nobody" or "never" gets its coverage here.
+//! Computes which records an audit result covers, and its gaps. Every result that could be read as "nobody" or "never" reports
+//! its coverage.
 
 use crate::request::{Reply, ServiceContext};
 use node_core::status::Refused;
@@ -8,19 +9,20 @@ use node_domain::recovery::{Failback, Timeline};
 use proto::v1;
 use proto_record::leaf::Leaf;
 
-/// Which records an answer was computed from.
+/// Which records a result was computed from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SearchDepth {
-    /// Those on this node's disk, which have an index.
+    /// The indexed records on this node's disk.
     Disk,
-    /// Also those that are archived in the backup store.
+    /// The records on disk, and those archived in the backup store.
     Archive,
 }
 
-/// The coverage of an answer that has read all records of a period within `reach`. Both times are inclusive, and 0 is open.
+/// Returns the coverage of a result that has read all records of a period, to `depth`. Both times are inclusive; 0 means
+/// unbounded.
 ///
 /// # Errors
-/// When the journal cannot be read.
+/// If the journal cannot be read.
 pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, depth: SearchDepth) -> Reply<v1::Coverage> {
     let (view, first_local, first) = (services.view(), services.journal.first_seq(), services.archive.first_seq());
     let now_ms = view.state.stamp().as_ms();
@@ -35,7 +37,8 @@ pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, dep
             "records until {} are archived and were not counted; `holdfast audit query` searches them",
             format_utc(until_ms)
         );
-        // A count starts after a whole archived segment, and this node's segments may end elsewhere.
+        // Counting starts after the end of the cluster's archived segment, because this node's local segments may have other
+        // boundaries.
         let counted_from =
             view.state.areas().archive.segment_of(Revision(first_local - 1)).map_or(first_local, |segment| segment.last.0 + 1);
         gaps.push(gap("archived", (0, until_ms), counted_from, text));
@@ -63,13 +66,13 @@ pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, dep
     Ok(v1::Coverage { complete: gaps.is_empty(), from_ms, to_ms, gaps, notes: Vec::new() })
 }
 
-/// Adds a reason why the answer is incomplete.
+/// Adds a gap, and marks the result as incomplete.
 pub fn add_gap(coverage: &mut v1::Coverage, gap: v1::CoverageGap) {
     coverage.complete = false;
     coverage.gaps.push(gap);
 }
 
-/// As [`of_period`], for a count on this node's disk that ends with the record `last`.
+/// Like [`for_period`], for a count of the records on this node's disk, up to the record `last`.
 pub(super) async fn for_count(services: &ServiceContext, from_ms: u64, last: u64) -> Reply<v1::Coverage> {
     for_period(services, from_ms, record_time(services, last).await?.latest_ms, SearchDepth::Disk).await
 }
@@ -97,7 +100,7 @@ pub(super) async fn for_query(services: &ServiceContext, request: &v1::QueryRequ
     Ok(drop_gaps_before(request.from_seq, for_period(services, from_ms, to_ms, SearchDepth::Archive).await?))
 }
 
-/// The coverage of an answer that has read the records `first` to `last`, as far as they are on this node's disk.
+/// The coverage of a result that has read those of the records `first` to `last` that are on this node's disk.
 pub(crate) async fn for_records(services: &ServiceContext, first: u64, last: u64) -> Reply<v1::Coverage> {
     let from_ms = record_time(services, first).await?.earliest_ms;
     Ok(drop_gaps_before(first, for_count(services, from_ms, last).await?))
@@ -131,7 +134,8 @@ fn restore_gap(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
     gap("restore", (from_ms, to_ms), last + 1, text)
 }
 
-/// The old primary may have served beside the new one, so this gap stays open until it is known to have stopped.
+/// The gap left by a failover. The old primary may have kept serving alongside the new one, so the gap has no end time until the
+/// old primary is known to have stopped.
 fn failover_gap(timeline: &Timeline, failback: &Failback, from_ms: u64) -> v1::CoverageGap {
     let (last, to_ms) = (timeline.after.0, failback.stopped_at().map_or(0, |ended| ended.max(timeline.since).as_ms()));
     let which = match to_ms {
@@ -163,14 +167,15 @@ struct TimeBounds {
     latest_ms: u64,
 }
 
-/// Exact for a record on this node's disk. An archived one is bounded by its segment, so that the backup store is not needed.
+/// Returns bounds on the time of record `seq`. They are exact for a record on this node's disk. An archived record is bounded by
+/// the times of its segment, so that the backup store is not needed.
 async fn record_time(services: &ServiceContext, seq: u64) -> Reply<TimeBounds> {
     if seq == 0 || seq > services.view().state.revision().0 {
         return Ok(TimeBounds::default());
     }
     if seq >= services.journal.first_seq() {
         let read = services.read_journal(seq, 1).await;
-        // It may have left the disk meanwhile.
+        // The record may have been removed from disk during the read.
         if seq >= services.journal.first_seq() {
             let Some(record) = read?.into_iter().next() else { return Ok(TimeBounds::default()) };
             let leaf = Leaf::decode(&record.leaf).map_err(|error| Refused::fault("read the journal", &error))?;

@@ -1,6 +1,7 @@
-//! The detail of a record as JSON: what was changed or issued.
+//! Renders the detail of an audit record as JSON: what was changed or issued.
 //!
-//! It is derived from the event, so new kinds of events have one without code here. Hashes, keys and ciphertext are left out.
+//! The detail is derived from the serialized event, so new kinds of events need no code here. Hashes, keys and ciphertext are
+//! left out.
 
 use crate::api::policy_rules::rule_to_proto;
 use node_domain::areas::AreaEvent;
@@ -16,9 +17,9 @@ use serde_json::{Map, Value, json};
 use storage_crypto::hex;
 use x509_parser::extensions::GeneralName;
 
-/// A larger detail is only in the export.
+/// The maximum size of a detail. A larger one is replaced by its size, and is available only in an audit export.
 const BYTES_MAX: usize = 128 << 10;
-/// What the record shows already, and what proves an identity.
+/// Fields that the record already shows, and credentials.
 const OMITTED: [&str; 10] =
     ["on", "operation", "password", "place", "recovery", "request", "role_id", "sealed", "secret", "totp"];
 /// Fields that are a time in microseconds.
@@ -26,7 +27,8 @@ const TIMES: [&str; 7] = ["begins", "created", "ends", "expires", "expires_lates
 /// Lengths of byte arrays that are ids: accessors and UUIDs. Longer ones are hashes, keys or certificates.
 const ID_BYTES: [usize; 2] = [12, 16];
 
-/// Empty for a read or a refusal, and for an event that this release cannot decode.
+/// Returns a record's detail as JSON. It is empty for a secret read, a refused request, and an event that this release cannot
+/// decode.
 pub(super) fn to_json(leaf: &Leaf<'_>) -> String {
     if leaf.outcome != Outcome::Done || leaf.operation == Operation::SecretRead as u16 {
         return String::new();
@@ -61,7 +63,7 @@ pub(super) fn to_json(leaf: &Leaf<'_>) -> String {
     if text.len() > BYTES_MAX { json!({ "omitted_bytes": text.len() }).to_string() } else { text }
 }
 
-/// What an administrative request asks for. Its stored form is in a field `request`, which is omitted.
+/// Describes an administrative request. Its stored form is in the field `request`, which is omitted.
 fn admin_change(change: &AdminChange) -> Value {
     let request = &change.request;
     let mut rendered = json!({
@@ -104,7 +106,7 @@ fn alternative_names(der: &[u8]) -> Vec<String> {
     names.value.general_names.iter().map(render).collect()
 }
 
-/// The fields of an event, without the enum variants around them. The operation of the record says the same.
+/// Strips the enum variant names that wrap an event's fields. The record's operation already identifies the kind of event.
 fn without_variant_names(mut value: Value) -> Value {
     while let Value::Object(fields) = &mut value
         && fields.len() == 1
@@ -115,7 +117,7 @@ fn without_variant_names(mut value: Value) -> Value {
     value
 }
 
-/// The field `name` as an auditor reads it. `None` if it is empty or not shown.
+/// Formats the field `name` for auditors. Returns `None` if it is empty or hidden.
 fn format_field(name: &str, value: Value) -> Option<Value> {
     match value {
         Value::Null => None,
@@ -130,7 +132,7 @@ fn format_field(name: &str, value: Value) -> Option<Value> {
                 .filter(|items| !items.is_empty())
                 .map(Value::from),
         },
-        // Users choose these keys.
+        // Users choose the keys of these maps, so their entries are not filtered or reformatted.
         Value::Object(fields) if ["bound_claims", "critical_options", "custom", "extensions", "metadata"].contains(&name) => {
             (!fields.is_empty()).then(|| fields.into())
         }
@@ -143,7 +145,7 @@ fn format_field(name: &str, value: Value) -> Option<Value> {
     }
 }
 
-/// `secret` is the number of a secret in some events, and the terms of a new secret id in others.
+/// `secret` is a secret's numeric id in some events, and the settings of a new secret id in others.
 fn is_omitted(name: &str, value: &Value) -> bool {
     OMITTED.contains(&name) && !(name == "secret" && value.is_object())
 }

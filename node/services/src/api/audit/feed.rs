@@ -9,7 +9,7 @@ use std::sync::Arc;
 use storage::journal::StoredRecord;
 use storage_crypto::hex;
 
-/// Most records of one batch, and the bytes of leaves after which it ends.
+/// Limits of one batch: its number of records, and the total leaf size after which no more are added.
 const BATCH_RECORDS: usize = 500;
 const BATCH_BYTES: usize = 256 << 10;
 

@@ -1,4 +1,4 @@
-//! What a query asks for.
+//! Parses an audit query into record filters.
 
 use crate::api::people::Logins;
 use node_core::archive::{Archive, ArchiveSearch};
@@ -11,11 +11,11 @@ use std::sync::Arc;
 use storage::journal::JournalError;
 use storage::journal_index::{JournalIndex, RecordFilter, Search, Subject};
 
-/// Records of a query whose caller does not say how many.
+/// The number of records returned if the query sets no limit.
 const LIMIT_DEFAULT: usize = 1000;
 const OUTCOMES: [Outcome; 4] = [Outcome::Done, Outcome::Denied, Outcome::Refused, Outcome::Violation];
 
-/// A query, parsed.
+/// A parsed query.
 pub(super) struct Filter {
     query: v1::QueryRequest,
     /// One for each actor.
@@ -55,7 +55,7 @@ impl Filter {
         Ok(Filter { query, filters: vec![filter], limit })
     }
 
-    /// Replaces the actor by the logins that its name means. An entity without a login matches nothing.
+    /// Replaces the actor with the logins that its name resolves to. An entity without a login matches nothing.
     pub(super) fn set_actors(&mut self, logins: &Logins) {
         let Some(filter) = self.filters.first().filter(|_| !logins.is_empty()).cloned() else { return };
         self.filters = logins.iter().map(|login| RecordFilter { actor: Some(login.to_string()), ..filter.clone() }).collect();
@@ -66,7 +66,7 @@ impl Filter {
         self.query.oldest_first
     }
 
-    /// Whether it searches the records that a restore left behind.
+    /// Whether the query searches the backed-up records that a restore did not include.
     pub(super) fn is_unrestored(&self) -> bool {
         self.query.unrestored
     }
@@ -80,7 +80,7 @@ impl Filter {
             && self.filters.iter().any(|filter| filter.matches(leaf))
     }
 
-    /// Begins to look among the records up to `head`: those on this node's disk, and those before them in the backup store.
+    /// Starts a search of the records up to `head`: those on this node's disk, and older ones in the backup store.
     pub(super) fn search(
         self,
         index: Arc<JournalIndex>,
@@ -91,7 +91,7 @@ impl Filter {
         let since = |ms: u64| index.first_since(ms.saturating_mul(1000));
         let start = from_seq.max(if from_ms == 0 { 0 } else { since(from_ms)? });
         let last = if to_seq == 0 { head } else { to_seq.min(head) };
-        // All of the last millisecond counts.
+        // The last millisecond is inclusive.
         let end = (last + 1).min(if to_ms == 0 { u64::MAX } else { since(to_ms.saturating_add(1))? });
         let search = Search::any_of(index, self.filters.clone(), start..end, oldest_first);
         let stamps_us =
@@ -101,12 +101,12 @@ impl Filter {
     }
 }
 
-/// What stands for something, if it is given at all.
+/// Parses an optional field. An empty one is `None`.
 fn parse_optional<N: AsRef<[U]> + ?Sized, U, T>(input: &N, parse: impl FnOnce(&N) -> Option<T>) -> Result<Option<T>, ()> {
     if input.as_ref().is_empty() { Ok(None) } else { parse(input).map(Some).ok_or(()) }
 }
 
-/// A path, or all that begins so where it ends in `/` or `*`.
+/// Parses an exact path, or a prefix if it ends in `/` or `*`.
 pub(super) fn parse_subject(text: &str) -> Option<Subject> {
     let prefix = text.strip_suffix('*').unwrap_or(text);
     let is_prefix = prefix.len() < text.len() || prefix.ends_with('/');

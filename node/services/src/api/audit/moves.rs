@@ -1,4 +1,4 @@
-//! Finds the moves that hide records from a question about a path. A record names the path that its secret had at the time.
+//! Finds the moves that hide records from a query by path. A record names the path that its secret had at the time.
 
 use super::coverage::{SearchDepth, add_gap, format_utc, gap};
 use super::offload_read;
@@ -15,14 +15,15 @@ use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use storage::journal_index::{Page, RecordFilter, Search, Subject};
 
-/// Most moves that one answer names.
+/// The maximum number of moves listed in one response.
 const LISTED_MAX: usize = 10;
 
-/// What was asked about.
+/// The paths that a query covers.
 pub(super) struct Scope {
     pub(super) environment: Option<String>,
     pub(super) subject: Subject,
-    /// The secret whose reads the answer follows across moves. Its caller may have `audit` on this path only, so no other is named.
+    /// The secret whose reads the query follows across moves. The caller may have `audit` on this path only, so no other path is
+    /// revealed.
     pub(super) followed: Option<u64>,
 }
 
@@ -59,7 +60,7 @@ pub(super) async fn add_gaps(
     if depth == SearchDepth::Disk || archived.is_empty() {
         return Ok(());
     }
-    // The archive has no index, so a question about one day must not read all later years.
+    // The archive has no index, so a query about one day must not read all later years.
     let archive = &view.state.areas().archive;
     if archive.segment_of(archive.newest()).is_some_and(|segment| segment.stamp.0 >= stamps_us.end) {
         coverage.notes.push("archived records after the period were not searched for moves to this path".to_owned());
@@ -74,7 +75,7 @@ pub(super) async fn add_gaps(
 }
 
 impl Scope {
-    /// Returns whether there is room for more.
+    /// Returns `false` if a move exceeded `LISTED_MAX`.
     fn add_all(&self, coverage: &mut v1::Coverage, records: &[(u64, Bytes)]) -> Reply<bool> {
         for (_, bytes) in records {
             let leaf = Leaf::decode(bytes).map_err(|error| Refused::fault("read the journal", &error))?;

@@ -1,4 +1,4 @@
-//! Records of any age: from this node's disk, and older ones from the backup store.
+//! Reads journal records from this node's disk, and older ones from the backup store.
 
 use crate::request::ServiceContext;
 use node_core::archive::{ArchiveError, Reader};
@@ -6,7 +6,7 @@ use node_core::status::Refused;
 use std::sync::Arc;
 use storage::journal::StoredRecord;
 
-/// Reads records one after another for one caller.
+/// Reads records sequentially for one caller.
 pub(super) struct RecordReader {
     services: Arc<ServiceContext>,
     archive: Reader,
@@ -18,12 +18,12 @@ impl RecordReader {
         RecordReader { services, archive }
     }
 
-    /// Records from `from` on, so many or what is nearest to that; none at the head.
+    /// Reads records starting at `from`: up to `count` from disk, or one archived batch of any size. Returns none past the head.
     pub(super) async fn read(&mut self, from: u64, count: usize) -> Result<Vec<StoredRecord>, Refused> {
         let is_on_disk = || from >= self.services.journal.first_seq();
         if is_on_disk() {
             let read = self.services.read_journal(from, count).await;
-            // Unless this node has let go of them meanwhile.
+            // Fall back to the archive if the records were removed from disk during the read.
             if read.is_ok() || is_on_disk() {
                 self.archive.release();
                 return read;
@@ -35,7 +35,7 @@ impl RecordReader {
     }
 }
 
-/// Why records of the backup store were not read. A part of the journal that is missing there is damage to it.
+/// Logs an archive read error and converts it to an API error. Records missing from the archive are data loss.
 pub fn archive_error(why: &ArchiveError) -> Refused {
     tracing::warn!(%why, "archived audit records could not be read");
     match why {

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 
 /// The actor of a request without a valid token.
 const UNAUTHENTICATED: &str = "-";
-/// The kind of gap for an actor that nobody is or was. The command line and the web UI show it as an error.
+/// The kind of gap for an actor that has never existed. The command line and the web UI show it as an error.
 const UNKNOWN_ACTOR: &str = "unknown-actor";
 
 impl AuditService {
@@ -37,7 +37,7 @@ impl AuditService {
         let actor_gaps = std::mem::take(&mut request.actor_gaps);
         Ok(spawn_stream(|sender| async move {
             let (services, limit) = (request.services.clone(), filter.limit);
-            // First, because records that are fetched during the search may not be in its answer.
+            // Computed first, because records that are fetched during the search may be missing from its results.
             let mut coverage = coverage::for_query(&services, &query, request.head).await?;
             actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut coverage, gap));
             let wrap = |record| v1::AuditSearchEvent { record: Some(record), coverage: None };
@@ -66,9 +66,9 @@ impl AuditService {
         if !["", UNAUTHENTICATED].contains(&message.actor.as_str()) {
             let state = &done.view.state;
             match people::resolve_logins(&self.0, &caller, state, &message.actor, SearchDepth::Archive).await {
-                // The restored cluster knows nothing of those who came after its restore point.
+                // The restored cluster does not know principals that were created after its restore point.
                 Err(Rejection::NotFound { .. }) if message.unrestored => {}
-                // Released programs search for actors that may have no record, and expect an empty list.
+                // Released clients search for actors that may have no record, and expect an empty list rather than an error.
                 Err(why @ Rejection::NotFound { .. }) => {
                     actor_gaps.push(v1::CoverageGap {
                         kind: UNKNOWN_ACTOR.to_owned(),
@@ -87,25 +87,25 @@ impl AuditService {
     }
 }
 
-/// A search that is allowed and recorded.
+/// A search that has been authorized and recorded in the journal.
 struct AuthorizedSearch {
     services: Arc<ServiceContext>,
     caller: Caller,
-    /// Its own record, the last one that it searches.
+    /// The number of the search's own audit record, which is the last record searched.
     head: u64,
-    /// Why its actor may not be the person who was meant.
+    /// Coverage gaps which warn that the queried actor is unknown, or may have a duplicate identity.
     actor_gaps: Vec<v1::CoverageGap>,
     _open: OpenStream,
 }
 
-/// The answer to a search on its way out.
+/// Streams the results of a search to the caller.
 struct ResultSender<T> {
     request: AuthorizedSearch,
-    /// How many more records it may have.
+    /// How many more records may be sent.
     remaining: usize,
     /// Whether to look for one more record than is sent.
     looks_ahead: bool,
-    /// That record.
+    /// The first match beyond the limit.
     omitted: Option<v1::AuditRecord>,
     sender: mpsc::Sender<Reply<T>>,
     wrap: fn(v1::AuditRecord) -> T,
@@ -135,7 +135,7 @@ impl<T> ResultSender<T> {
         }
     }
 
-    /// How many records are wanted next. `None` if the answer is full, or the caller has gone.
+    /// How many records to fetch next. `None` if the limit is reached, or the caller has disconnected.
     fn next_page_size(&self) -> Reply<Option<usize>> {
         let wanted = self.remaining + usize::from(self.looks_ahead && self.omitted.is_none());
         if wanted == 0 || self.sender.is_closed() {

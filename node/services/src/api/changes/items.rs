@@ -1,4 +1,4 @@
-//! Prepares the items of a request for the leader, with the parsers of the ordinary commands.
+//! Prepares the items of a change request for the leader, reusing the parsers of the ordinary write commands.
 
 use crate::api::convert;
 use crate::api::promotions::compare::difference;
@@ -17,7 +17,7 @@ use proto::v1;
 use proto::v1::proposed_item::Change as Proposed;
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// The items of a proposal, tied to the versions that this node has.
+/// Parses the items of a proposal, and pins each to the secret's version in this node's view.
 pub(super) async fn parse(
     services: &ServiceContext,
     caller: &Caller,
@@ -25,7 +25,7 @@ pub(super) async fn parse(
 ) -> Result<(Change, Vec<PreparedItem>), Rejection> {
     convert::check_count("items", message.items.len(), limits::TRANSACTION_ITEMS_MAX)?;
     let (environment, _) = services.environment(caller, &message.environment).await?;
-    // It is taken before any value is read: if a secret changes meanwhile, the leader finds the proposal stale.
+    // The view is taken before any value is read: if a secret changes meanwhile, the leader finds the proposal stale.
     let view = services.view();
     let preparer = Preparer { services, caller, view: &view, environment: &environment };
     let (mut items, mut all, mut bytes) = (Vec::new(), Vec::new(), 0);
@@ -39,7 +39,8 @@ pub(super) async fn parse(
     Ok((Change::Secrets { environment, items }, all))
 }
 
-/// Nothing is decrypted for a request that the caller cannot apply. The leader says why.
+/// Builds the command that applies a change request. If the caller may not apply it, nothing is decrypted, and the leader rejects
+/// the command with the reason.
 pub(super) async fn apply_command(services: &ServiceContext, caller: &Caller, id: u64) -> Result<Command, Rejection> {
     services.check_authenticated(caller).await?;
     let view = services.catch_up(caller).await;
@@ -93,7 +94,7 @@ impl Preparer<'_> {
         Ok((ChangeItem { path, step, reviewed, other_reviewed, difference }, prepared))
     }
 
-    /// What a step needs from the versions that exist.
+    /// Prepares a step that depends on stored versions.
     async fn prepare_stored(&self, path: &SecretPath, step: &Step) -> Result<PreparedItem, Rejection> {
         let (services, caller, environment, path) = (self.services, self.caller, self.environment.to_string(), path.to_string());
         Ok(prepared_from(match step {
@@ -120,7 +121,7 @@ impl Preparer<'_> {
         }))
     }
 
-    /// Value rules may have changed since the proposal. The leader has the ciphertext itself.
+    /// Checks value rules again, because they may have changed since the proposal. The leader already has the ciphertext.
     fn revalidate(&self, item: &ChangeItem, pending: &Sealed) -> Result<PreparedItem, Rejection> {
         let (environment, path) = (self.environment, &item.path);
         let new_kind = if let Step::Put(patch) = &item.step { patch.kind } else { None };

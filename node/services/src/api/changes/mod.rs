@@ -1,4 +1,5 @@
-//! The gRPC service `Changes`. Values are encrypted and compared on the node that takes the call. Only `reveal` returns them.
+//! The gRPC service `Changes`: change requests that need approval. Values are encrypted and compared on the node that receives
+//! the call. Only `reveal` returns them.
 
 mod consequences;
 mod items;
@@ -128,7 +129,8 @@ impl ChangesService {
         self.build_response(&caller, &done, message.id).await
     }
 
-    /// Unlike a list, this includes the approvers and the risks, which examine every login.
+    /// Builds the response for one change request. Unlike a listing, it includes the eligible approvers and the access risks,
+    /// which require a scan of all logins.
     async fn build_response(&self, caller: &Caller, done: &Committed, id: u64) -> Reply<v1::ChangeRequest> {
         let state = &done.view.state;
         let request = state.areas().changes.request(id).ok_or_else(|| Rejection::not_found("change request", id))?;

@@ -1,4 +1,4 @@
-//! Decrypts the values of a request, after the record of who sees them has committed.
+//! Decrypts the values of a change request, after the audit record of the reveal has committed.
 
 use crate::api::convert;
 use crate::api::read::readable_versions;

@@ -1,4 +1,4 @@
-//! What a rule covers, and whom it exempts.
+//! Computes which secrets an approval rule covers, and resolves the principals that it exempts.
 
 use crate::api::people;
 use node_domain::areas::changes::{ChangeRule, Exception};
@@ -7,7 +7,7 @@ use node_domain::policy::{AccessContext, Capability};
 use node_domain::{State, limits};
 use proto::v1;
 
-/// Secrets that are examined for one rule. A list can have a thousand rules.
+/// The maximum number of secrets examined per rule, because one listing can contain a thousand rules.
 const SECRETS_SCANNED_MAX: usize = 1000;
 const PATHS_SHOWN: usize = 5;
 
@@ -48,7 +48,7 @@ pub(super) fn missed_secret_warning(state: &State, access: &AccessContext<'_>, r
     })
 }
 
-/// Replaces new email addresses with the logins that they mean. Stored exceptions keep their meaning.
+/// Replaces new email addresses with the logins that they resolve to. Stored exceptions are left unchanged.
 pub(super) fn resolve_logins(state: &State, mut rule: ChangeRule) -> ChangeRule {
     let stored = state.areas().changes.rule(&rule.environment, &rule.folder);
     let new = rule.exceptions.iter().filter(|exception| stored.is_none_or(|stored| !stored.exceptions.contains(*exception)));
@@ -77,7 +77,7 @@ fn email_address(exception: &Exception) -> Option<&str> {
     }
 }
 
-/// The audit log names every secret.
+/// Whether the caller may read the audit log, which already reveals the name of every secret.
 fn is_auditor(state: &State, access: &AccessContext<'_>) -> bool {
     state.authorize(access, Capability::Audit, None, "").is_ok()
 }

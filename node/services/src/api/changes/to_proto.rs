@@ -1,4 +1,4 @@
-//! Rules and requests as the contract shows them.
+//! Converts change rules and change requests to protobuf messages.
 
 use super::{consequences, rules};
 use crate::api::rotation::warnings;
@@ -28,7 +28,7 @@ pub(super) fn rule_with_coverage(state: &State, access: Option<&AccessContext<'_
     v1::ChangeRule { coverage: access.and_then(|access| rules::coverage(state, access, stored)), ..rule(stored) }
 }
 
-/// Where the `stored` rule has another effect than its author may expect.
+/// Warns where the `stored` rule has an effect that its author may not expect.
 pub(super) fn rule_warnings(state: &State, requested: &ChangeRule, stored: &ChangeRule) -> Vec<String> {
     let mut found = rules::unresolved_exceptions(state, stored);
     let added = to_strings(stored.exceptions.difference(&requested.exceptions));
@@ -111,7 +111,7 @@ pub(super) fn request(
     message
 }
 
-/// Adds who can approve. That examines every login, so lists leave it out.
+/// Adds the eligible approvers of an open request. Finding them scans all logins, so listings omit them.
 pub(super) fn with_approvers(state: &State, request: &ChangeRequest, mut message: v1::ChangeRequest) -> v1::ChangeRequest {
     if message.state == "open" {
         message.approvers = to_strings(state.change_approvers(request, state.stamp()));

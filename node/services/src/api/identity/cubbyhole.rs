@@ -1,4 +1,4 @@
-//! The cubbyhole of a token: values that its holder keeps, sealed here. Nobody else is shown them.
+//! The cubbyhole: storage that is private to one token. Values are encrypted on the node that receives the request.
 
 use super::identity;
 use crate::request::{Caller, Committed, ServiceContext};
@@ -14,7 +14,7 @@ fn encryption_context(token: Accessor, path: &SecretPath) -> String {
 }
 
 /// # Errors
-/// When the token does not count, or not any more.
+/// If the token is not valid, or no longer valid.
 fn accessor(caller: &Caller, done: &Committed) -> Result<Accessor, Refused> {
     let token = caller.token_for_reply(&done.view);
     token.map(|token| token.accessor).map_err(Refused::from)
@@ -27,17 +27,17 @@ impl ServiceContext {
         operation: Operation,
         command: CubbyholeCommand,
     ) -> Result<Committed, Refused> {
-        // It is recorded under what the wish says.
+        // A placeholder: the audit record takes its subject from `command`.
         let request = v1::GetRequest::default();
         self.submit(&caller.clone().with_operation(operation), &request, Ok(identity(IdentityCommand::Cubbyhole(command)))).await
     }
 
-    /// Keeps a value under the caller's token, instead of what was there.
+    /// Stores a value in the caller's cubbyhole, replacing any existing one.
     ///
     /// # Errors
-    /// The refusal, or that there is no outcome.
+    /// If the request is rejected, or its outcome is unknown.
     pub async fn write_cubbyhole(&self, caller: &Caller, path: SecretPath, value: &[u8]) -> Result<(), Refused> {
-        // Without a token there is nothing to seal it for: the refusal of that is recorded all the same.
+        // Without a token, use a zero accessor, so that the request is still submitted and its rejection recorded.
         let token = caller.meta.credential.as_ref().map(Accessor::from_hash).unwrap_or(Accessor([0; 12]));
         self.await_system_key(caller).await?;
         let payload = self.barrier.seal_system(&encryption_context(token, &path), value);
@@ -45,10 +45,10 @@ impl ServiceContext {
         self.submit_cubbyhole(caller, Operation::CubbyholeWrite, CubbyholeCommand::Write { path, payload }).await.map(drop)
     }
 
-    /// What the caller keeps there.
+    /// Reads a value from the caller's cubbyhole.
     ///
     /// # Errors
-    /// The refusal, or that there is no outcome.
+    /// If the request is rejected, or its outcome is unknown.
     pub async fn read_cubbyhole(&self, caller: &Caller, path: SecretPath) -> Result<Option<SecretBytes>, Refused> {
         let done = self.submit_cubbyhole(caller, Operation::CubbyholeRead, CubbyholeCommand::Read { path: path.clone() }).await?;
         let token = accessor(caller, &done)?;
@@ -58,10 +58,10 @@ impl ServiceContext {
         plaintext.map_err(|error| Refused::fault("decrypt a cubbyhole value", &error))
     }
 
-    /// The paths below `prefix` under which the caller keeps something.
+    /// Lists the paths in the caller's cubbyhole that start with `prefix`.
     ///
     /// # Errors
-    /// The refusal, or that there is no outcome.
+    /// If the request is rejected, or its outcome is unknown.
     pub async fn list_cubbyhole(&self, caller: &Caller, prefix: &str) -> Result<Vec<String>, Refused> {
         let command = CubbyholeCommand::List { prefix: prefix.to_owned() };
         let done = self.submit_cubbyhole(caller, Operation::CubbyholeList, command).await?;
@@ -69,10 +69,10 @@ impl ServiceContext {
         Ok(all.filter(|path| path.starts_with(prefix)).collect())
     }
 
-    /// Removes what the caller keeps there, if anything.
+    /// Deletes a value from the caller's cubbyhole, if it exists.
     ///
     /// # Errors
-    /// The refusal, or that there is no outcome.
+    /// If the request is rejected, or its outcome is unknown.
     pub async fn delete_cubbyhole(&self, caller: &Caller, path: SecretPath) -> Result<(), Refused> {
         self.submit_cubbyhole(caller, Operation::CubbyholeDelete, CubbyholeCommand::Delete { path }).await.map(drop)
     }

@@ -1,4 +1,4 @@
-//! The service of invitations.
+//! The gRPC service `Invitations`.
 //!
 //! A lookup stores nothing. It returns a new TOTP secret twice: for the authenticator, and encrypted for the request that accepts the
 //! invitation. So someone who opened the link earlier does not know the secret that is enrolled.
@@ -116,7 +116,7 @@ impl InvitationsService {
         let invitee = match &message.grants {
             Some(_) if message.reset_totp => return Err(Rejection::invalid("reset_totp is for an existing user: omit grants")),
             None if message.requires_totp => return Err(Rejection::invalid("requires_totp is for a new user: add grants")),
-            // If the response were lost, they would have no token, no password and no link.
+            // If the response to a self-reset were lost, the user would have no token, no password and no link.
             None if is_own => return Err(Rejection::invalid("you cannot reset yourself: change your password instead")),
             Some(given) => Invitee::New { grants: parse_grants(Some(given))?, requires_totp: message.requires_totp },
             None => Invitee::Existing { reset_totp: message.reset_totp },
@@ -164,7 +164,8 @@ impl InvitationsService {
     }
 }
 
-/// A reset can leave a request without an approver, which should not first be noticed during an incident.
+/// Warns that a reset user and the administrator who reset them are treated as one person for approvals. That can leave a request
+/// without an approver, which should not first be noticed during an incident.
 fn warn_of_reset(caller: &Caller, state: &State, user: &User) {
     let name = user_principal(&user.name);
     let takes_part = state.is_approver(user) || state.areas().break_glass.profiles().next().is_some();

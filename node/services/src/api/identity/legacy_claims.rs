@@ -1,7 +1,7 @@
-//! Claims that a role was bound to in words which an earlier release did not understand.
+//! Enforces bound claims that an earlier release stored but did not parse.
 //!
-//! The command line of Vault sends `bound_claims` as a text. Earlier releases kept that text, and put an issuer in force that binds nothing.
-//! Such an issuer takes only tokens with the claims in the kept text. Where that cannot be read it takes none.
+//! Vault's CLI sends `bound_claims` as a string. Earlier releases stored that string, but created an issuer without those claims.
+//! Such an issuer accepts only tokens that match the stored claims, and none if they cannot be read.
 
 use crate::authn::claims;
 use crate::request::ServiceContext;
@@ -17,14 +17,14 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The claim that a role could be bound to in another field, which was understood.
+/// The claim that a role could also bind through a separate field, which earlier releases did enforce.
 const SUBJECT: &str = "sub";
 
 impl ServiceContext {
-    /// The issuer with all claims that whoever wrote it has named.
+    /// Returns the issuer with the bound claims of its stored role added.
     ///
     /// # Errors
-    /// When nobody can say which they are.
+    /// If those claims cannot be read, or conflict.
     pub(super) async fn with_legacy_claims(&self, view: &Arc<View>, issuer: &Issuer) -> Result<Issuer, String> {
         let mut merged = issuer.clone();
         for role in stored_roles(view, issuer) {
@@ -48,7 +48,7 @@ fn settings_env() -> Result<EnvironmentName, String> {
     EnvironmentName::parse(VAULT_ENV).map_err(|error| error.to_string())
 }
 
-/// What is kept of the role that is this issuer, where there may be claims in it that the issuer lacks.
+/// Returns the stored Vault roles of this issuer, if they may contain claims that the issuer lacks.
 fn stored_roles<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
     if issuer.bound_claims.keys().any(|claim| claim != SUBJECT) {
         return Vec::new();
@@ -56,13 +56,13 @@ fn stored_roles<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
     view.state.role_entries_of(issuer.name.as_str())
 }
 
-/// The claims of a role that came as a text. All others were understood when the role was written.
+/// Parses bound claims that were sent as a string. Other forms were already applied when the role was written.
 fn parse_string_claims(stored: &v1::Fields) -> Result<BTreeMap<String, String>, String> {
     let text: Option<String> = stored.json.get("text").and_then(|json| serde_json::from_str(json).ok());
     let settings: Option<Map<String, Value>> = text.and_then(|text| serde_json::from_str(&text).ok());
     let settings = settings.ok_or("the stored settings of the role cannot be parsed")?;
     match settings.get("bound_claims") {
-        // Releases that did not understand the text refused patterns.
+        // Releases that did not parse the string rejected glob patterns.
         _ if settings.get("bound_claims_type").is_some_and(|kind| kind == "glob") => Ok(BTreeMap::new()),
         Some(text @ Value::String(_)) => claims::parse_bound(text),
         _ => Ok(BTreeMap::new()),

@@ -1,4 +1,5 @@
-//! Logging in. What was shown is checked here, against this node's view; the decision checks that the view still stood.
+//! The gRPC service `Login`. Credentials are verified here, against this node's view; the leader then checks that the view was
+//! still current.
 
 mod aws_iam;
 mod checked_login;
@@ -33,23 +34,23 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-/// How often a login is checked again because its user or issuer was changed meanwhile, or is news to this node.
+/// Maximum attempts of a login whose user or issuer has changed concurrently, or is not yet known to this node.
 const ATTEMPTS_MAX: usize = 3;
 const NO_KEYS: &str = "the identity provider's keys cannot be fetched right now";
 
-/// The service of logging in, behind the door.
+/// Exchanges credentials for tokens.
 pub struct LoginService(pub Arc<ServiceContext>);
 
-/// The token that a login will lead to.
+/// The token that a login returns if it succeeds.
 struct NewToken {
     text: Zeroizing<String>,
     hash: TokenHash,
 }
 
-/// Why a signed token does not log in.
+/// Why a JWT was not accepted.
 enum VerifyError {
     Invalid(jwt::JwtError),
-    /// It may be good: only the keys of its issuer are missing.
+    /// The JWT may be valid, but its issuer's keys cannot be fetched.
     KeysUnavailable(FetchError),
 }
 
@@ -115,7 +116,7 @@ impl LoginService {
         let view = self.0.view();
         let user = view.state.identity().user(name);
         let stored_hash = user.and_then(|user| user.password.as_ref());
-        // A one-time code must not expire in the queue.
+        // Read the clock first, so that a one-time code does not expire while the password check is queued.
         let now = self.0.authn.clock.now();
         let password_matches = self.0.authn.passwords.verify(&message.password, stored_hash, caller.waiter()).await?;
         let sealed = user.and_then(|user| user.totp.as_ref()).map(|totp| &totp.sealed);
@@ -143,7 +144,7 @@ impl LoginService {
         caller.check_admitted()?;
         let view = self.0.view();
         let Some(issuer) = view.state.identity().issuer(name) else {
-            // The leader may know it: then it says so, and this node looks again.
+            // If the leader knows the issuer, it reports a conflict and this node retries.
             let (subject, id, expires) = (String::new(), String::new(), ClockTime(u64::MAX));
             let login = JwtLogin { issuer: name.clone(), version: 0, subject, id, expires, token };
             return Ok(CheckedLogin::plain(LoginCommand::Jwt(login)));
@@ -318,7 +319,7 @@ impl LoginService {
             };
             match self.log_in(&caller, &message, command, &token).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                // For the journal it is a refusal as any other; who logs in may come again.
+                // The journal records an ordinary rejection, but the client may get a retryable error.
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     return Err(client_error.unwrap_or_else(|| rejection.into()));
                 }

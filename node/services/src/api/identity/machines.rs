@@ -1,4 +1,4 @@
-//! The service of machines.
+//! The gRPC service `Machines`: AppRole identities and their secret ids.
 
 use super::{check_ttl, grants_to_proto, identity, last_used_ms, parse_grants};
 use crate::api::{convert, warnings};
@@ -18,11 +18,10 @@ use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::hex;
 use zeroize::Zeroizing;
 
-/// The service of machines, behind the door.
 pub(crate) struct MachinesService(pub(crate) Arc<ServiceContext>);
 
 impl MachinesService {
-    /// The hash of a secret id of the machine with this name. Of one that does not exist none is asked for.
+    /// Hashes a secret id with the machine's role id, or with zeros if the machine does not exist.
     fn hash_secret_id(&self, machine: &str, text: &str) -> TokenHash {
         let view = self.0.view();
         let machine = IdentityName::parse(machine).ok().and_then(|name| view.state.identity().machine(&name));
@@ -62,7 +61,7 @@ fn secret_id_to_proto(state: &IdentityState, secret: &SecretId) -> v1::SecretId 
     }
 }
 
-/// The text of a new secret id: random, or the caller's own with at least `shortest` characters.
+/// Returns a new secret id: random, or the caller's custom one with at least `min_chars` characters.
 fn new_secret_id(
     message: &v1::IssueSecretIdRequest,
     entropy: &dyn Entropy,
@@ -168,7 +167,7 @@ impl MachinesService {
         let command = text.as_ref().map_err(Clone::clone).and_then(|_| parse());
         let done = self.0.submit(&caller, &message, command).await?;
         let text = text.unwrap_or_default();
-        // A repeated request finds no secret id with this hash: the text was in the answer to its first asking.
+        // A retry finds no secret id with this hash: only the first response contained the secret id.
         let secret = done.view.state.identity().secret_id(&hash).ok_or_else(|| {
             Refused::failed_precondition(
                 "this request already created a secret id, which only the first response contained: create another",

@@ -1,4 +1,4 @@
-//! The services of identities: logging in, users, machines, wrapping, certificate roles, issuers.
+//! The identity services: login, users, machines (AppRole), response wrapping, certificate roles and issuers.
 
 mod cubbyhole;
 mod invitations;
@@ -34,7 +34,7 @@ macro_rules! audited {
     };
 }
 
-// A login that does not parse is not quoted: people type passwords where their names belong.
+// An invalid login is recorded without a subject, because people type passwords into the name field.
 audited! {
     v1::LoginPasswordRequest, v1::LoginMachineRequest, v1::LoginCertificateRequest, v1::LoginJwtRequest, v1::UnwrapRequest,
     v1::CreateUserRequest: name, v1::ListUsersRequest, v1::UserRequest: name, v1::SetPasswordRequest: name,
@@ -58,7 +58,7 @@ fn identity(command: IdentityCommand) -> Command {
     Command::Identity(Box::new(command))
 }
 
-/// When a token in each of these names was used last, in milliseconds; 0 where none was.
+/// Returns when each principal last used a token, in milliseconds; 0 for never.
 pub async fn last_used_ms(services: &ServiceContext, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
     let since = Stamp(created_ms.unwrap_or_default().saturating_mul(1000));
     let uses = last_uses(services, principals.into_iter().map(UsageKey::Principal).collect(), since).await;
@@ -69,7 +69,7 @@ fn login_command(command: LoginCommand) -> Command {
     Command::Login(Box::new(command))
 }
 
-/// What a login gives, read from a request.
+/// Parses the grants (policies, roles and token limits) of a login.
 pub fn parse_grants(grants: Option<&v1::Grants>) -> Result<Grants, Rejection> {
     let grants = grants.ok_or_else(|| Rejection::invalid("grants are missing: specify the policies and the TTL of a login"))?;
     Ok(Grants {
@@ -82,7 +82,7 @@ pub fn parse_grants(grants: Option<&v1::Grants>) -> Result<Grants, Rejection> {
     })
 }
 
-/// What a login gives, as requests and answers have it.
+/// Converts the grants of a login to their protobuf message.
 pub fn grants_to_proto(grants: &Grants) -> v1::Grants {
     v1::Grants {
         policies: grants.policies.iter().map(ToString::to_string).collect(),

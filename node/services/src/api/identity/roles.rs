@@ -1,4 +1,4 @@
-//! The services of certificate roles and issuers: who from elsewhere may log in.
+//! The gRPC services `CertRoles` and `Issuers`, which define the external identities that may log in.
 
 use super::{grants_to_proto, identity, parse_grants};
 use crate::api::{convert, warnings};
@@ -15,10 +15,8 @@ use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
 
-/// The service of certificate roles, behind the door.
 pub(crate) struct CertRolesService(pub(crate) Arc<ServiceContext>);
 
-/// The service of issuers, behind the door.
 pub(crate) struct IssuersService(pub(crate) Arc<ServiceContext>);
 
 pub(crate) fn role_to_proto(role: &CertRole) -> v1::CertRole {
@@ -51,10 +49,10 @@ pub(crate) fn issuer_to_proto(issuer: &Issuer, identity: &IdentityState) -> v1::
     }
 }
 
-/// The issuer that a request describes.
+/// Parses the issuer in a request.
 ///
 /// # Errors
-/// When a field is invalid, or everyone could log in and the request does not say so.
+/// If a field is invalid, or no bound claim restricts who may log in and `any_subject` is not set.
 pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
     let unusable = |cause: String| Rejection::invalid(format!("the key set of the issuer: {cause}"));
     let keys = match message.keys.as_ref().ok_or_else(|| unusable("it is missing".into()))? {
@@ -81,7 +79,8 @@ pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
         version: 0,
         updated: Stamp(0),
     };
-    // Here and not where it is decided: nodes of the first release hand on what they have let through.
+    // Checked here and not by the leader, because nodes of the first release forward issuers that they accepted without this
+    // check.
     if issuer.admits_anyone() && !message.any_subject {
         return Err(Rejection::invalid(
             "no bound claim restricts who may log in, so anyone with a token from the issuer could: bind a claim (--bound-claim \
@@ -105,7 +104,7 @@ impl ServiceContext {
     }
 }
 
-/// Before anything is made of it.
+/// Limits the size of a key set or its URL before it is parsed.
 fn check_size(keys: &str, max: usize) -> Result<(), Rejection> {
     if keys.len() > max {
         return Err(Rejection::invalid(format!("a key set (JWKS) or its URL must have 1 to {max} bytes")));

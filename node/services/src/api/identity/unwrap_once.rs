@@ -1,7 +1,7 @@
-//! Opens a wrapping exactly once, also if the leader is lost before it answers.
+//! Unwraps a wrapping token exactly once, even if the leader fails before it responds.
 //!
-//! The journal then says whether that leader has opened it for this very call. The contents come from the state that this node had before,
-//! because the newer one has them no more.
+//! The journal then shows whether that leader unwrapped it for this call. The contents come from this node's earlier view,
+//! because the newer state no longer has them.
 
 use super::login_command;
 use super::wrapping::extract_wrapped;
@@ -19,13 +19,13 @@ use std::ops::Range;
 use storage::journal_index::{RecordFilter, Search};
 use tokio::time::Instant;
 
-/// How often an opening is brought to a leader, when leaders are lost one after the other.
+/// Maximum attempts when leaders fail one after another.
 const ATTEMPTS_MAX: u32 = 3;
-/// Records of one request that are read at a time.
+/// The number of records that are read at a time.
 const PAGE_SIZE: usize = 16;
 
 impl ServiceContext {
-    /// Has the cluster hand over what is wrapped.
+    /// Consumes a wrapping token, and returns its encrypted contents.
     pub(super) async fn unwrap_once(&self, caller: &Caller, message: &v1::UnwrapRequest, hash: TokenHash) -> Reply<Wrapped> {
         let lock = tokio::time::timeout_at(caller.deadline, self.unwrap_locks.lock(hash)).await;
         let _guard = lock.map_err(|_| Refused::unavailable("another request is unwrapping this token: try again"))?;
@@ -40,7 +40,7 @@ impl ServiceContext {
                 }
                 done => return extract_wrapped(done?.reply),
             };
-            // Whatever the lost leader has committed stands before the next record.
+            // Anything that the failed leader committed precedes the next record.
             let meta = RequestMeta { request: uuid::Uuid::new_v4().into_bytes(), ..caller.meta.clone() };
             let next = self.forwarder.submit_for_caller(meta, Command::CatchUp, (caller.deadline, caller.leader_timeout)).await;
             let Ok((_, after)) = next else { return Err(unknown) };
@@ -48,7 +48,7 @@ impl ServiceContext {
             if let Some(unwrapped) = after.state.identity().wrapped(&hash).filter(|wrapped| wrapped.unwrapped.is_some())
                 && self.has_unwrapped(caller, unwrapped.accessor, new_records).await?
             {
-                // A node that lagged behind has never had the contents.
+                // A lagging node may never have had the contents.
                 let lost =
                     "the token was unwrapped, but the response was lost when the leader changed: ask for a new wrapping token";
                 return before.state.identity().wrapped(&hash).cloned().ok_or_else(|| Refused::failed_precondition(lost));
@@ -57,7 +57,7 @@ impl ServiceContext {
         }
     }
 
-    /// Whether one of these records says that this request, at this node, has opened this wrapping.
+    /// Whether one of `records` shows that this request, at this node, unwrapped this token.
     async fn has_unwrapped(&self, caller: &Caller, accessor: Accessor, records: Range<u64>) -> Reply<bool> {
         let (source, index) = (caller.meta.source.clone(), self.index.clone());
         let filter = RecordFilter { request: Some(caller.meta.request), ..RecordFilter::default() };
@@ -74,7 +74,7 @@ impl ServiceContext {
     }
 }
 
-/// The wrapping that a record says was opened, if the request came from this source.
+/// Returns the accessor of the token that a record unwrapped, if its request came from `source`.
 fn unwrapped_accessor(record: &[u8], source: &str) -> Option<Accessor> {
     let leaf = Leaf::decode(record).ok().filter(|leaf| leaf.source == source)?;
     match codec::decode(Kind::Event, leaf.detail).ok()? {

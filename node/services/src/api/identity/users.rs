@@ -1,4 +1,4 @@
-//! The service of users.
+//! The gRPC service `Users`: password users and their second factors.
 
 use super::{grants_to_proto, identity, last_used_ms, parse_grants};
 use crate::api::{convert, leavers, warnings};
@@ -14,10 +14,9 @@ use node_domain::policy::Capability;
 use proto::v1;
 use std::sync::Arc;
 
-/// The most warnings about the likely duplicates of one new user.
+/// The maximum number of warnings about likely duplicates of one new user.
 const DUPLICATES_NAMED_MAX: usize = 3;
 
-/// The service of users, behind the door.
 pub(crate) struct UsersService(pub(crate) Arc<ServiceContext>);
 
 impl UsersService {
@@ -53,7 +52,7 @@ impl UsersService {
         let command = name.map(|name| identity(IdentityCommand::RequireTotp { name, required }));
         let done = self.0.submit(&caller, &message, command).await?;
         let changed = find_user(&done, &message.name)?;
-        // An invitation makes them enrol.
+        // No warning for an invited user, who must enrol a second factor to accept the invitation.
         if changed.requires_totp && changed.totp.is_none() && pending_invitation(&done, changed).is_none() {
             let name = &changed.name;
             caller.warn(format!(
@@ -113,7 +112,7 @@ fn warn_if_totp_missing(caller: &Caller, done: &Committed, name: &str) {
     }
 }
 
-/// Warns if a new user is probably someone who has another login. That is named only to a caller who may see it.
+/// Warns if a new user is probably someone who has another login. The other login is named only if the caller may see it.
 pub(super) fn warn_of_duplicates(caller: &Caller, done: &Committed, name: &PrincipalName) {
     let state = &done.view.state;
     for duplicate in state.duplicates_of(&state.leaver(name).principals).into_iter().take(DUPLICATES_NAMED_MAX) {
@@ -281,7 +280,7 @@ impl UsersService {
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let (_, new) = generated?;
-        // A repeated request finds the secret that its first asking made; its text is gone with that answer.
+        // A retry finds the secret of the first attempt, which only the first response contained.
         let pending = find_user(&done, &message.name)?.totp_pending.as_ref();
         if pending.is_none_or(|pending| pending.sealed != new.sealed) {
             return Err(Refused::failed_precondition(

@@ -1,4 +1,4 @@
-//! Wrapping: sealed here, handed over once by the log, opened here.
+//! Response wrapping. This node encrypts and decrypts the contents; the Raft log ensures that they are released only once.
 
 use super::{identity, login_command};
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
@@ -15,15 +15,14 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 const PURPOSE: &str = "wrapping";
-/// How the words begin that stand for what somebody brought.
+/// The prefix of the description of caller-supplied data.
 const SUPPLIED_PREFIX: &str = "bytes";
 
-/// The service of wrapping, behind the door.
 pub(crate) struct WrappingService(pub(crate) Arc<ServiceContext>);
 
 impl ServiceContext {
-    /// Wraps what the caller is told, instead of telling it, or what the caller brings. Where something was recorded under the request's id
-    /// before, this is asked by the caller [again](Caller::again).
+    /// Wraps a response or caller-supplied data, and returns the wrapping token. If the request id has already been recorded,
+    /// pass a caller from [`Caller::follow_up`].
     pub async fn wrap(
         &self,
         caller: &Caller,
@@ -63,7 +62,8 @@ impl ServiceContext {
     }
 }
 
-/// How long a wrapping may wait: asked before what is to be wrapped is made or read, so that nothing is left over.
+/// Validates the TTL of a wrapping token. Call it before creating or reading the contents, so that a bad TTL leaves nothing
+/// behind.
 pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), Rejection> {
     if ttl_ms == 0 || ttl_ms > limits::WRAP_TTL_MS_MAX {
         return Err(Rejection::invalid(format!("the TTL of a wrapping token must be 1 to {} ms", limits::WRAP_TTL_MS_MAX)));
@@ -71,7 +71,7 @@ pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// What somebody brings to be wrapped has an end and is not too large.
+/// Validates the TTL and the size of caller-supplied data.
 fn check_supplied(request: &v1::WrapRequest) -> Result<(), Rejection> {
     check_ttl(request.ttl_ms)?;
     let (size, max) = (request.contents.len(), limits::WRAP_INPUT_BYTES_MAX);
@@ -90,12 +90,12 @@ fn check_supplied(request: &v1::WrapRequest) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Nobody takes what somebody brought for a secret or a token of this cluster, whatever is said about it.
+/// Prefixes the description, so that caller-supplied data cannot pass for a secret or a token of this cluster.
 fn describe_supplied(description: &str) -> String {
     if description.is_empty() { SUPPLIED_PREFIX.to_owned() } else { format!("{SUPPLIED_PREFIX}: {description}") }
 }
 
-/// What is wrapped opens with its own token alone.
+/// Binds the ciphertext to its own wrapping token.
 fn encryption_context(hash: &TokenHash) -> String {
     format!("{PURPOSE}/{}", storage_crypto::hex::encode(hash))
 }

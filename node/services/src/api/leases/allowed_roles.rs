@@ -38,7 +38,7 @@ impl ServiceContext {
     }
 }
 
-/// The command that creates these credentials, unless their connection does not allow the role.
+/// Returns `command` unchanged, unless the role's connection does not allow the role.
 pub(super) async fn check_command(
     context: &ServiceContext,
     caller: &Caller,
@@ -52,7 +52,7 @@ pub(super) async fn check_command(
     let Some(role) = view.state.areas().leases.role(&environment, &name) else { return Ok(command) };
     match context.check_allowed_role(&view, &environment, role.connection.as_str(), name.as_str()).await {
         Ok(()) => Ok(command),
-        // A caller without permission is refused for that, and learns nothing about the role.
+        // Report a permission denial first, so that an unauthorized caller learns nothing about the role.
         Err(rejection) => Err(context.predict_rejection(caller, &command).unwrap_or(rejection)),
     }
 }

@@ -1,6 +1,8 @@
-//! The beginning of a lease, by the node that took the request: its record, the user outside, a second record, and only then the answer.
+//! Creates dynamic credentials on the node that received the request: records the lease, creates the database user, records that,
+//! and only then responds.
 //!
-//! The password is in this node's memory alone. A node that dies on the way leaves a lease that nobody has, and the leader removes its user.
+//! The password exists only in this node's memory. If the node dies midway, no client has the lease, and the leader removes its
+//! user.
 
 use super::{leases, to_proto};
 use crate::leases::system_command;
@@ -19,19 +21,20 @@ use storage_crypto::Entropy;
 use storage_crypto::secret_bytes::SecretBytes;
 use tokio::time::Instant;
 
-/// Characters of a role's name that the name of a user shows, and characters by chance after them: MySQL takes 32 in all.
+/// Characters of a user name that come from the role name, and the random ones after them. MySQL allows 32 in total.
 const ROLE_CHARS: usize = 16;
 const RANDOM_CHARS: usize = 12;
-/// The user is asked for no later than this after its request came in: then it is there, or never will be, when the leader looks.
+/// User creation must start this soon after the attempt began. When the leader cleans up, the user then either exists or never
+/// will.
 const START_WITHIN: Duration = Duration::from_millis(limits::LEASE_CREATION_MS)
     .saturating_sub(TargetError::TIMEOUT)
     .saturating_sub(TargetError::SETTLE_TIME);
 /// How long a record may take to commit.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A request that was asked before begins anew, once.
+/// A duplicate request starts over once, with a new request id.
 const ATTEMPTS_MAX: usize = 2;
 
-/// A new user, and the lease of it.
+/// Creates a database user and its lease.
 pub(super) async fn issue(
     services: &ServiceContext,
     mut caller: Caller,
@@ -48,7 +51,8 @@ pub(super) async fn issue(
         if let Some(lease) = lease.filter(|lease| lease.beginning.user == login.user) {
             return activate(services, &done, &lease, (login, started)).await;
         }
-        // Another attempt has the password. Its lease must stay: this may be the delayed attempt, and the client is using the other.
+        // Another attempt with this request id created the lease, and only it has the password. Keep that lease, because the
+        // client may be using it, and start over with a new request id.
         caller = caller.follow_up();
     }
     Err(Refused::aborted("the lease ended before its database user was created: try again"))
@@ -59,7 +63,7 @@ fn command(message: &v1::CreateCredentialsRequest, user: &str) -> Result<node_do
     Ok(leases(LeasesCommand::Create { environment, role, user: user.to_owned(), ttl_ms: message.ttl_ms }))
 }
 
-/// A name that says where it comes from, and a password.
+/// Generates a user name of the form `hf_<role>_<random>`, and a password.
 fn generate_login(role: &str, entropy: &dyn Entropy) -> Result<Login, String> {
     let sanitize = |character: char| if character.is_ascii_alphanumeric() { character.to_ascii_lowercase() } else { '_' };
     let role: String = role.chars().map(sanitize).take(ROLE_CHARS).collect();
@@ -68,7 +72,7 @@ fn generate_login(role: &str, entropy: &dyn Entropy) -> Result<Login, String> {
     Ok(Login { user, password: Password::default().generate(entropy)? })
 }
 
-/// Makes the user that the journal knows of, and has the journal say so.
+/// Creates the user of a recorded lease, and records the lease as active.
 async fn activate(
     services: &ServiceContext,
     done: &Committed,
@@ -88,15 +92,15 @@ async fn activate(
     let (decided, view) = match services.submit_system("creds", system_command(created), COMMIT_TIMEOUT).await {
         Ok(outcome) => outcome,
         Err(lost) => {
-            // It may be recorded all the same, and nobody will have the password.
+            // The record may still have committed, but no client will get the password.
             abandon(services, lease, "the password was never delivered to the client").await;
             return Err(lost.into());
         }
     };
-    // The state says it, and not the answer: where a record was asked for twice, the second one is refused.
+    // Check the state, not the reply: if the command was submitted twice, the second one is rejected.
     let active = view.state.areas().leases.lease(&lease.environment, &lease.name).filter(|lease| lease.phase == Phase::Active);
     let Some(active) = active else {
-        // The lease was ended meanwhile, and the leader may have looked for the user before it was there.
+        // The lease was revoked meanwhile, and the leader may have tried to remove the user before it existed.
         if let Err(fault) = target.remove(&login.user).await {
             tracing::warn!(lease = %lease.name, %fault, "this node could not remove the database user of a lease that ended early");
         }
@@ -131,7 +135,7 @@ async fn create_user(
         return Err(format!("{name} answered too late: try again"));
     }
     let privileges = Privileges { role: lease.beginning.rights_of.clone() };
-    // Renewals change nothing outside: the system ends the logins when no renewal can go on any more.
+    // Renewals do not touch the database, so the user expires there at the lease's maximum TTL.
     let until_unix = lease.beginning.latest.as_ms().div_ceil(1000);
     let creation = target.create(login, &privileges, until_unix);
     with_deadline(started + START_WITHIN + TargetError::TIMEOUT, creation).await.map_err(|fault| match fault {
@@ -141,7 +145,8 @@ async fn create_user(
     Ok(target)
 }
 
-/// Has the leader remove what there may be. Where even that is not recorded, the leader finds out by itself.
+/// Asks the leader to remove the user, if it exists. If this is not recorded either, the leader detects the stale lease by
+/// itself.
 async fn abandon(services: &ServiceContext, lease: &Lease, why: &str) {
     let (environment, lease, why) = (lease.environment.clone(), lease.name.clone(), why.to_owned());
     if let Err(lost) = services

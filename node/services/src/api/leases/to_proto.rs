@@ -1,4 +1,4 @@
-//! Roles and leases, as callers see them.
+//! Converts credential roles and leases to protobuf messages.
 
 use node_domain::areas::leases::{CredsRole, Lease, Phase};
 use node_domain::ids::EnvironmentName;

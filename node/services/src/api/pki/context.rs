@@ -1,4 +1,4 @@
-//! What a node signs by: an authority as it was at one moment of the log.
+//! The context in which a node signs: a CA's state at one point of the log.
 
 use super::CaId;
 use crate::api::write::crypto_rejection;
@@ -19,14 +19,14 @@ pub(super) struct CaContext {
     pub(super) services: Arc<ServiceContext>,
     env: Arc<EnvironmentMetadata>,
     pub(super) authority: Arc<Authority>,
-    /// The date of what is signed: clock time, but not later than the log, which the leader would refuse.
+    /// The signing time: clock time, capped at log time, because the leader rejects a later one.
     pub(super) now: Stamp,
     mount: MountTtls,
     mount_settings: BTreeMap<String, String>,
 }
 
 impl CaContext {
-    /// For a caller who may do this there: keys take time to make.
+    /// Loads the CA's state. Checks the caller's permission first, because key generation is expensive.
     pub(super) async fn new(
         services: &Arc<ServiceContext>,
         caller: &Caller,
@@ -50,7 +50,7 @@ impl CaContext {
         settings_for_issuer(self.authority.settings(), &self.mount_settings, issuer.id.as_str())
     }
 
-    /// The request within the TTLs of the CA's mount. `role_ttl_ms` is the role's own default; 0: none.
+    /// Applies the default and maximum TTL of the CA's mount. `role_ttl_ms` is the role's own default; 0: none.
     pub(super) fn apply_mount_ttls(&self, mut spec: CertificateSpec, role_ttl_ms: u64) -> CertificateSpec {
         if spec.ttl_ms == 0 && role_ttl_ms == 0 {
             spec.ttl_ms = self.mount.default_ms.unwrap_or(0);
@@ -59,7 +59,7 @@ impl CaContext {
         spec
     }
 
-    /// Does the work off the threads that serve.
+    /// Runs `work` off the async worker threads.
     pub(super) async fn offload<T: Send + 'static>(
         self,
         work: impl FnOnce(&CaContext) -> Result<T, Rejection> + Send + 'static,
@@ -71,7 +71,7 @@ impl CaContext {
         self.authority.roles.get(name).ok_or_else(|| Rejection::not_found("role for certificates", name))
     }
 
-    /// The certificate of the authority that somebody means, with its key.
+    /// Resolves an issuer reference, and decrypts that issuer's private key.
     pub(super) fn signer(&self, reference: &str) -> Result<(&Arc<Issuer>, Key), Rejection> {
         let name = if reference.is_empty() { "default" } else { reference };
         let issuer = self.authority.issuer(reference).ok_or_else(|| Rejection::not_found("issuer", name))?;
@@ -85,10 +85,10 @@ impl CaContext {
         decrypt_key(&self.services, &self.env, key)
     }
 
-    /// A key as the state keeps it.
+    /// Encrypts a private key for storage in the state.
     pub(super) fn encrypt_key(&self, key: &Key, name: &str) -> Result<CaKey, Rejection> {
         let mut sealed = self.services.barrier.seal(&self.env, key.der(), false).map_err(crypto_rejection)?;
-        // It is no value: nobody looks for it in other environments.
+        // CA keys are exempt from the detection of values that are reused across environments.
         sealed.reuse = Default::default();
         Ok(CaKey { id: key.id(), name: name.to_owned(), kind: key.kind().map_err(Rejection::Invalid)?, sealed })
     }

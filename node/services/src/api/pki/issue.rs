@@ -1,4 +1,4 @@
-//! A certificate is signed by the node that takes the request, and shown once its record has committed.
+//! Issues certificates. The node that receives the request signs, and returns the certificate once its record has committed.
 
 use super::context::CaContext;
 use super::{CaId, PkiService, command, specs, to_proto};
@@ -14,26 +14,26 @@ use node_domain::{CommandReply, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
-/// What is to be signed.
+/// A request to sign a certificate.
 #[derive(Clone)]
 struct SignJob {
     mode: SignMode,
     role: Option<PkiName>,
-    /// Who signs; empty: as the role says.
+    /// The issuer that signs. If empty, the role's issuer or the default.
     issuer: String,
     key_source: KeySource,
 }
 
-/// For whose key.
+/// Where the certificate's key comes from.
 #[derive(Clone)]
 enum KeySource {
-    /// One that the node makes, of this kind where the role allows any.
+    /// The node generates it. The request chooses its type if the role allows any.
     Generated(Box<v1::IssueCertificateRequest>),
-    /// The caller's.
+    /// The caller supplies it, in a CSR or a self-issued certificate.
     Supplied(Box<v1::SignCertificateRequest>),
 }
 
-/// A certificate that nobody has seen yet.
+/// A certificate that is signed, but not yet recorded or returned.
 struct PendingCertificate {
     issuance: Issuance,
     certificate: Certificate,
@@ -81,7 +81,7 @@ impl PkiService {
         Ok(crate::api::warnings::with_certificate(message.wish.as_ref(), now_ms, issued))
     }
 
-    /// Signs, has it recorded, and shows it. Where the role has changed meanwhile, it is signed anew.
+    /// Signs, records and returns a certificate. Signs again if the role has changed meanwhile.
     async fn sign_and_record<T: super::CaRequest>(
         &self,
         caller: &Caller,
@@ -103,7 +103,7 @@ impl PkiService {
                 Err(Rejection::Conflict { .. }) if tries > 0 => continue,
                 decided => decided.map_err(|rejection| self.0.refusal(caller, rejection))?,
             };
-            // Only a request that is asked for the first time is answered with its record.
+            // Only a first attempt gets a `Versions` reply. A retry returns the stored certificate.
             let ca = self.find_ca(message, &done)?;
             return match (pending, &done.reply) {
                 (Some(pending), CommandReply::Versions(_)) => Ok(build_response(&ca, pending, done.index)),
@@ -123,7 +123,7 @@ impl PkiService {
         Ok((ca_id, ctx.offload(move |ctx| job.run(ctx)).await?))
     }
 
-    /// What is done, and the path of that below the authority.
+    /// Returns the operation to authorize, and its policy path relative to the CA.
     async fn policy_path(
         &self,
         caller: &Caller,
@@ -137,7 +137,7 @@ impl PkiService {
         if !job.issuer.is_empty() {
             PkiName::parse(&job.issuer)?;
         }
-        // An old state may not know yet which issuer the role names.
+        // A stale view may not know yet which issuer the role names.
         self.0.check_authenticated(caller).await?;
         let view = self.0.catch_up(caller).await;
         let ca = view.state.areas().pki.authority(environment, authority).cloned().unwrap_or_default();
@@ -150,7 +150,7 @@ impl PkiService {
     }
 }
 
-/// What the same request led to before. Its key was told then, and is nowhere any more.
+/// Responds to a retry with the stored certificate. The private key was only in the first response.
 fn retry_response(caller: &Caller, ca: &Authority, index: u64) -> Result<v1::IssuedCertificate, Refused> {
     let lost =
         || Refused::aborted("this request was already answered, and its certificate was not stored: retry with a new request id");
@@ -214,7 +214,7 @@ impl SignJob {
     }
 }
 
-/// The kind of a key that the node makes.
+/// Returns the type of key to generate.
 fn key_kind(role: &PkiRole, message: &v1::IssueCertificateRequest) -> Result<PkiKeyKind, Rejection> {
     match role.key {
         Some(kind) => Ok(kind),

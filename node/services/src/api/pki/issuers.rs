@@ -1,4 +1,4 @@
-//! Keys and certificates of an authority itself.
+//! Generates, renews and imports a CA's own keys and issuer certificates.
 
 use super::context::CaContext;
 use super::{PkiService, specs, to_proto};
@@ -13,10 +13,10 @@ use node_domain::ids::PkiName;
 use node_domain::{CommandReply, Rejection, limits};
 use proto::v1;
 
-/// How long a root is valid where nobody says it, in milliseconds: ten years.
+/// The default lifetime of a root certificate: ten years.
 const ROOT_TTL_MS: u64 = 10 * 365 * 24 * 60 * 60 * 1000;
 
-/// What an authority gets, and what only this answer has.
+/// The key and issuer to store, and the CSR and plaintext key that only the response contains.
 struct CaMaterial {
     key: CaKey,
     issuer: Option<Issuer>,
@@ -63,7 +63,7 @@ impl PkiService {
                 index: done.index,
             });
         }
-        // The same request was answered before.
+        // This is a retry of a completed request.
         let lost =
             || Refused::aborted("this request was already answered, and the response is lost: retry with a new request id");
         let root = ca.find_by_request(&caller.meta.request).and_then(|signed| ca.issuers.get(&signed.issuer)).ok_or_else(lost)?;
@@ -139,7 +139,7 @@ fn create(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<CaMaterial,
     Ok(CaMaterial { key: stored, issuer: Some(issuer), csr: String::new(), private_key: key.pem() })
 }
 
-/// A new certificate for an existing issuer, or the request for one.
+/// Creates a new certificate for an existing issuer, or a CSR for one.
 fn renew(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<CaMaterial, Rejection> {
     let ttl_ms = message.wish.as_ref().map_or(0, |spec| spec.ttl_ms);
     let v1::CreatePkiRequest { environment, authority, intermediate, issuer_name, renews, wish: spec, .. } = message.clone();
@@ -199,7 +199,7 @@ fn select_key(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<(Key, C
     Ok((ctx.decrypt_key(found)?, CaKey::clone(found)))
 }
 
-/// What is in a bundle, each certificate held against its key where that is there.
+/// Parses a PEM bundle, and checks each certificate against its private key if that is available.
 fn import(ctx: &CaContext, (text, key_name): (&str, &str), source: CaSource) -> Result<(Vec<CaKey>, Vec<Issuer>), Rejection> {
     let (certificates, keys) = parse_bundle(text).map_err(Rejection::Invalid)?;
     if source == CaSource::Signed && !keys.is_empty() {

@@ -1,4 +1,5 @@
-//! Certificate authorities: their keys never leave the cluster, and each certificate is a record.
+//! The gRPC service `Pki`: certificate authorities (CAs) that sign inside the cluster. Each certificate is recorded in the
+//! journal.
 
 mod context;
 mod issue;
@@ -23,13 +24,12 @@ use proto::v1;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
-/// The service, behind the door.
 pub(crate) struct PkiService(pub(crate) Arc<ServiceContext>);
 
-/// An authority, by its environment and its name.
+/// Identifies a CA by its environment and name.
 type CaId = (EnvironmentName, PkiName);
 
-/// A request about one authority.
+/// A request that targets one CA.
 trait CaRequest: RequestScope + Sync {
     fn ca_id(&self) -> Result<CaId, Rejection>;
 }
@@ -76,7 +76,7 @@ fn read_action(path: impl Into<String>) -> PkiAction {
 }
 
 impl PkiService {
-    /// Has something decided that is asked of an authority; the authority as it is then.
+    /// Submits an action on a CA, and returns the outcome with the CA's state afterwards.
     async fn submit<T: CaRequest>(
         &self,
         caller: &Caller,
@@ -102,7 +102,7 @@ impl PkiService {
     }
 }
 
-/// A look at one part of an authority, such as `config/urls`: policies can allow each part by itself. Without a name it is `config`.
+/// Parses a read of one part of a CA, such as `config/urls`. Policies can allow each part separately. The default is `config`.
 fn parse_read(text: &str) -> Result<PkiAction, Rejection> {
     let path = if text.is_empty() { "config" } else { text };
     SecretPath::parse(path)?;

@@ -1,6 +1,6 @@
-//! What everybody may see of an authority: its certificate, and which of those that it has signed are revoked.
+//! The unauthenticated endpoints of a CA: its certificate chain and its CRL.
 //!
-//! Programs that check certificates have no token, and ask often. So this leaves no record, and each list is signed once.
+//! Clients that validate certificates have no token, and poll often. So these reads are not recorded, and signed CRLs are cached.
 
 use super::CaId;
 use super::context::decrypt_key;
@@ -15,7 +15,7 @@ use node_domain::state::EnvironmentMetadata;
 use proto::v1;
 use std::sync::Arc;
 
-/// An authority for whoever asks, and the certificate of its own that is meant.
+/// The public view of a CA, with one selected issuer.
 #[derive(Clone)]
 pub struct PublicCa {
     services: Arc<ServiceContext>,
@@ -26,7 +26,7 @@ pub struct PublicCa {
 }
 
 impl PublicCa {
-    /// The authority as this node knows it.
+    /// Looks up the CA in this node's view.
     pub fn find(services: &Arc<ServiceContext>, (environment, name): &CaId, reference: &str) -> Option<PublicCa> {
         let view = services.view();
         let authority = view.state.areas().pki.authority(environment, name)?.clone();
@@ -40,15 +40,15 @@ impl PublicCa {
         self.issuer.as_ref().map(|issuer| issuer.certificate.clone())
     }
 
-    /// The certificate and those above it, as DER; empty where there is none.
+    /// The issuer's certificate chain, as DER. Empty if the issuer does not exist.
     pub fn chain(&self) -> Vec<Bytes> {
         self.issuer.as_ref().map(|issuer| chain(&self.authority, issuer)).unwrap_or_default()
     }
 
-    /// The list of revoked certificates, as DER; empty where the key is not here.
+    /// The CRL, as DER. Empty if the issuer or its private key is missing.
     ///
     /// # Errors
-    /// When it cannot be signed now: the environment is sealed, say.
+    /// If it cannot be signed now, for example because the environment is sealed.
     pub async fn crl(&self) -> Result<Bytes, Rejection> {
         let found = self.clone();
         raft::offload(move || found.sign_crl()).await.map_err(|error| Rejection::NodeFault(error.to_string()))?
@@ -73,7 +73,7 @@ pub(super) async fn respond(services: &Arc<ServiceContext>, call: Call<v1::Publi
     let found = PublicCa::find(services, &parse()?, &message.issuer);
     let chain: Vec<String> = found.iter().flat_map(PublicCa::chain).map(|der| certificate_pem(&der)).collect();
     let (Some(found), Some(certificate)) = (found, chain.first().cloned()) else {
-        // Strangers do not learn what there is.
+        // Unauthenticated clients must not learn which CAs exist.
         let missing = Rejection::not_found("certificate authority", &message.authority);
         let why = if services.is_authenticated(&call) { missing } else { Rejection::NotAuthenticated };
         return Err(why.into());

@@ -1,4 +1,4 @@
-//! Roles for certificates, between the contract and the domain.
+//! Converts PKI roles between protobuf messages and domain types.
 
 use super::{CaId, specs};
 use node_domain::Rejection;

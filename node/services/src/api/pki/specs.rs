@@ -1,4 +1,4 @@
-//! What callers want in a certificate.
+//! Parses the requested attributes of a certificate.
 
 use crate::pki::ParsedRequest;
 use node_domain::Rejection;
@@ -14,7 +14,7 @@ pub(super) fn parse_subject(parts: &BTreeMap<String, String>) -> Result<Subject,
     present.map(|(name, text)| Ok((SubjectPart::parse(name)?, text.clone()))).collect()
 }
 
-/// What a caller says, for a key of this kind.
+/// Parses the attributes for a certificate with this type of key.
 pub(super) fn parse(message: Option<&v1::CertificateWish>, key: PkiKeyKind) -> Result<CertificateSpec, Rejection> {
     let Some(message) = message else { return Ok(CertificateSpec::new(key)) };
     crate::api::convert::check_count("addresses", message.ips.len(), limits::PKI_NAMES_MAX)?;
@@ -36,14 +36,14 @@ pub(super) fn parse(message: Option<&v1::CertificateWish>, key: PkiKeyKind) -> R
     })
 }
 
-/// An authority below this one, or at the top.
+/// Parses the path length and name constraints of a root or intermediate CA.
 pub(super) fn ca_constraints(path_length: Option<u32>, domains: &[String]) -> Result<CertificateKind, Rejection> {
     let path_length = path_length.map(u8::try_from).transpose();
     let path_length = path_length.map_err(|_| Rejection::invalid("the maximum path length of a CA can be at most 255"))?;
     Ok(CertificateKind::Authority { path_length, domains: domains.to_vec() })
 }
 
-/// What a caller says, with what his request says by itself as far as he or the role wants that.
+/// Merges the request's parameters with the CSR's attributes, as far as the signing mode and the role use those.
 pub(super) fn merge_csr(
     params: CertificateSpec,
     requested: &ParsedRequest,
@@ -61,7 +61,7 @@ pub(super) fn merge_csr(
         return Ok(csr.clone());
     }
     if is_verbatim {
-        // Each list by itself: a certificate without purposes is valid for all of them.
+        // Each list falls back separately, because a certificate without extended key usages is valid for all of them.
         let or_requested = |given: u16, requested: u16| if given == 0 { requested } else { given };
         let usages = Usages {
             key: or_requested(params.usages.key, csr.usages.key),
@@ -79,7 +79,7 @@ pub(super) fn merge_csr(
     }
     let mut spec = params;
     let uses_csr_name = role.map_or(!spec.subject.contains_key(&SubjectPart::CommonName), |role| role.takes_common_name);
-    // Some programs ask with an empty name, and say the right one beside the request.
+    // Some clients send a CSR with an empty common name, and pass the real one as a parameter.
     if let Some(name) = csr.subject.get(&SubjectPart::CommonName).filter(|name| uses_csr_name && !name.is_empty()) {
         spec.subject.insert(SubjectPart::CommonName, name.clone());
     }

@@ -1,4 +1,4 @@
-//! Authorities and certificates as the contract has them.
+//! Converts CAs and certificates to protobuf messages.
 
 use super::CaId;
 use crate::api::convert::ms_or_zero;
@@ -9,7 +9,7 @@ use node_domain::ids::EnvironmentName;
 use node_domain::policy::AccessContext;
 use proto::v1;
 
-/// Names of authorities, as far as the caller may list them.
+/// Returns the names of the CAs that the caller may list.
 pub(super) fn names(state: &State, access: &AccessContext<'_>, environment: &EnvironmentName) -> Vec<String> {
     let filter = state.list_filter(access, environment);
     let names = state.areas().pki.authorities(environment).map(|(name, _)| name.as_str());

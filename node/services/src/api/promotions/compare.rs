@@ -1,4 +1,4 @@
-//! How two values differ, in names of fields and sizes: nothing that was in them.
+//! Compares two values. The result contains field names and sizes, but no contents.
 
 use node_domain::guard::{Difference, DifferenceKind};
 use node_domain::limits;
@@ -8,7 +8,7 @@ use proto::v1;
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::Zeroize;
 
-/// The value that comes, beside the one that stands there.
+/// Compares the incoming value with the existing one.
 pub(crate) fn difference((from, new): (&SealRef, &SecretBytes), (to, old): (&SealRef, &SecretBytes)) -> Difference {
     let mut difference = Difference { from_bytes: from.size_bytes, to_bytes: to.size_bytes, ..Difference::default() };
     let same = from.structured == to.structured && new.expose() == old.expose();
@@ -33,7 +33,7 @@ fn compare_fields(difference: &mut Difference, new: &SecretBytes, old: &SecretBy
     [&mut new, &mut old].into_iter().for_each(|fields| fields.json.values_mut().for_each(Zeroize::zeroize));
 }
 
-/// Names are bounded; that there are more shows in the sizes.
+/// Adds a field name, up to a limit. Further changes show only in the sizes.
 fn push_name(names: &mut Vec<String>, name: &str) {
     if names.len() < limits::DIFFERENCE_FIELDS_MAX {
         names.push(limits::truncate(name.to_owned(), limits::TAG_BYTES_MAX));

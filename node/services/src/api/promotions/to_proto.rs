@@ -1,4 +1,4 @@
-//! A promotion as the contract shows it.
+//! Converts a promotion to its protobuf message.
 
 use crate::api::people;
 use crate::api::rotation::warnings;
@@ -8,7 +8,7 @@ use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::policy::AccessContext;
 use proto::v1;
 
-/// A plan as far as whoever asks may see it.
+/// Converts a promotion, masking the differences that the caller may not see.
 pub(super) fn promotion((state, access): (&State, Option<&AccessContext<'_>>), plan: &Promotion, index: u64) -> v1::Promotion {
     let needed = state.approvals_needed(plan);
     let (reason, written): (String, &[u64]) = match &plan.state {

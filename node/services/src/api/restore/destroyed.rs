@@ -18,7 +18,7 @@ use storage::journal_index::{Page, RecordFilter, Search};
 
 const PAGE_SIZE: usize = 256;
 
-/// Sets `is_destroyed`. The state knows it of the versions that it still keeps, and the journal of those that were pruned since.
+/// Sets `is_destroyed`: from the state for versions that it still has, and from the journal for those that were pruned since.
 pub(super) async fn mark(
     services: &ServiceContext,
     environment: &EnvironmentName,

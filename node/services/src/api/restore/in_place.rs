@@ -1,7 +1,8 @@
-//! Bringing back what an environment held, into the running cluster: old values come as new versions, by the caller's own rights.
+//! Restores an environment's secrets into the running cluster. Old values are written as new versions, with the caller's
+//! permissions.
 //!
-//! History stays whole: nothing is rewound, every value that comes back is a write on the journal. What is the same already is left alone,
-//! so a restore that was cut short goes on when it is asked for again.
+//! History is preserved: nothing is rewound, and every restored value is a write in the journal. Unchanged values are skipped, so
+//! repeating an interrupted restore resumes it.
 
 use crate::api::rotation::warnings;
 use crate::api::write::WriteTarget;
@@ -24,22 +25,22 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// Values read ahead of those that are written.
+/// The maximum number of values that are read ahead of the writer.
 const QUEUE_MAX: usize = 64;
 
-/// What is to come back.
+/// The scope and options of an in-place restore.
 #[derive(Clone, Debug)]
 pub(crate) struct RestoreSpec {
     pub(crate) environment: EnvironmentName,
     /// One secret, or all below a folder.
     pub(crate) scope: Scope,
-    /// Whether what is newer than the point is deleted, so that exactly what was there is there.
+    /// Whether to delete the secrets that had no value at the restore point.
     pub(crate) delete_newer: bool,
-    /// Whether values that were destroyed after the point come back too.
+    /// Whether to also restore values that were destroyed after the restore point.
     pub(crate) include_destroyed: bool,
 }
 
-/// Which secrets of an environment.
+/// The secrets of an environment to restore.
 #[derive(Clone, Debug)]
 pub(crate) enum Scope {
     Secret(SecretPath),
@@ -47,7 +48,7 @@ pub(crate) enum Scope {
 }
 
 impl Scope {
-    /// As records name it.
+    /// The subject for audit records.
     pub(crate) fn as_str(&self) -> &str {
         match self {
             Scope::Secret(path) => path.as_str(),
@@ -56,38 +57,37 @@ impl Scope {
     }
 }
 
-/// How one path differs.
+/// How one path differs from the restore point.
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
     pub(crate) path: SecretPath,
     pub(crate) kind: ChangeKind,
-    /// Newest version now, 0 where there was never one.
+    /// The newest version in the current state, or 0 if the path has no secret.
     current_version: u64,
-    /// The version that comes back, and which secret's it was; none where something newer is looked at.
+    /// The key, version and metadata at the restore point. `None` for a newer secret.
     past: Option<(ValueKey, Version, SecretMetadata)>,
     current_bytes: u32,
-    /// Whether the value of the point was destroyed afterwards.
+    /// Whether the value at the restore point was destroyed afterwards.
     pub(crate) is_destroyed: bool,
 }
 
-/// In which way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ChangeKind {
-    /// It is gone, and comes back.
+    /// The secret has no readable value now.
     Missing,
-    /// It has another value, and changes back.
+    /// The secret has a different value now.
     Modified,
-    /// It was not there then.
+    /// The secret had no readable value at the restore point.
     Newer,
 }
 
 impl Change {
-    /// The value that it had at the point.
+    /// The key of the value at the restore point.
     pub(crate) fn value(&self) -> Option<ValueKey> {
         self.past.as_ref().map(|(key, ..)| *key)
     }
 
-    /// As the caller is shown it: nothing of a value.
+    /// Converts the change for the client, without any secret contents.
     pub(crate) fn to_proto(&self, current: &State, spec: &RestoreSpec) -> v1::RestoreDifference {
         let (then_version, then_bytes) =
             self.past.as_ref().map_or((0, 0), |((_, version), past, _)| (*version, past.seal.size_bytes));
@@ -116,11 +116,11 @@ impl Change {
     }
 }
 
-/// How `then` differs from `now`, in the order of paths. Values that were written twice are the same only to who `may_read` them: others
-/// could find out by it what a value was.
+/// Returns the differences between `past` and `current`, sorted by path. Separately written values are compared only if the
+/// caller `may_read` them, because others could use that to test guesses.
 ///
 /// # Errors
-/// When the environment was not there then.
+/// If the environment does not exist in both states.
 pub(crate) fn diff(
     past: &State,
     current: &State,
@@ -180,16 +180,16 @@ impl RestoreSpec {
         }
     }
 
-    /// Those of the differences that are acted on.
+    /// Whether the restore applies this change.
     pub(crate) fn includes(&self, change: &Change) -> bool {
         (change.kind != ChangeKind::Newer || self.delete_newer) && (!change.is_destroyed || self.include_destroyed)
     }
 }
 
-/// Writes what comes back, in as few transactions as hold it. `wrote` is told how many paths are done.
+/// Writes the changes in as few transactions as the limits allow, and sends the number of completed paths to `progress`.
 ///
 /// # Errors
-/// When the caller may not write something, or it changed since it was compared: what was written before stays.
+/// If the caller may not write a secret, or it has changed since the comparison. Earlier transactions stay committed.
 pub(crate) async fn apply(
     services: &Arc<ServiceContext>,
     caller: &Caller,
@@ -216,7 +216,7 @@ pub(crate) async fn apply(
         snapshot.each_value(
             |key| keys.contains(key),
             |key, payload| {
-                // The writer task has ended, so stop reading.
+                // Stop reading if the writer has dropped the receiver.
                 sender.blocking_send((key, payload)).is_ok()
             },
         )
@@ -234,7 +234,8 @@ pub(crate) async fn apply(
     Ok(batch.done)
 }
 
-/// What was moved is guarded where it stands now: whoever brings it back at its old path reads it there.
+/// A moved secret is protected by its current path, so restoring it at its old path is authorized and recorded as a read of the
+/// current one.
 async fn check_moved(
     services: &Arc<ServiceContext>,
     caller: &Caller,
@@ -251,13 +252,13 @@ async fn check_moved(
     let moved: Vec<_> = moved.collect();
     let Err(refused) = services.record_reads(caller, &spec.environment, &moved).await? else { return Ok(()) };
     tracing::debug!(%refused, "a restore was refused because it would have read secrets that were moved");
-    // Where it stands now is not said: he may not know.
+    // The error omits the current path, which the caller may not be allowed to know.
     Err(Refused::permission_denied(
         "some of the secrets were moved to paths that you may not read: ask someone who may, or restore the others separately",
     ))
 }
 
-/// One value, opened with the keys of its time and sealed with those of now.
+/// Decrypts one value with the keys of the restore point, and encrypts it with the current ones.
 fn build_item(
     services: &ServiceContext,
     caller: &Caller,
@@ -270,7 +271,7 @@ fn build_item(
         return Err(Rejection::invalid("a secret that was created after the restore point cannot be restored"));
     };
     let view = services.view();
-    // A rule that looks into a value tells of it: so may only somebody who may read it.
+    // A value rule that inspects the contents leaks information about them, so it requires permission to read.
     let mut rules = view.state.guard().rules.rules_for(&spec.environment, &change.path, metadata.kind);
     if rules.any(|rule| rule.checks_content()) {
         let access = caller.access(&view, caller.token(&view)?);
@@ -296,8 +297,8 @@ fn build_item(
     Ok(TransactItem { path: change.path.clone(), expect, change: put })
 }
 
-/// The metadata of a secret that comes back, which the caller now writes in his own name. Some secrets count in the name of their writer
-/// ([`is_signed`]). These keep a note of who wrote them before.
+/// Returns the metadata of a restored secret, which the caller now writes under their own name. Some secrets take effect with
+/// their writer's authority ([`is_author_bound`]); these keep a note of the previous writer.
 fn restored_metadata(
     environment: &EnvironmentName,
     path: &SecretPath,
@@ -311,7 +312,7 @@ fn restored_metadata(
     patch
 }
 
-/// Items that go together.
+/// Collects items into transactions.
 struct Batch {
     services: Arc<ServiceContext>,
     caller: Caller,
@@ -337,7 +338,7 @@ impl Batch {
         Ok(())
     }
 
-    /// Has what cannot be written recorded.
+    /// Records that a change was rejected, and returns the error.
     async fn record_rejection(&self, change: &Change, rejection: Rejection) -> Refused {
         let environment = self.environment.to_string();
         let item = v1::TransactItem { path: change.path.to_string(), ..v1::TransactItem::default() };
@@ -360,7 +361,7 @@ impl Batch {
         let request = v1::TransactRequest { environment: environment.to_string(), ..v1::TransactRequest::default() };
         let command = Command::Transact { environment, items };
         self.services.submit(&self.caller.follow_up().with_operation(Operation::SecretTransact), &request, Ok(command)).await?;
-        // Whoever watches may have gone.
+        // The receiver may have been dropped.
         let _ = progress.send(self.done).await;
         Ok(())
     }

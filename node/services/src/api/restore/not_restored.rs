@@ -1,4 +1,4 @@
-//! What differs from the restore point and is not restored in place.
+//! Reports the objects that differ from the restore point, but that an in-place restore does not restore.
 
 use super::VISIBLE_WITH;
 use super::in_place::{Change, RestoreSpec, Scope};
@@ -11,7 +11,7 @@ use node_domain::policy::vault_settings::is_setting;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Names that are listed for one kind of object.
+/// The maximum number of names listed for one kind of object.
 const NAMES_MAX: usize = 20;
 
 #[derive(Clone, Copy)]
@@ -31,7 +31,7 @@ pub(super) async fn report(
 ) -> Result<Vec<v1::NotRestored>, Refused> {
     let (view, caller, spec, past) = (services.view(), caller.clone(), spec.clone(), past.clone());
     let written: BTreeSet<SecretPath> = changes.iter().map(|change| change.path.clone()).collect();
-    // An environment may have a million rows.
+    // An environment may have a million rows, so compare off the async worker threads.
     let compared = raft::offload(move || -> Result<Vec<v1::NotRestored>, Refused> {
         let access = caller.access(&view, caller.token_for_reply(&view)?);
         let may_list = |id: &ObjectId| match &id.location {
@@ -45,7 +45,7 @@ pub(super) async fn report(
         };
         let is_wide = is_wide(&past, &spec);
         let mut found = differences(&past, &view.state, &spec, is_wide);
-        // The count for a chosen path would tell the caller whether something exists there.
+        // For a narrow scope, even a count would reveal whether something exists at a path that the caller chose.
         found.retain(|(id, _)| is_wide || may_list(id));
         found.extend(changed_metadata(&past, &view.state, &spec, &written).into_iter().filter(|(id, _)| may_list(id)));
         Ok(summarize(found, may_list))
@@ -53,8 +53,8 @@ pub(super) async fn report(
     compared.await.map_err(|error| Refused::fault("compare with the restore point", &error))?
 }
 
-/// Whether objects outside the scope's path matter: for a whole environment, and for a mount or role of the Vault API, which is only the
-/// settings of objects elsewhere.
+/// Whether objects outside the scope's path matter: for a whole environment, and for a mount or role of the Vault API, which
+/// holds only the settings of other objects.
 fn is_wide(past: &State, spec: &RestoreSpec) -> bool {
     let mut paths = past.environment(&spec.environment).into_iter().flat_map(|environment| environment.secrets.keys());
     spec.scope.as_str().is_empty() || paths.any(|path| covers(spec, path.as_str()) && is_setting(&spec.environment, path))
@@ -93,7 +93,7 @@ fn differences(past: &State, live: &State, spec: &RestoreSpec, is_wide: bool) ->
     found
 }
 
-/// Metadata comes back only together with a value.
+/// Finds the secrets that differ only in their metadata, which is restored only together with a value.
 fn changed_metadata(
     past: &State,
     live: &State,

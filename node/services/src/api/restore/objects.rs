@@ -1,4 +1,4 @@
-//! What a restore in place does with each row of the state: it restores it, reports it, or leaves it out for a stated reason.
+//! Classifies each state row for an in-place restore: restored, reported as not restored, or ignored for a stated reason.
 //!
 //! No match here has a wildcard, so a new area or kind of row does not compile until it is listed. Report what people configure.
 //! Leave out history and progress, and compare no field that changes by itself, such as a ciphertext or a count of failures.
@@ -32,19 +32,19 @@ use std::hash::{DefaultHasher, Hasher};
 
 pub(super) const SECRET_METADATA: &str = "metadata of secrets";
 
-/// An object as its users know it. It may consist of several rows.
+/// Identifies a user-visible object, which may consist of several state rows.
 pub(super) struct ObjectId {
-    /// In the plural.
+    /// The kind of object, as a plural noun.
     pub kind: &'static str,
     pub location: Location,
     pub name: String,
 }
 
-/// Where an object is, and the capability that shows its name.
+/// An object's scope, and the capability needed to see its name.
 pub(super) enum Location {
     Cluster(Capability),
     Environment(EnvironmentName, Capability),
-    /// Its name is a path in policies.
+    /// The object's name is a policy path in this environment.
     Path(EnvironmentName),
 }
 
@@ -55,7 +55,7 @@ pub(super) fn classify(row: &StateRow) -> RowFingerprint {
     match row {
         // Restored.
         StateRow::Secret(..) => None,
-        // The cluster's own bookkeeping and keys. Tokens come back with no kind of restore.
+        // The cluster's own bookkeeping and keys. No kind of restore brings tokens back.
         StateRow::Head { .. }
         | StateRow::Environment(_)
         | StateRow::Left(..)

@@ -1,4 +1,4 @@
-//! The service of connections.
+//! The gRPC service `Connections`.
 
 use super::{rotation, value_check, warnings};
 use crate::api::convert;
@@ -17,20 +17,20 @@ use node_domain::{Command, Rejection, State};
 use proto::v1;
 use std::sync::Arc;
 
-/// The service, behind the door.
+/// Manages and tests connections to rotation targets.
 pub struct ConnectionsService(pub Arc<ServiceContext>);
 
-/// Who stands in a connection before the cluster has put the name of its caller there.
+/// A placeholder for `updated_by`, which the leader replaces with the caller.
 const PLACEHOLDER_PRINCIPAL: &str = "nobody";
 
-/// What a login as the administrator has found, each with the command that fixes it.
+/// The problems found by logging in as the administrator, each with the command that fixes it.
 #[derive(Default)]
 struct Findings {
-    /// What the schedules and roles of the connection need.
+    /// Missing privileges that the connection's schedules and roles need.
     missing: Vec<String>,
-    /// Privileges for managing other users, which nothing needs yet.
+    /// Missing privileges for managing other users, which nothing needs yet.
     unneeded: Vec<String>,
-    /// Read replicas on which sessions cannot be ended. They do not prevent rotations.
+    /// Read replicas on which sessions cannot be terminated. They do not prevent rotations.
     replicas: Vec<String>,
 }
 
@@ -77,7 +77,7 @@ impl Findings {
 }
 
 impl ConnectionsService {
-    /// Logs in as the administrator, once the journal says who has it done: what is missing there, or why nobody can say.
+    /// Records the check, then logs in as the administrator. Returns the findings, or why the check failed.
     async fn probe(
         &self,
         caller: &Caller,
@@ -113,8 +113,8 @@ impl ConnectionsService {
                 Err(why) => Err(unusable(why)),
             });
         }
-        // While the administrator's password is rotated, as after a restore to that moment, only the new one may work. It is sent only to
-        // the stored connection.
+        // If the administrator's password is in mid-rotation, for example after a restore to that moment, only the new password
+        // may work. The new password is sent only to the stored connection, never to an edited one.
         let is_stored = env.connections.get(name).is_some_and(|stored| **stored == *connection);
         let run = readable.as_ref().and_then(|found| env.runs.get(&found.secret));
         let target = if is_stored && run.is_some_and(|run| run.beginning.candidate.is_some()) {
@@ -129,8 +129,8 @@ impl ConnectionsService {
         Ok(Findings::check_target(&*target, &done.view.state, environment, connection).await.map_err(failed))
     }
 
-    /// The command that keeps the connection, and the rights that its administrator lacks for rotations. Where the message wants no check,
-    /// nobody logs in, and none are found.
+    /// Returns the command that stores the connection, and the privileges that its administrator lacks. If the request is
+    /// `unchecked`, there is no login and no findings.
     async fn prepare_put(
         &self,
         caller: &Caller,
@@ -151,14 +151,14 @@ impl ConnectionsService {
                 Err(rejection) => return Ok(Err(rejection)),
             }
         }
-        // A paused connection is used again only when its administrator has all rights.
+        // A paused connection is resumed only when its administrator has all required privileges.
         connection.is_paused |= !findings.missing.is_empty();
         let command = RotationCommand::PutConnection { environment, connection: Box::new(connection) };
         Ok(Ok((rotation(command), findings)))
     }
 
-    /// Keeps a connection as `put` does, and also takes an administrator who can log in and lacks rights. Returns warnings, which name
-    /// those rights and the commands that grant them.
+    /// Like `put`, but also accepts an administrator who can log in and lacks privileges. Returns warnings that name those
+    /// privileges and the commands that grant them.
     pub async fn put_lenient(&self, call: Call<v1::Connection>) -> Reply<Vec<String>> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
         let (command, Findings { missing: lacking, replicas, .. }) = match self.prepare_put(&caller, &message).await? {
@@ -177,7 +177,7 @@ impl ConnectionsService {
     async fn find(&self, caller: &Caller, message: &v1::ConnectionRequest) -> Result<(EnvironmentName, Connection), Rejection> {
         let (environment, _) = self.0.environment(caller, &message.environment).await?;
         let name = ConnectionName::parse(&message.name)?;
-        // Before anything is said that differs for a connection that is there.
+        // Authorize first, so that the error does not reveal whether the connection exists.
         self.0.authorize_connection(caller, &environment, &name).await?;
         let lookup =
             |view: &node_core::engine::View| view.state.rotation().environment(&environment).connections.get(&name).cloned();
@@ -277,14 +277,15 @@ impl ConnectionsService {
     }
 }
 
-/// Users whose passwords change there, as far as schedules name them.
+/// Returns the users that the connection's schedules name explicitly.
 fn scheduled_users(env: &EnvironmentRotations, name: &ConnectionName) -> Vec<String> {
     let targets = env.schedules.values().filter_map(|schedule| schedule.outside.as_ref());
     let named = targets.filter(|target| target.connection == *name).map(|target| target.user.clone());
     named.filter(|user| !user.is_empty()).collect()
 }
 
-/// A restore revokes all tokens. The users of their leases exist until the connection is resumed.
+/// Warns that resuming the connection drops the database users of leases whose tokens were revoked. A restore revokes all tokens,
+/// and leaves those users in place until then.
 fn users_to_drop(state: &State, environment: &EnvironmentName, name: &ConnectionName) -> Option<String> {
     let leases =
         state.areas().leases.all().filter(|lease| lease.environment == *environment && lease.beginning.connection == *name);
@@ -309,7 +310,7 @@ fn parse(message: &v1::Connection) -> Result<(EnvironmentName, Connection), Reje
         version: 0,
         updated: Stamp(0),
         updated_by: PrincipalName::parse(PLACEHOLDER_PRINCIPAL)?,
-        // Whoever has not looked leaves it as it is.
+        // An unchecked write does not resume a paused connection.
         is_paused: message.unchecked,
     };
     connection.check()?;

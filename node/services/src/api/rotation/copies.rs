@@ -1,4 +1,4 @@
-//! Tells the caller where a value remains after it is rotated or destroyed.
+//! Builds warnings about the copies of a value that remain after it is rotated or destroyed.
 
 use super::seen_by::SelectedVersion;
 use crate::request::{Caller, Committed};
@@ -10,12 +10,12 @@ use node_domain::decide::{ValueAt, ValueCopy};
 use node_domain::ids::EnvironmentName;
 use std::collections::BTreeSet;
 
-/// Copies that one answer names. Further ones are counted.
+/// The maximum number of copies named in one response. Further ones are counted.
 const NAMED_MAX: usize = 1_000;
-/// The same for an error, whose text travels in a header.
+/// The maximum number of copies named in an error, whose text must fit in a header.
 const NAMED_IN_ERROR_MAX: usize = 3;
 
-/// What a principal has read, with the state in which that was looked up.
+/// The secret versions that a principal has read, with the result of the query that found them.
 pub(super) struct SeenValues {
     pub(super) query: Committed,
     pub(super) seen: BTreeSet<SelectedVersion>,

@@ -43,8 +43,8 @@ impl RotationsService {
     }
 }
 
-/// The answer to a request for an emergency rotation. Where that needs approvals nothing rotates yet, and the answer has the
-/// waiting emergency instead of paths.
+/// Adjusts the response to an emergency rotation that needs approvals: nothing rotates yet, so it contains the pending emergency
+/// instead of paths.
 pub(super) fn with_pending(
     caller: &Caller,
     done: &Committed,
@@ -60,7 +60,7 @@ pub(super) fn with_pending(
     }
 }
 
-/// Waiting emergencies that the caller has asked for or may approve.
+/// Returns the pending emergencies that the caller has requested or may approve.
 pub(super) fn list_visible(done: &Committed, access: &AccessContext<'_>, environment: &EnvironmentName) -> Vec<v1::Emergency> {
     let state = &done.view.state;
     let emergencies = state.rotation().environment(environment).emergencies.values();

@@ -1,4 +1,4 @@
-//! The services of secrets that change by themselves.
+//! The gRPC services for secret rotation: `Rotations`, `Schedules` and `Connections`.
 
 pub(crate) mod connections;
 pub(crate) mod copies;
@@ -29,10 +29,9 @@ use status::{StatusQuery, page, secret_status};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The service, behind the door.
 pub(crate) struct RotationsService(pub(crate) Arc<ServiceContext>);
 
-/// Rotations of one page whose readers are looked up: each is a question to the journal.
+/// The maximum number of rotations per page whose readers are looked up. Each lookup queries the journal.
 const READER_LOOKUPS_MAX: usize = 16;
 
 fn rotation(command: RotationCommand) -> Command {
@@ -40,7 +39,7 @@ fn rotation(command: RotationCommand) -> Command {
 }
 
 impl RotationsService {
-    /// Which secrets somebody wants changed, as far as this node knows them, and the reads that selected them.
+    /// Selects the secrets to rotate from this node's view. Returns the command, and the reads that `seen_by` selected.
     async fn build_command(
         &self,
         caller: &Caller,
@@ -81,7 +80,7 @@ impl RotationsService {
         Ok((Ok(rotation(RotationCommand::Now { environment, paths, reason, is_emergency })), reads))
     }
 
-    /// What stands below a folder and is of a type, as far as the caller may change it.
+    /// Returns the live secrets below a folder, optionally of one type, that the caller may update.
     fn select_in_folder(
         &self,
         caller: &Caller,
@@ -95,12 +94,12 @@ impl RotationsService {
         let matching = secrets.filter(|secret| secret.live().is_some() && kind.is_none_or(|kind| kind == secret.about.kind));
         let may_update =
             |path: &SecretPath| view.state.authorize(&access, Capability::Update, Some(environment), path.as_str()).is_ok();
-        // One more than can be asked for says enough.
+        // One path over the limit is enough to reject the request.
         let paths = matching.map(|secret| secret.path.clone()).filter(may_update).take(limits::ROTATE_NOW_MAX + 1);
         Ok(paths.collect())
     }
 
-    /// The rotation of one secret after somebody did something about it.
+    /// Submits a command for one secret's rotation, and returns its status afterwards.
     async fn update(
         &self,
         call: Call<v1::RotationRequest>,
@@ -175,11 +174,12 @@ impl RotationsService {
         let access = caller.access(&done.view, token);
         let filter = done.view.state.list_filter(&access, &environment);
         let scan = || page(&done.view, env, &query, &filter);
-        // It may look at everything that stands there: other calls go on beside it, where there are other threads.
+        // This may scan the whole environment, so let the runtime move other tasks off this thread. A simulation has no other
+        // threads.
         let (mut rotations, next_cursor) =
             if storage::workers::are_simulated() { scan() } else { tokio::task::block_in_place(scan) };
         rotations.iter_mut().for_each(|status| redact_if_hidden(&done.view.state, &access, &environment, status));
-        // Who reads a secret is the journal's to say.
+        // A secret's readers come from the journal, so they require `audit`.
         if done.view.state.authorize(&access, Capability::Audit, None, "").is_ok() {
             self.add_readers(&done, &environment, &mut rotations).await;
         }
@@ -196,7 +196,7 @@ impl RotationsService {
             Ok::<_, Rejection>(rotation(RotationCommand::SetGenerator { environment, path, version: message.version, generator }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
-        // The client has just generated the value, and uses it once this is answered.
+        // Back the value up before responding: the client has just generated it, and starts to use it after the response.
         self.0.backup.save_through(done.view.state.stamp()).await;
         Ok(v1::SetGeneratorResponse { index: done.index })
     }
@@ -229,7 +229,8 @@ impl RotationsService {
     }
 }
 
-/// Takes the pinned secrets out of a request that has selected them without naming them, and returns their refusals.
+/// Removes the pinned secrets, which rotate only if their path is listed explicitly, from a bulk selection, and returns a refusal
+/// for each. With `replaceable_only`, also removes those that a schedule may not replace.
 fn exclude_pinned(
     state: &State,
     message: &v1::RotateNowRequest,
@@ -260,7 +261,8 @@ fn exclude_pinned(
     pinned.iter().map(|path| v1::RotationRefusal { path: path.to_string(), why: format!("it is {why}") }).collect()
 }
 
-/// Leaves out the user of an outside system where the caller is not told who that is. What that system said may name him, too.
+/// Redacts the target system's user name unless the caller may see it. The target's error message is redacted too, because it may
+/// name the user.
 fn redact_if_hidden(state: &State, access: &AccessContext<'_>, environment: &EnvironmentName, status: &mut v1::Rotation) {
     if !convert::path(&status.path).is_ok_and(|path| state.may_see_user(access, environment, &path, &status.user)) {
         redact_user(status);
@@ -299,7 +301,7 @@ fn build_response(
             Some(_) => {
                 Some(why(&path).err().map_or_else(|| "the request was refused: try again".to_owned(), |why| why.to_string()))
             }
-            // The same was asked before, and has been done.
+            // This is a retry of a completed request.
             None => why(&path).err().map(|why| why.to_string()),
         };
         if let (None, Ok(secret)) = (&refusal, state.environment(environment).and_then(|env| env.secret(&path))) {

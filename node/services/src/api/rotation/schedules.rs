@@ -1,4 +1,4 @@
-//! The service of schedules.
+//! The gRPC service `Schedules`: manages rotation schedules.
 
 use super::{rotation, warnings};
 use crate::api::convert;
@@ -20,13 +20,12 @@ use proto::v1;
 use proto::v1::schedule::When as ProtoWhen;
 use std::sync::Arc;
 
-/// The service, behind the door.
 pub(crate) struct SchedulesService(pub(crate) Arc<ServiceContext>);
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
-/// How long an old value goes on at least where nobody says it: several programs that share a token count as one reader.
+/// The default minimum grace period. It is needed because several programs that share a token look like one reader.
 const DEFAULT_MIN_GRACE_MS: u64 = HOUR_MS;
-/// Words for common times.
+/// Named intervals.
 const INTERVALS: [(&str, When); 5] = [
     ("never", When::Never),
     ("hourly", When::Every(HOUR_MS)),
@@ -102,7 +101,8 @@ pub(crate) fn parse_target(path: &str, folder: &str, kind: &str) -> Result<Targe
     }
 }
 
-/// A folder without its slash names a secret that may never exist. Only a caller who may list the path is told.
+/// Warns if the scheduled secret does not exist, which often means that a folder was written without its trailing slash. Only a
+/// caller who may list the path is warned.
 fn warn_if_missing(caller: &Caller, done: &Committed, environment: &EnvironmentName, path: &str) {
     let state = &done.view.state;
     let Ok(token) = caller.token_for_reply(&done.view) else { return };
@@ -144,7 +144,7 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
         updated_by: PrincipalName::parse("nobody")?,
     };
     Calendar::new(&schedule)?.check_occurs()?;
-    // The usual alphabet, too, is refused where somebody names it and none is used.
+    // An explicit alphabet, even the default one, is rejected if the generator uses none.
     let names_alphabet = message.generator.as_ref().is_some_and(|generator| !generator.alphabet.is_empty());
     if let Some(kind) = schedule.generator_kind().filter(|kind| names_alphabet && *kind != GeneratorKind::Token) {
         return Err(kind.unsupported_option("alphabet", &[GeneratorKind::Token]));
@@ -154,7 +154,7 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
 
 fn grace_bounds(strategy: Strategy, min: u64, max: u64) -> (u64, u64) {
     if strategy == Strategy::Immediate {
-        // There is none; one that was asked for is refused.
+        // This strategy has no grace period. Keep a requested one, so that validation rejects it.
         return (min, max.max(min));
     }
     let max = if max == 0 { limits::GRACE_MS_DEFAULT.max(min) } else { max };
@@ -186,7 +186,7 @@ fn parse_window(message: &v1::MaintenanceWindow) -> Result<Window, Rejection> {
     Ok(Window { days, from: parse_minute(&message.from)?, to: parse_minute(&message.to)? })
 }
 
-/// `22:00` as a minute of the day; nothing is midnight.
+/// Parses a time such as `22:00` into a minute of the day. An empty string is midnight.
 fn parse_minute(text: &str) -> Result<u16, Rejection> {
     if text.is_empty() || text == "24:00" {
         return Ok(0);
@@ -278,7 +278,7 @@ fn generator_to_proto(schedule: &Schedule) -> v1::ValueGenerator {
     }
 }
 
-/// What a schedule is about, as somebody typed it.
+/// Returns a schedule's target as the caller entered it.
 fn raw_target<'a>(path: &'a str, folder: &'a str, kind: &'a str) -> &'a str {
     [path, folder, kind].into_iter().find(|text| !text.is_empty()).unwrap_or_default()
 }

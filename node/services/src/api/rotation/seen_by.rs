@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 /// A version of a secret.
 pub(super) type SelectedVersion = (EnvironmentName, SecretId, u64);
 
-/// What a person knows. That is a query of the audit log, and is recorded as one.
+/// Selects the values that a person has had access to. This queries the audit log, and is recorded as such a query.
 pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: &v1::RotateNowRequest) -> Reply<SeenValues> {
     let reader: String = message.seen_by.chars().take(limits::QUOTE_BYTES_MAX).collect();
     let caller = caller.follow_up().with_operation(Operation::AuditQuery);
@@ -39,13 +39,14 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
             let reads = reads.map_err(|why| Refused::unavailable(why.to_string()))?;
             seen.extend(reads.into_iter().map(|read| (read.environment, read.secret, read.version)));
             seen.extend(select_current(&exposures, &known));
-            // An offboarding recommends this command to skip the grace period.
+            // An emergency rotation includes a leaver's open exposures, because offboarding recommends it as the way to skip the
+            // grace period.
             let open = exposures
                 .list(|cause| message.emergency && message.from_ms == 0 && *cause == ExposureCause::Leaver(login.clone()));
             let open = open.into_iter().filter(ExposedCredential::is_open).map(|exposed| exposed.location);
             seen.extend(open.filter(|at| state.may_replace(Trigger::Schedule, at.environment, at.secret)).map(to_selected));
         }
-        // The rotation matters more than the list.
+        // The rotation matters more than recording the exposure.
         if let Err(why) = record_exposures(services, &caller, message, login, &known).await {
             caller.warn(format!("what {login} knows was not recorded as exposed: {why}"));
         }
@@ -58,7 +59,8 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
     Ok(SeenValues { query, seen, gaps })
 }
 
-/// The selected paths in one environment. An offboarding gets as many as fit into a request, first those that it can start to rotate.
+/// Returns the selected paths in one environment. For an offboarding, the list is cut to the request limit, and secrets whose
+/// rotation can start now come first.
 pub(super) fn paths(reads: &SeenValues, environment: &EnvironmentName, message: &v1::RotateNowRequest) -> Reply<Vec<SecretPath>> {
     let state = &reads.query.view.state;
     let (env, rotation) = (state.environment(environment)?, state.rotation().environment(environment));
@@ -72,7 +74,8 @@ pub(super) fn paths(reads: &SeenValues, environment: &EnvironmentName, message: 
     Ok(secrets.into_iter().map(|secret| secret.path.clone()).collect())
 }
 
-/// The secrets that use a value which the leaver knows, and which nobody has signed off.
+/// Selects the secrets that still use a value to which the leaver (the offboarded person) had access, unless the exposure was
+/// signed off.
 fn select_open(state: &State, exposures: &ExposureView<'_>, leaver: &PrincipalName, known: &KnownValues) -> Vec<SelectedVersion> {
     let cause = ExposureCause::Leaver(leaver.clone());
     let recorded = exposures.list(|other| other.principal() == Some(leaver));
@@ -99,7 +102,7 @@ fn to_selected(location: ValueLocation<'_>) -> SelectedVersion {
     (location.environment.clone(), location.secret.id, location.secret.newest)
 }
 
-/// Keeps listed what an emergency or an offboarding cannot rotate.
+/// Records the known values as exposed, so that those which an emergency or an offboarding cannot rotate stay listed.
 async fn record_exposures(
     services: &ServiceContext,
     caller: &Caller,

@@ -1,4 +1,4 @@
-//! Where secrets stand that change by themselves.
+//! Reports the rotation status of secrets.
 
 use crate::api::convert;
 use crate::api::cursor;
@@ -17,13 +17,13 @@ use proto::v1;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// What a secret can be at.
+/// The rotation states that a query can filter by.
 const STATES: [&str; 8] = ["waiting", "due", "running", "failed", "undoing", "grace", "ending", "paused"];
 
-/// Calendars of schedules that were asked already.
+/// A cache of calendars, by schedule target.
 pub(super) type Calendars = HashMap<Target, Option<Arc<Calendar>>>;
 
-/// What somebody wants to see.
+/// A parsed status request.
 pub(super) struct StatusQuery {
     pub(super) folder: Folder,
     states: Vec<String>,
@@ -81,13 +81,13 @@ pub(super) fn page(view: &View, env: &Environment, query: &StatusQuery, filter: 
     (rotations, cursor::encode(&view.state, next))
 }
 
-/// No schedule applies to a pulled secret: its store is the only writer.
+/// Returns a secret's schedule. A secret that is pulled from an external store has none, because that store is its only writer.
 fn schedule<'a>(view: &'a View, env: &Environment, secret: &Secret) -> Option<&'a Arc<Schedule>> {
     let is_pulled = view.state.areas().stores.of(&env.metadata.name).pulled(&secret.path).is_some();
     view.state.rotation().environment(&env.metadata.name).schedule(secret).filter(|_| !is_pulled)
 }
 
-/// Where one secret stands.
+/// Returns the rotation status of one secret.
 pub(super) fn secret_status(view: &View, env: &Environment, secret: &Secret, calendars: &mut Calendars) -> v1::Rotation {
     let (environment, now) = (&env.metadata.name, view.state.stamp());
     let rotation = view.state.rotation().environment(environment);

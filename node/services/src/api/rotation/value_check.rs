@@ -1,4 +1,5 @@
-//! The part of `connection check` that tests stored values. Its findings are warnings, because only an active connection can repair them.
+//! The part of `connection check` that tests whether the target accepts the stored credentials. Failures are only warnings,
+//! because repairing a credential needs an active connection.
 
 use crate::request::{Caller, Reply, ServiceContext};
 use crate::rotation::stored_value::{StoredValue, TESTED_MAX};
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-/// The time for all tests together, so that the caller gets an answer.
+/// The time for all tests together, so that the caller gets a response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Names the values that the connection's target rejects, and says which were not tested.
@@ -51,7 +52,7 @@ pub(super) async fn warnings(
     Ok(warnings)
 }
 
-/// The newest first. A connection that is still paused is sent none.
+/// Returns the connection's stored values, newest first. Returns none while it is paused.
 fn stored_values(view: &View, environment: &EnvironmentName, name: &ConnectionName) -> Vec<StoredValue> {
     let Ok(env) = view.state.environment(environment) else { return Vec::new() };
     let rotation = view.state.rotation().environment(environment);
@@ -61,7 +62,8 @@ fn stored_values(view: &View, environment: &EnvironmentName, name: &ConnectionNa
     values
 }
 
-/// A test sends the value to an address that the caller governs, so it requires permission to read.
+/// Keeps the values that the caller may read. A test sends the value to an address that the caller controls, so it is equivalent
+/// to a read.
 fn retain_readable(caller: &Caller, view: &Arc<View>, environment: &EnvironmentName, values: &mut Vec<StoredValue>) -> Reply<()> {
     let token = caller.token_for_reply(view)?;
     let access = caller.access(view, token);

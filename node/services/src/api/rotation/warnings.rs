@@ -1,4 +1,4 @@
-//! What a change means for rotations and leases, told to the caller who made it.
+//! Warns a caller about the effects of their change on rotations and leases.
 //!
 //! Warnings about a secret name no connection and no user: the caller may be allowed to write it and nothing else.
 
@@ -12,7 +12,7 @@ use node_domain::rotation::{Connection, Phase, Schedule, Target, When};
 use node_domain::secret::Secret;
 use proto::v1::WriteWarning;
 
-/// Most secrets that are examined for one warning, on a thread that also answers other calls.
+/// The maximum number of secrets examined for one warning, because this runs on an async worker thread.
 const EXAMINED_MAX: usize = 5_000;
 
 /// The warning for a new version of a secret that has an earlier one.
@@ -75,7 +75,8 @@ pub(super) fn for_schedule(state: &State, environment: &EnvironmentName, schedul
     warnings.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
 }
 
-/// A schedule that counts back from the expiry never rotates a value without one. It is accepted, because a later version may have one.
+/// Warns that a rotate-before-expiry schedule never rotates values without an expiry. The schedule is still accepted, because a
+/// later version may have one.
 fn for_no_expiry(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
     let secrets = state.environment(environment).ok().filter(|_| matches!(schedule.when, When::BeforeExpiry(_)))?;
     let lacks_expiry = |secret: &Secret| {
@@ -118,7 +119,8 @@ fn for_skipped(state: &State, environment: &EnvironmentName, schedule: &Schedule
     ))
 }
 
-/// A schedule counts from each secret's newest version, so an old one is rotated as soon as the schedule exists.
+/// Warns about secrets that are already due. A schedule's interval starts at each secret's newest version, so old values rotate
+/// as soon as the schedule exists.
 fn for_due(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
     let (secrets, rotation) = (state.environment(environment).ok()?, state.rotation().environment(environment));
     let (calendar, now) = (Calendar::new(schedule).ok()?, state.stamp());
@@ -153,7 +155,8 @@ pub(super) fn for_exposed(state: &State, value: &ValueAt<'_>) -> Option<String> 
         .then(|| format!("{} is replaced only in Holdfast: if another system issued its value, revoke it there", secret.path))
 }
 
-/// Leases know a connection by its name, and follow it to another server.
+/// Warns if a connection with leases now points to another server. Leases refer to their connection by name, so they will be
+/// revoked on the new server.
 pub(super) fn for_moved_connection(
     state: &State,
     environment: &EnvironmentName,
@@ -178,7 +181,7 @@ pub(crate) fn count_role_leases(state: &State, environment: &EnvironmentName, ro
     state.areas().leases.with_prefix(environment, &prefix, "").filter(|lease| lease.phase != leases::Phase::Ending).count() as u64
 }
 
-/// The number of a principal's leases that end because a token was revoked between the two states.
+/// The number of a principal's leases that become invalid because a token was revoked between the two states.
 pub(crate) fn count_revoked_leases(before: &State, after: &State, principal: &PrincipalName) -> u64 {
     let now = after.stamp();
     let held = before.areas().leases.owned_by(principal);
@@ -186,7 +189,7 @@ pub(crate) fn count_revoked_leases(before: &State, after: &State, principal: &Pr
         as u64
 }
 
-/// The secret at a path, in an environment that has connections.
+/// Returns the secret at a path, unless its environment has no connections.
 fn connected_secret<'a>(state: &'a State, environment: &EnvironmentName, path: &str) -> Option<&'a Secret> {
     if state.rotation().environment(environment).connections.is_empty() {
         return None;

@@ -1,4 +1,5 @@
-//! Reports what starts or stops applying to secrets at their new paths. Of what the caller may not see, only the kind is given.
+//! Reports the controls (policy rules, schedules, routes and so on) that start or stop applying to secrets at their new paths. A
+//! control that the caller may not see is reported only by its kind.
 
 use super::plan::Plan;
 use crate::request::Caller;
@@ -11,9 +12,9 @@ use node_domain::{Rejection, State};
 use proto::v1;
 use std::collections::BTreeMap;
 
-/// Comparisons of a policy rule with a secret in one report: about a second.
+/// The maximum number of comparisons of a policy rule with a secret in one report: about a second.
 const COMPARISONS_MAX: usize = 20_000_000;
-/// Changes in one report, and as many risks.
+/// The maximum number of changes in one report, and of risks.
 const LINES_MAX: usize = 100;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +24,7 @@ enum ControlKind {
     Schedule,
     Route,
     StoreLogin,
-    /// With its number of approvals.
+    /// A folder's approval rule, with the number of approvals that it requires.
     Protection(u32),
     ValueRule,
     ConditionalAllow,
@@ -32,7 +33,7 @@ enum ControlKind {
 }
 
 impl ControlKind {
-    /// Its field in the report, and its label for a caller who may not see it.
+    /// Returns the kind's field name in the report, and the generic label for a caller who may not see the control.
     fn labels(self) -> (&'static str, &'static str) {
         match self {
             ControlKind::Deny => ("policies", "a deny rule"),
@@ -68,7 +69,7 @@ struct Control {
 enum Change {
     Stops,
     Starts,
-    /// A risk, as the words between the control and the secrets.
+    /// Any other risk. The text is the verb phrase of the report line, between the control's label and the secret's path.
     Other(&'static str),
 }
 
@@ -156,7 +157,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// What a move means for those who use a copy in a store, or the secret that had the new path before.
+    /// Adds a move's risks for consumers of a copy in an external store, and for version-pinned references to an earlier secret
+    /// at the new path.
     fn add_move_risks(&mut self, index: usize, old: &Secret, new: &Secret) -> Result<(), Rejection> {
         let plan = self.plan;
         let stores = plan.view.state.areas().stores.of(&plan.from);
@@ -235,7 +237,7 @@ impl Comparison<'_> {
         let may_differ = |rule: &Rule| {
             sides.iter().any(|(environment, path)| is_in(rule, environment) && rule.path.matches_some_under(path))
                 && !sides.iter().all(|(environment, path)| is_in(rule, environment) && rule.path.matches_all_under(path))
-                // It is no news that another environment has other users.
+                // Allow rules and environment-wide deny rules are expected to differ between environments.
                 && (!message.is_promotion() || (rule.deny && !rule.path.matches_all_under("")))
         };
         let mut rules: Vec<(&Policy, &Rule)> = Vec::new();
@@ -256,7 +258,7 @@ impl Comparison<'_> {
 
     fn compare_rule(&mut self, policy: &Policy, rule: &Rule) {
         let (plan, is_move) = (self.plan, self.message.is_move);
-        // Nothing changes where the policy says the same about both paths.
+        // A rule has no net effect if the policy has an equivalent rule for the other path.
         let is_covered = |environment: &EnvironmentName, path: &SecretPath| {
             policy.rules.iter().any(|other| {
                 (other.deny, &other.conditions) == (rule.deny, &rule.conditions)

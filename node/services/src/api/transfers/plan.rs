@@ -1,4 +1,5 @@
-//! Selects the secrets of a transfer. What the caller learns from that is recorded as listings and reads.
+//! Selects the secrets to move or copy. Planning reveals names and whether values are equal, so it is audited as listings and
+//! reads.
 
 use super::{Transfer, TransferError};
 use crate::api::convert;
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use zeroize::Zeroize;
 
-/// What the records of one secret need besides its paths, metadata and value, generously.
+/// A generous estimate of the size of one secret's records, without its paths, metadata and value.
 const RECORD_BYTES: usize = 1024;
 
 pub(super) struct Plan {
@@ -32,7 +33,7 @@ pub(super) struct Plan {
 pub(super) struct Item {
     pub(super) from: SecretPath,
     pub(super) to: SecretPath,
-    /// 0 if the caller sees nothing there.
+    /// The target's newest version, or 0 if it does not exist or is hidden from the caller.
     pub(super) to_version: u64,
     /// Its estimated size in the log.
     pub(super) bytes: usize,
@@ -97,7 +98,8 @@ impl Transfer<'_> {
         Ok(plan)
     }
 
-    /// Whether a value rule accepts a value says something about it, even if nothing is changed.
+    /// Records a read of each value that a value rule inspects: the verdict leaks information about it, even if nothing is
+    /// changed.
     pub(super) async fn record_inspections(&self, plan: &Plan) -> Result<(), TransferError> {
         let (rules, mut inspected) = (&plan.view.state.guard().rules, Vec::new());
         for item in &plan.items {
@@ -172,7 +174,8 @@ impl Transfer<'_> {
         Ok(conflicts)
     }
 
-    /// A value that the caller cannot read counts as different, so that they cannot test a guess of it.
+    /// Drops the items whose source and target are equal. A value that the caller cannot read is treated as different, so that
+    /// they cannot test a guess of it.
     async fn drop_equal(&self, plan: &Plan, items: Vec<Item>) -> Result<Vec<Item>, TransferError> {
         let targets = items.iter().map(|item| (item.to.clone(), Some(item.to_version))).collect();
         let targets = self.record_reads(plan, &plan.to, targets).await?;
@@ -199,7 +202,8 @@ impl Transfer<'_> {
         Ok(different)
     }
 
-    /// Leaves out what the caller may not read, because a burst of denials raises an alert.
+    /// Records reads of `items`, and returns the readable versions. Skips those that the caller may not read, because a burst of
+    /// denials raises an alert.
     async fn record_reads(
         &self,
         plan: &Plan,
@@ -244,14 +248,14 @@ fn check_options(message: &v1::TransferRequest) -> Result<(), Rejection> {
 
 fn new_path(message: &v1::TransferRequest, source: &SecretPath) -> Result<SecretPath, Rejection> {
     let path = format!("{}{}", message.to, source.as_str().strip_prefix(message.from.as_str()).unwrap_or_default());
-    // A second run would take the results of the first for sources.
+    // A retry would treat the secrets created by the first attempt as sources.
     if message.is_of_folder() && !message.is_promotion() && path.starts_with(&message.from) {
         return Err(Rejection::invalid("the new paths are inside the source folder: choose a target outside it"));
     }
     SecretPath::parse(&path).map_err(|error| Rejection::invalid(format!("the new path of {source} is invalid: {}", error.why)))
 }
 
-/// Clients differ in the white space of their JSON.
+/// Compares two structured values, ignoring JSON whitespace, which differs between clients.
 fn has_equal_fields(one: &[u8], other: &[u8]) -> bool {
     let (Ok(mut one), Ok(mut other)) = (v1::Fields::decode(one), v1::Fields::decode(other)) else { return false };
     let is_equal = one.json.keys().eq(other.json.keys())

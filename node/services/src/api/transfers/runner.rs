@@ -59,7 +59,8 @@ impl<'a> Runner<'a> {
                 self.simulate(command).await?;
                 continue;
             }
-            // Only the last batch leaves a receipt for the request, so a retry continues with the rest.
+            // Only the last batch uses the original request id, so a retry after a partial failure is not deduplicated, and
+            // transfers the rest.
             let is_last = self.finished_items + batch.len() == plan.items.len();
             let caller = if is_last { transfer.with_new_deadline() } else { transfer.caller.follow_up() };
             let done = transfer.services.submit_checked(&caller, transfer.message, || transfer.command(batch)).await?;
@@ -108,7 +109,7 @@ impl<'a> Runner<'a> {
         let mut items = Vec::with_capacity(batch.len());
         for item in batch {
             let compared = services.compare(&plan.view, (&plan.from, item.from.clone()), (&plan.to, item.to.clone())).await?;
-            // A target that the caller may not list is a conflict.
+            // Keep the planned version. It is 0 for a target that the caller may not list, so such a target causes a conflict.
             items.push(PromotionItem { to_version: item.to_version, ..compared });
         }
         let command = GuardCommand::PlanPromotion { from: plan.from.clone(), to: plan.to.clone(), items };
@@ -156,7 +157,8 @@ impl<'a> Runner<'a> {
 }
 
 impl Transfer<'_> {
-    /// The simulation keeps no command, so that only one batch of values is in memory.
+    /// Builds the command for one batch. It is built again after the simulation, so that only one batch of values is in memory at
+    /// a time.
     async fn command(&self, batch: &[Item]) -> Result<Command, Rejection> {
         let Transfer { services, caller, message } = *self;
         let mut commands = Vec::with_capacity(batch.len());
@@ -179,7 +181,7 @@ impl Transfer<'_> {
     }
 }
 
-/// Splits the items so that each part fits one decision.
+/// Splits the items into batches within the limits of one command.
 fn batches(items: &[Item], items_max: usize) -> Vec<&[Item]> {
     let (mut batches, mut start, mut bytes) = (Vec::new(), 0, 0);
     for (at, item) in items.iter().enumerate() {

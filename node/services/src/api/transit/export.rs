@@ -1,4 +1,4 @@
-//! Taking keys out, where their terms allow that.
+//! Exports and backs up keys whose settings allow it.
 
 use super::TransitService;
 use super::key_handle::KeyHandle;
@@ -61,7 +61,7 @@ impl TransitService {
         handle.offload(work).await
     }
 
-    /// Has a request recorded that cannot be understood.
+    /// Records the rejection of an invalid request.
     async fn refuse(
         &self,
         caller: &crate::request::Caller,
@@ -73,7 +73,7 @@ impl TransitService {
     }
 }
 
-/// One version, or all that are still used for 0.
+/// Returns the requested version or, for 0, all versions that are still in use.
 fn select_versions(handle: &KeyHandle, requested: u32) -> Result<Vec<Arc<KeyVersion>>, Refused> {
     if requested == 0 {
         return Ok(handle.key.active_versions().cloned().collect());

@@ -1,4 +1,4 @@
-//! Import of keys, which their owners wrap with a key of the cluster.
+//! Imports keys (BYOK), which their owners wrap with a key of the cluster.
 
 use super::keys::parse_settings;
 use super::{KeyRequest, TransitService, decrypt_version};
@@ -14,7 +14,7 @@ use node_domain::state::EnvironmentMetadata;
 use proto::v1;
 use std::sync::Arc;
 
-/// A key to import, with what its owner says of it.
+/// Key material to import, with its options.
 pub struct KeyImport {
     /// The name of the cluster's key that it is wrapped with.
     pub wrapping_key: String,
@@ -23,17 +23,17 @@ pub struct KeyImport {
     pub may_rotate: bool,
 }
 
-/// Which version is imported: its environment, the terms of its key, and its number.
+/// The destination of an imported version: its environment, its key's settings, and its number.
 struct ImportTarget<'a> {
     environment: &'a EnvironmentName,
     env: &'a Arc<EnvironmentMetadata>,
     settings: &'a KeySettings,
     number: u32,
-    /// The newest version, where it lacks its secret half and nobody has said which version is meant.
+    /// The newest version, if it lacks its private key and the request names no version.
     incomplete: Option<&'a KeyVersion>,
 }
 
-/// The number of a version with this public half: that of the `half` to which it belongs, or else the `next` one.
+/// Returns the number of the `incomplete` version if it has this public key, and otherwise `next`.
 fn version_number(public: &[u8], incomplete: Option<&KeyVersion>, next: u32) -> u32 {
     incomplete.filter(|incomplete| incomplete.public == public).map_or(next, |incomplete| incomplete.number)
 }
@@ -45,8 +45,8 @@ impl TransitService {
         self.submit(&caller, &message, command).await
     }
 
-    /// Adds a version to an imported key, or the secret half of a version that was imported with its public half only. `number`
-    /// names that version. 0 means the newest version if it lacks this secret half, and a new one otherwise.
+    /// Adds a version to an imported key, or the private key of a version that has only its public key. `number` names that
+    /// version. 0 means the newest version if it lacks this private key, and a new one otherwise.
     pub async fn import_version(
         &self,
         call: Call<v1::TransitKeyRequest>,
@@ -96,7 +96,7 @@ impl TransitService {
         Ok(TransitCommand::ImportVersion { environment, key, version: Box::new(version), is_public })
     }
 
-    /// The imported version as the state keeps it, and the length of its secret key in bytes.
+    /// Unwraps the key material and encrypts it for storage. Returns the version, and the length of its secret key in bytes.
     async fn build_version(&self, target: ImportTarget<'_>, import: KeyImport) -> Result<(KeyVersion, u32), Rejection> {
         let ImportTarget { environment, env, settings, number, incomplete } = target;
         let wrapping = self.find_wrapping_key(environment, &convert::path(&import.wrapping_key)?);
@@ -122,7 +122,7 @@ fn is_public(import: &KeyImport) -> bool {
     matches!(import.material, KeyMaterial::Public(_))
 }
 
-/// The newest version of a key, with its secret half.
+/// Decrypts the newest version of a key.
 fn decrypt_newest(services: &ServiceContext, env: &EnvironmentMetadata, key: &TransitKey) -> Result<DecryptedKey, Rejection> {
     let newest = key.versions.get_max().map(|(_, version)| version.clone());
     let version = newest.ok_or_else(|| Rejection::NodeFault("a key has no version".to_owned()))?;

@@ -1,4 +1,4 @@
-//! The versions of a key that one request needs, each opened once.
+//! Decrypts the key versions that one request needs, each at most once.
 
 use crate::api::write::crypto_rejection;
 use crate::request::ServiceContext;
@@ -13,18 +13,18 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-/// A key whose use is on record.
+/// A key that a request is authorized to use, with a cache of its decrypted versions.
 pub(super) struct KeyHandle {
     services: Arc<ServiceContext>,
     env: Arc<EnvironmentMetadata>,
     pub(super) key: Arc<TransitKey>,
-    /// The version that was asked for, and the one that the record names.
+    /// The requested version (0 for the newest), and the version in the audit record.
     version_numbers: (u32, u32),
     pub(super) index: u64,
     decrypted: BTreeMap<u32, DecryptedKey>,
 }
 
-/// What became of one text: the outer error ends the whole request.
+/// The result for one batch item. The outer error fails the whole request.
 pub(super) type ItemOutcome<T> = Result<Result<T, String>, Refused>;
 
 impl KeyHandle {
@@ -38,12 +38,12 @@ impl KeyHandle {
         KeyHandle { services, env, key, version_numbers, index, decrypted: BTreeMap::new() }
     }
 
-    /// It has what nonces and keys are drawn from.
+    /// The barrier, which provides the entropy for nonces and data keys.
     pub(super) fn barrier(&self) -> Arc<Barrier> {
         self.services.barrier.clone()
     }
 
-    /// Does the work off the threads that serve: RSA takes milliseconds, and texts may be long.
+    /// Runs `work` off the async worker threads: RSA takes milliseconds, and inputs may be large.
     pub(super) async fn offload<T: Send + 'static>(
         mut self,
         work: impl FnOnce(&mut KeyHandle) -> Result<T, Refused> + Send + 'static,
@@ -52,21 +52,21 @@ impl KeyHandle {
         result.map_err(|error| Refused::fault("use a key", &error))?
     }
 
-    /// The version to encrypt or sign by.
+    /// Returns the version to encrypt or sign with.
     pub(super) fn for_encrypt_or_sign(&mut self, requested: u32, purpose: &str) -> ItemOutcome<&DecryptedKey> {
-        // The record names the newest version of its moment.
+        // Use the version in the audit record, which was the newest at that time.
         let requested = if requested == 0 && self.version_numbers.0 == 0 { self.version_numbers.1 } else { requested };
         let found = self.key.encryption_version(requested, purpose).cloned();
         self.load(found)
     }
 
-    /// The version to decrypt or verify by.
+    /// Returns the version to decrypt or verify with.
     pub(super) fn for_decrypt_or_verify(&mut self, version: u32, what: &str) -> ItemOutcome<&DecryptedKey> {
         let found = self.key.decryption_version(version, what).cloned();
         self.load(found)
     }
 
-    /// A version, or why there is none.
+    /// Decrypts a version, or returns it from the cache. A failed lookup becomes an item error.
     pub(super) fn load(&mut self, found: Result<Arc<KeyVersion>, Rejection>) -> ItemOutcome<&DecryptedKey> {
         let version = match found {
             Ok(version) => version,
@@ -81,10 +81,10 @@ impl KeyHandle {
     }
 }
 
-/// A version of a key, with its secret half.
+/// Decrypts the key material of a version.
 ///
 /// # Errors
-/// When its environment is sealed, or the key is damaged here.
+/// If its environment is sealed, or this node's copy is damaged.
 pub fn decrypt_version(
     barrier: &Barrier,
     env: &EnvironmentMetadata,
@@ -92,7 +92,7 @@ pub fn decrypt_version(
     version: Arc<KeyVersion>,
 ) -> Result<DecryptedKey, Rejection> {
     let fault = |why: String| {
-        // Its operators find it in the log.
+        // Logs the cause for operators.
         drop(Refused::fault("decrypt a key", &why));
         Rejection::NodeFault(why)
     };

@@ -1,4 +1,4 @@
-//! Making keys and their versions.
+//! Creates, rotates, restores and configures transit keys.
 
 use super::{KeyRequest, TransitService, transit};
 use crate::api::convert;
@@ -32,7 +32,7 @@ impl TransitService {
         Ok(TransitCommand::Create { environment, key, creation: origin, terms: settings, versions })
     }
 
-    /// Adds a version. Where another one came first, that is the one before it.
+    /// Adds a version. If a concurrent rotation wins, retries with the next number.
     pub(super) async fn rotate_key(&self, caller: &Caller, message: &v1::TransitKeyRequest) -> Result<Committed, Refused> {
         let build = || async { self.rotate_command(caller, message).await.map(transit) };
         self.0.submit_rebuilding(caller, message, true, build).await
@@ -43,7 +43,7 @@ impl TransitService {
         let env = self.authorize(caller, &environment, &key, KeyOperation::Rotate).await?;
         let mut view = self.0.view();
         if view.state.areas().transit.key(&environment, &key).is_none() {
-            // It may have come through another node a moment ago.
+            // The key may just have been created through another node.
             view = self.0.catch_up(caller).await;
         }
         let existing = view.state.areas().transit.key(&environment, &key);
@@ -74,7 +74,7 @@ impl TransitService {
         Ok(TransitCommand::Create { environment, key, creation: origin, terms: backup.terms, versions })
     }
 
-    /// A key takes time to make: it is done for nobody who may not have it.
+    /// Checks the permission early, because key generation is expensive. Returns the environment's metadata.
     pub(super) async fn authorize(
         &self,
         caller: &Caller,
@@ -102,7 +102,7 @@ impl TransitService {
     }
 }
 
-/// The terms of a new key.
+/// Parses the settings of a new key.
 pub(super) fn parse_settings(message: &v1::CreateTransitKeyRequest) -> Result<KeySettings, Rejection> {
     let kind = convert::optional(&message.r#type, KeyKind::parse)?.unwrap_or_default();
     let size_bytes = match (kind, message.key_size) {

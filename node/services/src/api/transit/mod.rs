@@ -1,6 +1,7 @@
-//! Encryption as a service: keys that encrypt and sign for callers who never see them.
+//! The gRPC service `Transit` (encryption as a service): encrypts and signs with keys that callers do not see.
 //!
-//! A use is a command like any other. When its record has committed, the node that took the request opens the key and does the work.
+//! Each use of a key is a command. The node that received the request decrypts the key and does the work, and returns the result
+//! only after the record has committed.
 
 mod export;
 mod import;
@@ -25,14 +26,14 @@ use node_domain::{Command, CommandReply, Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
 
-/// The service, behind the door.
+/// Manages transit keys, and performs operations with them.
 pub struct TransitService(pub Arc<ServiceContext>);
 
 fn transit(command: TransitCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Transit(command)))
 }
 
-/// A request about one key.
+/// A request that targets one key.
 trait KeyRequest: RequestScope + Sync {
     fn parse_key(&self) -> Result<(EnvironmentName, SecretPath), Rejection> {
         Ok((EnvironmentName::parse(self.environment())?, convert::path(self.subject())?))
@@ -62,7 +63,7 @@ key_requests! {
 convert::audited_in_env! { v1::ListTransitKeysRequest: prefix in KEYS }
 
 impl TransitService {
-    /// Has a command decided that is about a key, and the key as it is then.
+    /// Submits a command for a key, and returns the key's state afterwards.
     async fn submit<T: KeyRequest>(
         &self,
         caller: &Caller,
@@ -78,7 +79,7 @@ impl TransitService {
         Ok(to_proto::key(&environment, &name, &key, done.index))
     }
 
-    /// Records a use of a key, by this version or the newest for 0, and hands over what it takes.
+    /// Records a use of a key `version` (0: the newest), and returns a handle for the operation.
     async fn record_use<T: KeyRequest>(
         &self,
         caller: &Caller,
@@ -100,7 +101,8 @@ impl TransitService {
         };
         let newest = versions.first().and_then(|version| u32::try_from(*version).ok()).unwrap_or(0);
         let env = done.view.state.environment(&environment)?;
-        // The version may have been generated a moment ago, by the schedule or for another caller.
+        // Back up the newest version before the key is used. It may just have been generated, by the schedule or for another
+        // caller.
         if let Some(created) =
             key.versions.get(&key.newest()).map(|version| version.created).filter(|created| *created <= done.view.state.stamp())
         {
@@ -110,7 +112,7 @@ impl TransitService {
     }
 }
 
-/// The key that a message is about, when its record has committed.
+/// Looks up a request's key in the state after its record has committed.
 fn find_key<T: KeyRequest>(message: &T, done: &Committed) -> Result<(EnvironmentName, SecretPath, Arc<TransitKey>), Refused> {
     let (environment, name) = message.parse_key()?;
     let found = done.view.state.areas().transit.key(&environment, &name).cloned();

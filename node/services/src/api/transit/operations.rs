@@ -1,4 +1,4 @@
-//! Encrypting, decrypting, signing and verifying texts. Each is answered by itself.
+//! Encrypts, decrypts, signs and verifies. Each item of a batch has its own result.
 
 use super::TransitService;
 use super::key_handle::{ItemOutcome, KeyHandle};
@@ -17,12 +17,12 @@ use proto::v1;
 use storage_crypto::entropy::random;
 use zeroize::Zeroizing;
 
-/// The version that a record names for several: the newest where one asks for that.
+/// Returns the version to record for a batch: 0 (the newest) if any item requests that, and otherwise the highest.
 fn batch_version(versions: impl Iterator<Item = u32> + Clone) -> u32 {
     if versions.clone().any(|version| version == 0) { 0 } else { versions.max().unwrap_or(0) }
 }
 
-/// The newest version by which one of these was made.
+/// Returns the highest key version that these ciphertexts or signatures name.
 fn highest_version<'a>(texts: impl Iterator<Item = &'a String>) -> u32 {
     texts.filter_map(|text| parse_versioned(text, "").ok()).map(|(version, _)| version).max().unwrap_or(0)
 }
@@ -231,7 +231,7 @@ impl TransitService {
     }
 }
 
-/// Verifies a signature that was made in this manner, or an HMAC where there is none.
+/// Verifies a signature with these `options`, or an HMAC if there are none.
 fn verify_one(handle: &mut KeyHandle, options: Option<&SignOptions>, hash: &str, item: &v1::SignedText) -> ItemOutcome<bool> {
     let what = if options.is_some() { "signature" } else { "HMAC" };
     let (version, encoded) = match parse_versioned(&item.signature, what) {

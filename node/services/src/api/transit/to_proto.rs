@@ -1,4 +1,4 @@
-//! Keys as the contract has them.
+//! Converts transit keys to protobuf messages.
 
 use crate::transit::public_key_text;
 use node_domain::State;
@@ -34,7 +34,7 @@ pub(crate) fn key(environment: &EnvironmentName, name: &SecretPath, key: &Transi
     }
 }
 
-/// Names that begin so, as far as the caller may list them.
+/// Returns the key names that start with `prefix` and that the caller may list.
 pub(super) fn names(state: &State, access: &AccessContext<'_>, environment: &EnvironmentName, prefix: &str) -> Vec<String> {
     let filter = state.list_filter(access, environment);
     let names = state.areas().transit.keys(environment).map(|(name, _)| name.as_str());

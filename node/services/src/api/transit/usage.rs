@@ -1,6 +1,6 @@
-//! Uses a key, and records what came of it.
+//! Runs an operation with a key, and records its outcome.
 //!
-//! Whether a ciphertext decrypts is known only after the work. So a caller who is allowed by this node's state has the work done first,
+//! Whether a ciphertext decrypts is known only after the work. So if this node's state authorizes the caller, the work runs first
 //! and the record follows: `done`, or `refused` if nothing succeeded. No result is returned before the record has committed.
 
 use super::key_handle::KeyHandle;
@@ -13,7 +13,7 @@ use node_domain::{Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
 
-/// What is done with which version of a key (0: the newest), and for how many items.
+/// An operation, its key version (0: the newest), and its number of items.
 #[derive(Clone, Copy)]
 pub(super) struct Usage {
     pub(super) operation: KeyOperation,
@@ -47,7 +47,7 @@ impl ItemResult for v1::DataKeyResponse {
 type Work<M, T> = fn(&mut KeyHandle, &M) -> Reply<Vec<T>>;
 
 impl TransitService {
-    /// The results of `work`, and the number of the record.
+    /// Runs `work` and records the use of the key. Returns the results, and the number of the audit record.
     pub(super) async fn perform<M: KeyRequest + Send + 'static, T: ItemResult>(
         &self,
         caller: &Caller,

@@ -1,4 +1,4 @@
-//! What must hold for any input of an AWS login. The fuzz target and the property tests share it. Nothing is sent.
+//! Invariants of the AWS login parsers, shared by the fuzz target and the property tests. No request is sent.
 
 use super::{GLOBAL_ENDPOINT, SignedRequest, Sts, reply};
 use base64::Engine as _;
@@ -27,7 +27,8 @@ pub fn samples(region: &str, account: &str, name: &str) -> [String; 3] {
     ]
 }
 
-/// The region of `text` as a request, and its canonical ARN as a reply and as an ARN. `None` where it is refused.
+/// Parses `text` as a signed request, as an STS response and as an ARN. Returns the request's region and the two canonical ARNs,
+/// with `None` for each parser that rejects it.
 ///
 /// # Panics
 /// If a parser accepts what it must not.

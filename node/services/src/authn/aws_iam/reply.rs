@@ -1,5 +1,5 @@
-//! The answer of STS. It must be exactly one XML document of the expected form: a lenient parser could find an identity in text that
-//! STS only echoes.
+//! Parses the STS response. It must be exactly one XML document of the expected form: a lenient parser could find an identity in
+//! text that STS only echoes.
 
 use super::Failure;
 use proto_cloud::aws::arn::IamPrincipal;
@@ -59,7 +59,7 @@ fn child<'a>(mut parent: &'a str, name: &str) -> Option<&'a str> {
     only
 }
 
-/// Its name, its content, and what follows it.
+/// Splits off the first XML element. Returns its name, its content and the remaining text.
 fn first_element(xml: &str) -> Option<(&str, &str, &str)> {
     let (tag, rest) = xml.trim_start().strip_prefix('<')?.split_once('>')?;
     let name = tag.split_whitespace().next().filter(|name| is_alphanumeric(name))?;

@@ -14,7 +14,8 @@ use zeroize::Zeroizing;
 const FIELD_BYTES_MAX: usize = 32 << 10;
 const ALLOWED_BODIES: [&str; 2] = ["Action=GetCallerIdentity&Version=2011-06-15", "Version=2011-06-15&Action=GetCallerIdentity"];
 const SERVER_ID_HEADER: &str = "x-vault-aws-iam-server-id";
-/// What AWS SDKs sign. Others, such as `Accept` and `X-Amz-Target`, could change what STS does or answers.
+/// The headers that AWS SDKs sign. Others, such as `Accept` and `X-Amz-Target`, are not forwarded, because they could change what
+/// STS does or returns.
 const FORWARDED_HEADERS: [&str; 11] = [
     "amz-sdk-invocation-id",
     "amz-sdk-request",
@@ -85,13 +86,13 @@ fn require(holds: bool, rule: &'static str) -> Result<(), Failure> {
     if holds { Ok(()) } else { Err(Invalid(rule)) }
 }
 
-/// The `base64` command breaks its output into lines.
+/// Decodes a base64 field. Whitespace is ignored, because the `base64` command wraps its output.
 fn decode(field: &str) -> Option<String> {
     let joined: String = (field.len() <= FIELD_BYTES_MAX).then(|| field.split_whitespace().collect())?;
     String::from_utf8(STANDARD.decode(joined).ok()?).ok()
 }
 
-/// Clients in Go have the host only in the URL.
+/// Parses the request's headers. A missing `Host` is taken from the URL, because Go clients send it only there.
 fn parse_headers(field: &str, url: &Url) -> Option<HeaderMap> {
     let is_plain = field.starts_with('{') && field.len() <= FIELD_BYTES_MAX;
     let json = Zeroizing::new(if is_plain { field.to_owned() } else { decode(field)? });
@@ -110,7 +111,8 @@ fn parse_headers(field: &str, url: &Url) -> Option<HeaderMap> {
     Some(headers)
 }
 
-/// The region and the signed headers. No part can hide a second `SignedHeaders`, which STS might read instead.
+/// Returns the region and the signed header names. Parsing is strict, so that no part can hide a second `SignedHeaders`, which
+/// STS might read instead.
 fn parse_authorization(header: &str) -> Option<(&str, Vec<&str>)> {
     let parts: Vec<&str> = header.strip_prefix("AWS4-HMAC-SHA256 ")?.split(',').map(str::trim).collect();
     let [credential, signed, signature] = parts[..] else { return None };
@@ -121,7 +123,8 @@ fn parse_authorization(header: &str) -> Option<(&str, Vec<&str>)> {
     (is_plain && is_region(region)).then_some((region, signed))
 }
 
-/// The region becomes part of a host name, and `sts.s3-us-west-2.amazonaws.com` would be somebody's bucket.
+/// Validates a region name. It becomes part of a host name, and `sts.s3-us-west-2.amazonaws.com` would be a third party's S3
+/// bucket.
 fn is_region(text: &str) -> bool {
     let parts: Vec<&str> = text.split('-').collect();
     let Some((number, words)) = parts.split_last() else { return false };
@@ -132,7 +135,7 @@ fn is_region(text: &str) -> bool {
         && number.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// hvac signs the global host in every region.
+/// Whether `host` is an STS host for `region`. The global host is always accepted, because hvac signs it in every region.
 fn is_sts_host(host: &str, region: &str) -> bool {
     let suffix = Partition::of(region).dns_suffix;
     let domain = host.strip_prefix("sts.").or(host.strip_prefix("sts-fips.")).unwrap_or_default();

@@ -12,11 +12,11 @@ use tokio::time::Instant;
 use url::form_urlencoded;
 use zeroize::Zeroizing;
 
-/// As whom the issuer knows this cluster.
+/// This cluster's OAuth client registration at the provider.
 pub struct Client {
-    /// What is kept of the issuer ([`places`]).
+    /// The provider's discovered endpoints and client authentication method.
     pub(crate) endpoints: Map<String, Value>,
-    /// The only CAs that are trusted for those places. Empty: those of the node.
+    /// The only CAs trusted for those endpoints. If empty, the node's CAs apply.
     pub(crate) ca_pem: String,
     pub id: String,
     pub secret: Zeroizing<String>,
@@ -28,7 +28,7 @@ impl Client {
     }
 }
 
-/// A code, and what shows that this login has asked for it.
+/// An authorization code with its PKCE verifier and redirect URI.
 pub struct AuthorizationCode {
     text: Zeroizing<String>,
     verifier: Zeroizing<String>,
@@ -36,32 +36,32 @@ pub struct AuthorizationCode {
 }
 
 impl AuthorizationCode {
-    /// The code with which somebody comes back to this address, for the login of this state.
+    /// Wraps the code from a callback, and derives its verifier from `state`.
     pub fn new(text: String, redirect: String, state: &str, hash: KeyedHash<'_>) -> AuthorizationCode {
         AuthorizationCode { text: Zeroizing::new(text), verifier: verifier(state, hash), redirect }
     }
 }
 
-/// What an issuer gives for a code.
+/// The tokens that the provider returns for a code.
 pub(crate) struct ProviderTokens {
-    /// The signed token that says who somebody is.
+    /// The ID token.
     pub(crate) jwt: Zeroizing<String>,
-    /// By which the issuer tells more of him.
+    /// For the userinfo endpoint.
     access_token: Zeroizing<String>,
-    /// Held until the login has returned its try, or concurrent valid logins would use all tries up.
+    /// Held until the attempt is refunded. Otherwise concurrent valid logins would exhaust the rate limit.
     _attempt: Option<Box<AttemptPermit>>,
 }
 
 /// A provider's answer to an authorization code.
 pub(crate) enum Exchange {
     Tokens(ProviderTokens),
-    /// Why it gave none, in words for the user.
+    /// The exchange failed, with a message for the user.
     Refused(String),
-    /// As `Refused`, because of Holdfast's own credential.
+    /// Like `Refused`, but the provider rejected Holdfast's client id or secret.
     ClientRejected(String),
 }
 
-/// How many codes may be tried.
+/// Performs code exchanges under a rate limit.
 pub(crate) struct OidcAuth(LoginLimiter);
 
 impl OidcAuth {
@@ -69,10 +69,10 @@ impl OidcAuth {
         OidcAuth(LoginLimiter::new("too many OIDC logins have failed"))
     }
 
-    /// What the issuer gives for a code.
+    /// Exchanges an authorization code for tokens.
     ///
     /// # Errors
-    /// When too many are tried. Inside: when the issuer does not answer.
+    /// If the rate limit is reached, or on overload. The inner error means that the request to the provider failed.
     pub(crate) async fn exchange(
         &self,
         sets: &KeySets,
@@ -94,7 +94,8 @@ impl OidcAuth {
         }
     }
 
-    /// Somebody from there has come in by a code, so it does not count. An issuer may know people whom no role lets in.
+    /// Refunds the attempt after a successful login. A successful code exchange is not enough, because the role may still reject
+    /// the user.
     pub(crate) fn record_success(&self, from: Option<IpAddr>) {
         self.0.record_success_from(from);
     }
@@ -118,7 +119,7 @@ async fn request_tokens(
         form.extend([("client_id", client.id.as_str()), ("client_secret", client.secret.as_str())]);
     }
     let form = encode_form(&form);
-    // In this header, too, both are written as in a form (RFC 6749).
+    // The id and the secret are form-encoded in the Basic header too (RFC 6749).
     let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
     let response = sets.providers.send((url, client.ca_pem.as_str()), deadline, |http| {
         let request =
@@ -148,8 +149,8 @@ async fn request_tokens(
     Ok(Exchange::Tokens(ProviderTokens { jwt, access_token: Zeroizing::new(text("access_token").to_owned()), _attempt: None }))
 }
 
-/// Adds to the claims what the issuer tells of somebody besides, if some of these are missing. What it has signed stays as it is.
-/// Returns `false` if its userinfo was needed and could not be used.
+/// Adds the userinfo claims if any of `wanted` is missing. Signed claims are never overwritten. Returns `false` if userinfo was
+/// needed but unusable.
 pub(crate) async fn merge_userinfo(
     sets: &KeySets,
     client: &Client,
@@ -162,11 +163,11 @@ pub(crate) async fn merge_userinfo(
         return true;
     }
     match fetch_userinfo(sets, (url, &client.ca_pem), &tokens.access_token).await {
-        // It may be about somebody else, whose token was put in place of this one.
+        // The subjects must match, or another user's access token could have been substituted.
         Ok(mut userinfo) if userinfo.get("sub") == claims.get("sub") => {
             let emails = [&userinfo, &*claims].map(|source| source.get("email").and_then(Value::as_str).map(str::to_lowercase));
             if matches!(&emails, [Some(fetched), Some(signed)] if fetched != signed) {
-                // It is about another address.
+                // The flag refers to a different email address.
                 userinfo.remove("email_verified");
             }
             for (name, value) in userinfo {

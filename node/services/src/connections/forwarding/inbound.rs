@@ -16,7 +16,8 @@ use storage_crypto::hex;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Request};
 
-/// What a sealed member may forward. It has only its certificate, which could be stolen, so none of these returns a secret.
+/// The paths that a sealed member may forward without a keyring proof. It is authenticated only by its certificate, which could
+/// be stolen, so none of them returns a secret.
 const NO_PROOF_PATHS: [&str; 15] = [
     "/holdfast.v1.Cluster/Health",
     "/holdfast.v1.Seal/Members",
@@ -87,7 +88,8 @@ impl ForwardingPeer {
     }
 }
 
-/// The address of the caller of a request that was forwarded from `member`. A caller on that member's machine is not local here.
+/// Returns the original client's address for a request that `member` forwarded. A loopback address from a remote member is
+/// replaced by the member's, so that the client does not pass as local.
 pub(crate) fn client_address(member: IpAddr, headers: &HeaderMap) -> IpAddr {
     let client = headers.get(CLIENT_HEADER).and_then(|client| client.to_str().ok()?.parse::<IpAddr>().ok());
     client.filter(|client| !client.to_canonical().is_loopback() || member.to_canonical().is_loopback()).unwrap_or(member)

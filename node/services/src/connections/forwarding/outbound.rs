@@ -1,7 +1,7 @@
 //! Sends one request to another member.
 //!
-//! Each has its own connection: these requests are rare, a node's listener restarts whenever it is sealed or unsealed, and one caller
-//! cannot get a connection closed that others use.
+//! Each request gets a new connection: such requests are rare, a node's listener restarts whenever it is sealed or unsealed, and
+//! a shared connection could be closed because of one caller.
 
 use super::{CLIENT_HEADER, NODE_HEADER, Node, PROOF_HEADER, PROOF_LABEL};
 use hyper::client::conn::http2::{Builder, SendRequest};
@@ -42,7 +42,7 @@ impl Link {
         let mut builder = Builder::new(TokioExecutor::new());
         builder.timer(TokioTimer::new()).keep_alive_interval(KEEP_ALIVE);
         let (sender, connection) = builder.handshake::<_, Body>(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        // It ends with the response, or when the caller disconnects.
+        // The connection task ends with the response, or when the caller disconnects.
         tokio::spawn(connection);
         let value = |text: String| HeaderValue::try_from(text).map_err(io::Error::other);
         Ok(Link { target, sender, client: value(client.to_string())?, proof: value(hex::encode(&proof))? })

@@ -26,7 +26,7 @@ pub(super) enum Route {
     Leader,
     /// The node that a REST request drains or resumes.
     InPath(u64),
-    /// The same for gRPC: see [`node_in_message`].
+    /// The node that a gRPC request drains or resumes: see [`node_in_message`].
     InMessage,
 }
 

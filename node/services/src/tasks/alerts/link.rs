@@ -2,7 +2,8 @@
 
 use node_domain::guard::{Alert, AlertKind};
 
-/// The request that the alert is about, or the list of alerts. Only a number is taken from the subject, which can quote a user.
+/// Returns the UI path of the request that the alert concerns, or else of the alert list. Only a numeric id is taken from the
+/// subject, which may contain user input.
 pub(super) fn page_of(alert: &Alert) -> String {
     let mut words = alert.subject.split(' ');
     match (alert.kind, words.next(), words.next().and_then(|id| id.parse::<u64>().ok())) {

@@ -1,7 +1,7 @@
-//! Delivers alerts: the leader hands each sink what it is owed, and marks it when the sink has taken it.
+//! Alert delivery: the leader sends each sink its pending alerts, and records each delivery.
 //!
-//! Delivery comes first and the mark after it, so that a leader that dies in between leaves an alert that the next leader delivers
-//! again: at least once, never lost. What fails waits, longer each time, in the state, so that no leader forgets to wait.
+//! A delivery is recorded after it succeeds, so if the leader dies in between, the next one repeats it (at-least-once). Retry
+//! backoff is stored in the state, so it survives a change of leader.
 
 mod link;
 mod oauth;
@@ -29,16 +29,16 @@ use std::time::Duration;
 pub use target::Target;
 use tokio_util::sync::CancellationToken;
 
-/// What happens within this time is delivered in one go.
+/// Pause between passes, so that changes are handled in batches.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-/// How often the manager looks for sinks that may be tried again.
+/// How often the manager checks for sinks that are due for a retry.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// How long the mark of a delivery may take to commit.
+/// How long the record of a delivery may take to commit.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Alerts from so long before an election are logged again, in milliseconds.
+/// A new leader logs unrouted alerts up to this age again.
 const RELOG_MS: u64 = 60 * 1000;
 
-/// The manager of one node; it works while the node leads.
+/// The background task that delivers alerts while this node is the leader.
 pub(super) struct AlertManager {
     engine: Arc<Engine>,
     replica: Replica,
@@ -58,7 +58,7 @@ impl AlertManager {
         AlertManager { sender: AlertSender::new(outgoing), engine, replica, clock, http }
     }
 
-    /// Works until `stop`.
+    /// Runs until `stop`.
     pub(super) async fn run(self, stop: CancellationToken) {
         let work = async {
             let mut role = self.replica.watch_role();
@@ -75,7 +75,7 @@ impl AlertManager {
                     }
                     continue;
                 }
-                // One alert to each sink that has one due. A sink that takes long holds up no other.
+                // One delivery in flight per sink, so that a slow sink blocks no other.
                 let view = self.engine.view();
                 newest = Some(log_unrouted(&view.state, newest));
                 for (sink, alert) in view.state.guard().outbox.due(self.clock.log_time(&view.state)) {
@@ -86,7 +86,7 @@ impl AlertManager {
                 drop(view);
                 tokio::select! {
                     Some(sink) = in_flight.next() => drop(busy.remove(&sink)),
-                    // A sink that failed is due again by the clock, without any record.
+                    // A retry becomes due with time alone, without any new record.
                     _ = tokio::time::timeout(POLL_INTERVAL, revisions.changed()) => {}
                 }
                 tokio::time::sleep(BATCH_DELAY).await;
@@ -98,7 +98,7 @@ impl AlertManager {
         }
     }
 
-    /// Which sink is free again.
+    /// Delivers one alert and records the result. Returns the name of the sink, which is free again.
     async fn deliver(&self, sink: Arc<Sink>, alert: Arc<Alert>) -> SinkName {
         let live = self.engine.check_live().map_err(|why| why.to_string());
         let outcome = match live.and_then(|()| Target::open(&self.engine.barrier, &sink)) {
@@ -136,7 +136,7 @@ impl AlertManager {
     }
 }
 
-/// Logs the alerts that go to no sink: somebody may read the log. Returns the id of the newest alert.
+/// Logs the alerts that no sink receives. Returns the id of the newest alert.
 fn log_unrouted(state: &State, after: Option<u64>) -> u64 {
     for alert in unrouted_alerts(state, after) {
         let Alert { id, severity, subject, text, .. } = &**alert;
@@ -152,8 +152,8 @@ fn log_unrouted(state: &State, after: Option<u64>) -> u64 {
     state.guard().outbox.alerts().next_back().map_or(0, |alert| alert.id)
 }
 
-/// The alerts newer than `after` that go to no sink, oldest first. A node that has just been elected knows no `after`. It takes those of the
-/// last minute: the leader before may have died before it logged them.
+/// Returns the alerts after id `after` that no sink receives, oldest first, except notes. A new leader has no `after`, and takes
+/// those of the last minute, because its predecessor may have died before logging them.
 fn unrouted_alerts(state: &State, after: Option<u64>) -> Vec<&Arc<Alert>> {
     let outbox = &state.guard().outbox;
     let is_new = |alert: &&Arc<Alert>| match after {

@@ -17,7 +17,7 @@ const ERROR_CODES: [&str; 6] =
 pub(super) struct OauthClient {
     pub(super) token_url: String,
     pub(super) client_id: String,
-    /// Empty means that of Microsoft 365.
+    /// The OAuth scope. If empty, Microsoft 365's is used.
     pub(super) scope: String,
 }
 

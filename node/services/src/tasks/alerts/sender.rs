@@ -1,4 +1,4 @@
-//! Hands one alert to one sink, within bounds of time and size.
+//! Sends one alert to one sink, with time and size limits.
 
 use super::target::{Smtp, SmtpTls, Target};
 use super::{pagerduty, slack, teams};
@@ -21,17 +21,17 @@ use std::collections::HashSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// How long one delivery may take.
+/// The timeout of a delivery other than mail.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a mail server may take to greet, to encrypt the connection and to log in, for each of these; to take a mail; and for a mail to
-/// everybody. RFC 5321 wants minutes: a server that greets late, or looks into a mail before it takes it, would get it again and again.
+/// SMTP timeouts: for each of greeting, STARTTLS and login; for sending one mail; and for all recipients together. RFC 5321
+/// requires minutes: otherwise a server that delays its greeting or scans mail before accepting it would be retried endlessly.
 const SMTP_STEP_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const SMTP_SEND_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const SMTP_TOTAL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
-/// A machine that is there takes a connection in this time; otherwise the next address of its name is tried.
+/// After this time, the host's next address is tried.
 const SMTP_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long after an alert a deferred recipient is still tried once another has the mail. Greylisting ends sooner, and a mailbox that stays
-/// full must not slow the sink down for ever.
+/// How long after an alert a temporarily failing recipient is retried, once another recipient has received the mail. Greylisting
+/// expires sooner, and a mailbox that stays full must not delay the sink forever.
 const DEFERRAL_MAX: Duration = Duration::from_secs(3600);
 /// Maximum number of remembered deliveries to single recipients. Forgetting one causes a duplicate mail.
 const ACCEPTED_MAX: usize = 4096;
@@ -43,16 +43,16 @@ const SIGNATURE_HEADER: &str = "x-holdfast-signature";
 /// The same for every try to deliver the same alert, so that a receiver can tell a second delivery from a second alert.
 const DELIVERY_HEADER: &str = "x-holdfast-delivery";
 
-/// One alert as sinks are told it.
+/// An alert, rendered for delivery.
 pub(super) struct Notification {
     id: String,
     sent_ms: u64,
     /// Time since the alert was raised.
     age: Duration,
     title: String,
-    /// For people.
+    /// The human-readable text.
     details: String,
-    /// For programs.
+    /// The JSON payload.
     body: Value,
 }
 
@@ -120,10 +120,10 @@ impl Notification {
     }
 }
 
-/// Letter, mail server and recipient of each mail that was accepted while its alert is still owed to another recipient.
+/// The notification id, mail server and recipient of each accepted mail, while its alert is still pending for another recipient.
 type AcceptedMails = Mutex<HashSet<(String, String, String)>>;
 
-/// Keeps what deliveries share.
+/// Sends notifications, sharing one HTTP client and the record of accepted mails.
 pub(super) struct AlertSender {
     outgoing: Outgoing,
     http: OnceLock<reqwest::Client>,
@@ -135,7 +135,7 @@ impl AlertSender {
         AlertSender { outgoing, http: OnceLock::new(), accepted: AcceptedMails::default() }
     }
 
-    /// Delivers, or says why not, without anything secret in it.
+    /// Delivers a notification. The error contains no secrets.
     pub(super) async fn deliver(&self, target: &Target, notification: &Notification) -> Result<(), String> {
         let delivery = async {
             match target {
@@ -198,7 +198,7 @@ impl AlertSender {
         if !secret.is_empty() {
             request = request.header(SIGNATURE_HEADER, signature(secret, notification.sent_ms, &body));
         }
-        // The address is secret: errors are told without it. The answer's body is not read.
+        // The URL is secret, so errors omit it. The response body is not read.
         let response = request.body(body).send().await.map_err(|error| error_chain(&error.without_url()))?;
         let status = response.status();
         if status.is_success() { Ok(()) } else { Err(format!("the webhook answered {status}")) }
@@ -211,7 +211,7 @@ fn signature(secret: &str, sent_ms: u64, body: &str) -> String {
     format!("v1={}", storage_crypto::hex::encode(&mac.finalize().into_bytes()))
 }
 
-/// Writes to each recipient by itself: a mailbox that is gone keeps nobody else from being told.
+/// Sends a separate mail to each recipient, so that one invalid mailbox does not block the others.
 ///
 /// A temporary failure for any recipient fails the delivery, so that it is tried again (RFC 5321, 4.2.1). Recipients in `accepted` are skipped then.
 async fn mail_all(smtp: &Smtp, ca_pem: &[u8], notification: &Notification, accepted: &AcceptedMails) -> Result<(), String> {
@@ -258,7 +258,7 @@ async fn mail_all(smtp: &Smtp, ca_pem: &[u8], notification: &Notification, accep
     Ok(())
 }
 
-/// Why a mail was not taken.
+/// Why a mail was not accepted.
 enum MailError {
     Server(SmtpError),
     Timeout(Duration),
@@ -269,7 +269,7 @@ async fn with_timeout<T>(timeout: Duration, step: impl Future<Output = Result<T,
     done.map_err(MailError::Server)
 }
 
-/// One mail on a connection of its own.
+/// Sends one mail on a new connection.
 async fn send_mail(smtp: &Smtp, ca_pem: &[u8], message: &Message) -> Result<(), MailError> {
     let hello = ehlo_name(&host_name(), &smtp.from).map_or_else(ClientId::default, ClientId::Domain);
     let tls = || {
@@ -289,12 +289,13 @@ async fn send_mail(smtp: &Smtp, ca_pem: &[u8], message: &Message) -> Result<(), 
         with_timeout(SMTP_STEP_TIMEOUT, connection.auth(mechanisms, &credentials)).await?;
     }
     with_timeout(SMTP_SEND_TIMEOUT, connection.send(message.envelope(), &message.formatted())).await?;
-    // It has the mail, whether it says goodbye or not.
+    // The mail is already accepted, so a failed `QUIT` does not matter.
     let _ = with_timeout(DELIVERY_TIMEOUT, connection.quit()).await;
     Ok(())
 }
 
-/// What a machine calls itself to a mail server: many refuse who gives only an address. A short name is one of the sender's domain.
+/// Returns the fully qualified name for `EHLO`, because many servers reject an address literal. A short host name gets the
+/// sender's domain.
 fn ehlo_name(host: &str, from: &str) -> Option<String> {
     let is_name = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     let domain = from.rsplit_once('@').map(|(_, domain)| domain.trim_end_matches('>'));

@@ -1,4 +1,4 @@
-//! Where a sink is, with what it takes to reach it. It rests sealed in the state; only the node that delivers opens it.
+//! A sink's address and credentials. They are stored encrypted in the state, and decrypted only when needed.
 
 use super::oauth::OauthClient;
 use super::pagerduty;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use zeroize::Zeroizing;
 
-/// Most people that one mail goes to.
+/// Maximum number of recipients of a mail sink.
 const RECIPIENTS_MAX: usize = 32;
 
 /// A sink with its credentials. It cannot be printed.
@@ -27,7 +27,7 @@ pub enum Target {
     Teams { url: Zeroizing<String> },
 }
 
-/// A mail server, and whom to write to.
+/// A mail server and the recipients.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Smtp {
     pub host: String,
@@ -41,7 +41,7 @@ pub struct Smtp {
     pub(super) oauth: Option<OauthClient>,
 }
 
-/// How the way to a mail server is protected.
+/// The TLS mode of an SMTP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SmtpTls {
     None,
@@ -50,7 +50,7 @@ pub enum SmtpTls {
 }
 
 impl Target {
-    /// What was asked for, checked, with its kind and what everybody may know of where it is.
+    /// Validates a requested sink. Also returns its kind, and a description of its address that is safe to display.
     pub fn parse(to: Option<&v1::put_sink_request::To>) -> Result<(Target, SinkKind, String), Rejection> {
         match to.ok_or_else(|| {
             Rejection::invalid("an alert sink must be a webhook, a mail server, Slack, Teams, PagerDuty or the log")
@@ -134,7 +134,7 @@ impl Target {
         let bytes = barrier
             .open_system(&encryption_context(&sink.name), &sink.sealed)
             .map_err(|error| format!("the address of the sink cannot be decrypted: {error}"))?;
-        // What does not parse is not quoted: it is secret.
+        // The parse error is omitted, because it could quote a secret.
         serde_json::from_slice(bytes.expose()).map_err(|_| "the address of the sink was written by another release".to_owned())
     }
 }
@@ -143,7 +143,7 @@ fn encryption_context(name: &SinkName) -> String {
     format!("alert-sink/{name}")
 }
 
-/// The part of a webhook's address that is not secret; the path and the query often are.
+/// Returns the origin of a webhook URL. The path and query are omitted, because they are often secret.
 fn webhook_origin(text: &str) -> Result<String, Rejection> {
     let invalid = |why: &str| Rejection::invalid(format!("the webhook URL {why}"));
     let url = Url::parse(text).map_err(|error| invalid(&format!("cannot be read: {error}")))?;
@@ -155,7 +155,8 @@ fn webhook_origin(text: &str) -> Result<String, Rejection> {
     Ok(format!("{}://{host}{port}", url.scheme()))
 }
 
-/// Like [`webhook_place`], for a service whose requests contain a credential: plain HTTP is allowed only on the loopback interface.
+/// Like [`webhook_origin`], for a service whose requests contain a credential: plain HTTP is allowed only on the loopback
+/// interface.
 fn https_origin(what: &str, text: &str) -> Result<String, Rejection> {
     let invalid = |why: &str| Rejection::invalid(format!("{what} {why}"));
     let url = Url::parse(text).map_err(|_| invalid("is not a URL; it starts with https://"))?;

@@ -1,4 +1,4 @@
-//! `holdfast alert sink`.
+//! `holdfast alert sink`: manages the destinations of alerts.
 
 use clap::{Args, Subcommand};
 use proto_client::v1;
@@ -38,7 +38,7 @@ pub(crate) enum Command {
     },
 }
 
-/// A place that alerts go to.
+/// Arguments of `holdfast alert sink put`.
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {

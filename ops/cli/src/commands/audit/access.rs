@@ -1,4 +1,4 @@
-//! `holdfast audit access` and `audit inventory`: who can reach what, now or in the past.
+//! `holdfast audit access` and `audit inventory`: who has access to what, now or in the past.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -15,7 +15,7 @@ use crate::{
     settings::Session,
 };
 
-/// Which entries, and of which time.
+/// Filters that select entries, and the time or period to query.
 #[derive(Args)]
 struct Filter {
     /// Answer for this past time: 90d (ago), 2026-03-15, or RFC 3339 [default: now].
@@ -99,7 +99,7 @@ impl Filter {
     }
 }
 
-/// The whole answer. A terminal shows the progress of a replay.
+/// Fetches all entries and the summary. Shows the progress of a replay on a terminal.
 pub(crate) async fn fetch(
     session: &Session,
     request: v1::ListAccessRequest,

@@ -103,7 +103,7 @@ pub(super) async fn fetch_keys(session: &Session, client: &Client) -> Result<v1:
     Ok(keys)
 }
 
-/// Repeats a call while the nodes are still hashing. Each attempt waits in the server.
+/// Retries a call while the nodes are still hashing, for up to `SIGNING_TIMEOUT`. Each attempt waits on the server.
 pub(super) async fn retry_until_signed<T, F>(session: &Session, call: impl Fn() -> F) -> Result<T, ClientError>
 where
     F: Future<Output = Result<T, ClientError>>,
@@ -121,8 +121,8 @@ where
     }
 }
 
-/// Waits for a checkpoint of all records so far. Repeating a request for a new one would never end on a slow cluster, because each
-/// attempt is a record that needs the next round. A proof of one fixed record can be repeated.
+/// Waits for a checkpoint that covers all records so far. Retrying the request for a new one would never finish on a slow
+/// cluster, because each attempt adds a record that needs the next signing round. So this retries the proof of one fixed record.
 pub(super) async fn wait_for_new(session: &Session, client: &Client) -> Result<v1::Checkpoint, ClientError> {
     let (proofs, head) = (client.proofs(), client.audit().head(v1::HeadRequest {}).await?);
     let request = v1::ProveRequest { records: vec![head.seq], checkpoint: String::new() };

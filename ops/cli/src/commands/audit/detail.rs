@@ -1,4 +1,4 @@
-//! The detail of an audit record as one line of text.
+//! Formats the detail of an audit record as one line of text.
 
 use serde_json::Value;
 
@@ -8,7 +8,7 @@ const CHARACTERS_MAX: usize = 200;
 /// Users choose the keys and values of these fields, so they are shown as written.
 const VERBATIM: [&str; 5] = ["bound_claims", "critical_options", "custom", "extensions", "metadata"];
 
-/// The start of a detail, such as `cause: rotation (run: 90); version: 2`.
+/// Formats a detail, such as `cause: rotation (run: 90); version: 2`, truncated to `CHARACTERS_MAX`.
 pub(super) fn summary(detail: &str) -> String {
     let text = serde_json::from_str(detail).map_or_else(|_| detail.to_owned(), |value| format_value(&value));
     match text.char_indices().nth(CHARACTERS_MAX) {
@@ -56,7 +56,7 @@ fn format_field(name: &str, value: &Value) -> String {
     }
 }
 
-/// `oldest_kept` and `NoCode` as `oldest kept` and `no code`.
+/// Converts `oldest_kept` to `oldest kept`, and `NoCode` to `no code`.
 fn to_words(name: &str) -> String {
     let mut words = String::new();
     for character in name.chars() {

@@ -1,4 +1,4 @@
-//! Verifies proofs and checkpoints offline, and says what each of them shows.
+//! Verifies proofs and checkpoints offline, and describes what each of them proves.
 
 use std::{fs::File, io::Read, path::Path};
 
@@ -13,7 +13,7 @@ const FILE_BYTES_MAX: u64 = 32 << 20;
 /// `name: number` for every operation. A test of the server keeps this file current.
 pub(super) const OPERATIONS: &str = include_str!("../../../../../node/domain/tests/golden/operations.txt");
 
-/// What a file shows.
+/// The claim that a verified file proves, as text and as JSON.
 pub(crate) struct VerifiedClaim {
     /// A sentence without a full stop.
     pub(super) claim: String,
@@ -38,7 +38,7 @@ pub(super) fn decode_text(bytes: &[u8]) -> Result<String, String> {
     proto_text::decode(bytes).map(|text| text.to_string()).map_err(|error| error.to_string())
 }
 
-/// Why a text does not parse. Signed formats are exact, so blanks that a copy from a terminal adds are a likely cause.
+/// Explains a parse error. Signed formats are exact, so trailing whitespace from a terminal copy is a likely cause.
 pub(super) fn explain_parse_error(text: &str, why: &Invalid) -> String {
     match text.trim_end().lines().position(|line| line.ends_with([' ', '\t']) || line.contains('\r')) {
         Some(index) => {
@@ -48,7 +48,7 @@ pub(super) fn explain_parse_error(text: &str, why: &Invalid) -> String {
     }
 }
 
-/// Verifies a proof of either kind.
+/// Verifies an inclusion or consistency proof.
 pub(super) fn verify_proof(text: &str, keys: Option<&KeyFile>) -> Result<VerifiedClaim, String> {
     match Proof::parse(text).map_err(|why| explain_parse_error(text, &why))? {
         Proof::Inclusion(proof) => {
@@ -83,12 +83,12 @@ pub(super) fn verify_checkpoint(text: &str, keys: &KeyFile) -> Result<(TreeHead,
     ))
 }
 
-/// A time of a JSON document.
+/// Parses a JSON timestamp into Unix milliseconds.
 pub(super) fn parse_time_ms(time: &Value) -> Option<u64> {
     time.as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok()
 }
 
-/// The fields of a record.
+/// Returns the fields of a record as JSON.
 pub(super) fn record_json(leaf: &Leaf<'_>) -> Value {
     json!({
         "seq": leaf.seq,

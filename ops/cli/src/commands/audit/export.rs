@@ -1,4 +1,4 @@
-//! `holdfast audit export`.
+//! `holdfast audit export`: writes audit records to a bundle for offline verification.
 
 use std::{
     fs::File,
@@ -51,7 +51,7 @@ pub(crate) struct Export {
     until: Option<u64>,
 }
 
-/// Where the journal of the node that answers stands.
+/// The head of one node's journal.
 pub(super) struct Head {
     pub(super) cluster: [u8; 16],
     pub(super) chain: Link,
@@ -59,7 +59,7 @@ pub(super) struct Head {
 }
 
 impl Head {
-    /// How many records from this one on lie in the backup store. People are told, for they wait longer.
+    /// Returns how many records from `first` on are archived in the backup store. If any are, notes that reading takes longer.
     pub(super) fn note_archived(&self, first: u64, session: &Session) -> u64 {
         let archived = self.message.held_seq.saturating_sub(first);
         if archived > 0 {
@@ -69,7 +69,7 @@ impl Head {
     }
 }
 
-/// Asks a client for its head.
+/// Fetches the head of the journal.
 pub(super) async fn fetch_head(client: &Client) -> Result<Head, Failure> {
     let message = client.audit().head(v1::HeadRequest {}).await.context(|| "get the head of the journal".to_owned())?;
     let malformed = || Failure::new(Exit::Unexpected, "cannot use the head of the journal", "the node sent a malformed head");
@@ -78,7 +78,7 @@ pub(super) async fn fetch_head(client: &Client) -> Result<Head, Failure> {
     Ok(Head { cluster, chain, message })
 }
 
-/// One node that answers, and its head: records and head must come from the same.
+/// Picks the first reachable node and returns its address, client and head. Records and head must come from the same node.
 pub(super) async fn pick_node(client: &Client) -> Result<(String, Client, Head), Failure> {
     let mut last_failure = None;
     for (address, node) in client.each_node() {
@@ -140,7 +140,7 @@ impl Export {
         session.out.done(&document, &message)
     }
 
-    /// For a period, the files that show that no record between its first and last one is missing.
+    /// When a period is exported, returns the proof files for its first and last record. They show that none between is missing.
     async fn prove_boundaries(
         &self,
         session: &Session,
@@ -160,7 +160,7 @@ impl Export {
     }
 }
 
-/// The first record at or after a time.
+/// Returns the number of the first record at or after `from_ms`.
 pub(super) async fn first_since(node: &Client, from_ms: u64) -> Result<Option<u64>, Failure> {
     let request = v1::QueryRequest { from_ms, limit: 1, oldest_first: true, ..Default::default() };
     let action = || "find the records of the period".to_owned();
@@ -168,7 +168,7 @@ pub(super) async fn first_since(node: &Client, from_ms: u64) -> Result<Option<u6
     Ok(records.next().await.transpose().context(action)?.map(|record| record.seq))
 }
 
-/// The records of one node.
+/// Streams a range of records from one node.
 pub(super) async fn stream_records(
     node: &Client,
     from_seq: u64,
@@ -178,13 +178,13 @@ pub(super) async fn stream_records(
     node.audit().export(request).await.context(|| "read the journal".to_owned())
 }
 
-/// The link of a record as it came.
+/// Parses the chain hash that the node sent with a record.
 pub(super) fn parse_link(record: &v1::ExportedRecord) -> Result<Link, Failure> {
     let why = || format!("record {} has a malformed chain hash", record.seq);
     record.chain.as_ref().try_into().map_err(|_| Failure::new(Exit::Integrity, "cannot use the journal", why()))
 }
 
-/// The link before the first record: the genesis, or that of the record before, where the node still holds it.
+/// Returns the chain hash before record `first`: the genesis hash, or the previous record's hash if the node still has it.
 async fn link_before(node: &Client, head: &Head, first: u64) -> Result<Option<Link>, Failure> {
     if first == 1 {
         return Ok(Some(chain::genesis(&head.cluster)));

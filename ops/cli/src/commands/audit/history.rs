@@ -1,8 +1,9 @@
-//! Whether verified files describe one history.
+//! Checks that verified files belong to the same log history.
 //!
-//! Each file fixes the root hash of some prefixes of the log: a checkpoint that of its own size, and an inclusion proof also that of the
-//! records up to its own. Two roots for one prefix are a contradiction. Proofs and exports also show that one prefix extends another, and
-//! checkpoints are linked if some prefix extends them all. Checkpoints that are not linked may be of a log and its rewritten copy.
+//! Each file commits to the root hash of some prefixes of the log: a checkpoint to the prefix of its own size, and an inclusion
+//! proof also to the prefix that ends at its record. Two roots for one prefix are a contradiction. Proofs and exports also show
+//! that one prefix extends another, and checkpoints are linked if some prefix extends them all. Unlinked checkpoints may come
+//! from a log and its rewritten copy.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,16 +17,16 @@ use proto_proof::{
 
 use super::evidence::{self, VerifiedClaim};
 
-/// A Merkle tree: its cluster and first record. It can continue across epochs.
+/// Identifies a Merkle tree by its cluster id and first record. A tree can continue across epochs.
 pub(super) type Tree = ([u8; 16], u64);
-/// The records of a tree up to this one.
+/// A prefix of the log: a tree and the number of the last record included.
 pub(super) type Prefix = (Tree, u64);
 
 #[derive(Default)]
 pub(crate) struct History {
-    /// Each with the first file that states it.
+    /// The root hash of each prefix, with the first file that states it.
     roots: BTreeMap<Prefix, (Hash, PathBuf)>,
-    /// For each proven record, the tree before it.
+    /// For each record with an inclusion proof, the Merkle frontier of all records before it.
     frontiers: BTreeMap<Prefix, Frontier>,
     extensions: BTreeMap<Prefix, BTreeSet<Prefix>>,
     /// The first file that contradicts another, and how.
@@ -37,7 +38,7 @@ pub(super) fn prefix(head: &TreeHead) -> Prefix {
 }
 
 impl History {
-    /// The caller has verified its signatures.
+    /// Adds a checkpoint whose signatures the caller has verified.
     pub(super) fn add_checkpoint(&mut self, file: &Path, head: &TreeHead) {
         self.add_root(file, prefix(head), head.root);
     }
@@ -102,7 +103,7 @@ impl History {
         common.is_none_or(|common| !common.is_empty())
     }
 
-    /// The prefix and all that are shown to extend it.
+    /// Returns `prefix` and all prefixes that are proven to extend it.
     fn all_extensions(&self, prefix: Prefix) -> BTreeSet<Prefix> {
         let (mut found, mut pending) = (BTreeSet::new(), vec![prefix]);
         while let Some(prefix) = pending.pop() {

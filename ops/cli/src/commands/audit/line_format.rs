@@ -13,7 +13,7 @@ use crate::{
     settings::Session,
 };
 
-/// The columns of the CSV format, which are keys of the JSON one. `detail` follows on request.
+/// The CSV columns, which are also keys of the JSON format. `detail` is appended on request.
 const COLUMNS: [&str; 16] = [
     "seq",
     "time",
@@ -88,7 +88,7 @@ fn cell(value: &Value) -> String {
     }
 }
 
-/// Texts are always quoted.
+/// Encodes one CSV line. Non-numeric cells are always quoted.
 fn csv_line(cells: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::new());
     writer.write_record(cells).expect("a vector takes every byte");

@@ -1,4 +1,4 @@
-//! Resolves `environment:path` in audit questions, which may also name a deleted environment.
+//! Resolves `environment:path` in audit queries, which may also name a deleted environment.
 
 use proto_client::v1;
 
@@ -11,7 +11,7 @@ use crate::{
     settings::Session,
 };
 
-/// The environment and the path. An environment that was deleted before `from_ms` is not searched for: the archive has no index.
+/// Returns the environment and the path. Deletions before `from_ms` are not searched, because the archive has no index.
 pub(super) async fn resolve(session: &Session, text: &str, from_ms: u64) -> Result<(String, String), Failure> {
     resolver::check_text(text)?;
     if let Some((name, path)) = text.split_once(':').filter(|(name, _)| may_be_environment(name)) {
@@ -19,7 +19,7 @@ pub(super) async fn resolve(session: &Session, text: &str, from_ms: u64) -> Resu
         if existing.iter().any(|environment| environment.name == name) || was_deleted(session, name, from_ms).await {
             return Ok((name.to_owned(), resolver::full_path(session, path, Purpose::Lookup)?));
         }
-        // Not refused: the audit log also covers paths that no longer exist.
+        // Only warn about a likely typo, because the audit log also covers paths that no longer exist.
         if resolver::suggest_environment(name, &existing).is_some() {
             environments::warn_if_missing(session, name).await;
         }

@@ -1,4 +1,4 @@
-//! `holdfast audit prove`.
+//! `holdfast audit prove`: writes an inclusion or consistency proof.
 
 use std::path::{Path, PathBuf};
 
@@ -73,7 +73,8 @@ impl Prove {
     }
 }
 
-/// A cluster that has rewritten its log could answer with a valid proof about other checkpoints. The proof must have been verified.
+/// Whether an already verified proof is for the requested record and checkpoints. A cluster that has rewritten its log could
+/// return a valid proof about other checkpoints.
 fn matches_request(text: &str, record: Option<u64>, old: Option<&Checkpoint>, new: Option<&Checkpoint>) -> bool {
     match Proof::parse(text) {
         Ok(Proof::Inclusion(proof)) => {

@@ -15,13 +15,13 @@ use super::{
 };
 use crate::output::time;
 
-/// The numbers of `secret.read` and `secret.forward`.
+/// The operation numbers of `secret.read` and `secret.forward`.
 const DISCLOSURES: [u16; 2] = [12, 710];
-/// The number of `change.seen`, whose subject is the reader.
+/// The operation number of `change.seen`, whose subject is the reader.
 const CHANGE_SEEN: u16 = 993;
-/// The number of `secret.move`.
+/// The operation number of `secret.move`.
 const MOVE: u16 = 22;
-/// The numbers of `cluster.restored` and `cluster.recovered`.
+/// The operation numbers of `cluster.restored` and `cluster.recovered`.
 pub(super) const RESTORES: [u16; 2] = [238, 239];
 
 #[derive(Deserialize)]
@@ -42,7 +42,7 @@ struct Reader {
     last: Value,
 }
 
-/// The reads of one version by one principal.
+/// The reads of one version by one principal, as claimed by the saved list and as found in the export.
 #[derive(Default)]
 struct Reads {
     claimed: u64,
@@ -58,9 +58,9 @@ pub(super) struct ReaderList {
     records: RangeInclusive<u64>,
     to_ms: u64,
     reads: BTreeMap<(String, u64), Reads>,
-    /// The first record that a complete list would have had to mention.
+    /// A description of the first record that shows the list to be incomplete.
     gap: Option<String>,
-    /// Where the newest read or move shows the listed secret. The list's own pairing of path and id is not trusted.
+    /// The secret's path according to its newest read or move. The list's own pairing of path and id is not trusted.
     last_path: Option<String>,
 }
 

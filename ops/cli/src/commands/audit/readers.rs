@@ -13,7 +13,7 @@ use crate::{
     settings::Session,
 };
 
-/// From when on records count.
+/// The `--since` option.
 #[derive(Args)]
 struct SinceArg {
     /// Start of the time range: 7d (ago), 2026-11-22, or RFC 3339 (default: all records).
@@ -89,7 +89,7 @@ impl Readers {
     }
 }
 
-/// Shows what somebody has read.
+/// Shows which secrets a principal has read.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast audit seen ana --since 7d

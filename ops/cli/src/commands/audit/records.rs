@@ -1,4 +1,4 @@
-//! `holdfast audit tail` and `query`.
+//! `holdfast audit tail` and `audit query`: follow and search audit records.
 
 use clap::Args;
 use proto_client::v1;
@@ -41,7 +41,7 @@ pub(crate) struct Tail {
     detail: bool,
 }
 
-/// Records that are asked for again after a break, for nodes of a release that does not go on at a given one.
+/// How many records to request again after a disconnect, for nodes whose release cannot resume at a given record.
 const RESUME_OVERLAP: u32 = 1000;
 
 impl Tail {
@@ -66,7 +66,7 @@ impl Tail {
             };
             let cause = read_until_closed(&mut records, "continue following the journal", show_new).await?;
             session.out.note(&format!("continuing at record {next} on another node: {cause}"));
-            // 0 stands for the newest records.
+            // A `from_seq` of 0 requests the newest records.
             let (mut after, step) = (next.saturating_sub(1), next.min(1));
             let reopen =
                 async |after: u64| client.audit().tail(v1::TailRequest { last: RESUME_OVERLAP, from_seq: after + step }).await;
@@ -136,7 +136,7 @@ pub(crate) struct Query {
     detail: bool,
 }
 
-/// The commands for secrets by the names that the journal has for them.
+/// Maps a secret command such as `get` to its operation name in the journal. Other text is unchanged.
 fn normalize_operation(text: String) -> String {
     match text.as_str() {
         "get" | "read" => "secret.read".to_owned(),
@@ -147,7 +147,7 @@ fn normalize_operation(text: String) -> String {
     }
 }
 
-/// What else may be meant by a subject: the path without the version that tables show, or without a `/` before it, and what is below it.
+/// Returns other readings of a subject: the path without a version suffix or leading `/`, and that path as a prefix.
 fn alternative_subjects(subject: &str) -> Vec<String> {
     let bare = subject.trim_start_matches('/');
     let path = split_version(bare).map_or(bare, |(path, _)| path);
@@ -158,7 +158,7 @@ fn alternative_subjects(subject: &str) -> Vec<String> {
     subjects
 }
 
-/// Whether a record is about something that there is: not a question to the journal, nor what was refused because nothing is there.
+/// Whether a record suggests that its subject exists. Audit operations and refused requests (such as "not found") do not.
 fn is_relevant(record: &v1::AuditRecord) -> bool {
     record.outcome != "refused" && !record.operation.starts_with("audit.")
 }
@@ -211,10 +211,10 @@ const LIMIT_DEFAULT: u32 = 1_000;
 
 type SearchResult = (Vec<v1::AuditRecord>, Option<v1::Coverage>);
 
-/// Environment and subject to search for. The subject may name both, as refusals and alerts do: `production:db/password`. Without an
-/// environment the search covers all of them.
+/// Returns the environment and subject to search for. The subject may name both, as errors and alerts do:
+/// `production:db/password`. Without an environment, the search covers all of them.
 async fn resolve_subject(session: &Session, subject: String, from_ms: u64) -> Result<(String, String), Failure> {
-    // A checkout must not hide the records of other environments.
+    // A repository's project file must not hide the records of other environments.
     let environment = session.without_project().environment().unwrap_or_default();
     if !subject.contains(':') {
         return Ok((environment, subject));
@@ -223,7 +223,7 @@ async fn resolve_subject(session: &Session, subject: String, from_ms: u64) -> Re
     Ok(resolved.unwrap_or((environment, subject)))
 }
 
-/// The records that fit; where none is about the subject as it was written, those of what else it may mean, too.
+/// Runs the query. If no relevant record matches the subject as written, also tries [`alternative_subjects`].
 async fn query_with_fallback(session: &Session, request: &v1::QueryRequest) -> Result<SearchResult, Failure> {
     let (mut records, mut coverage) = query(session, request.clone()).await?;
     for subject in alternative_subjects(&request.subject) {
@@ -248,7 +248,7 @@ async fn query_with_fallback(session: &Session, request: &v1::QueryRequest) -> R
     Ok((records, coverage))
 }
 
-/// The coverage of two searches whose records are shown together, up to the record `omitted`.
+/// Merges the coverage of two searches. `omitted` is the first record that the limit cuts off.
 fn merge_coverage(mut first: v1::Coverage, mut second: v1::Coverage, omitted: Option<&v1::AuditRecord>) -> v1::Coverage {
     second.gaps.retain(|gap| !first.gaps.contains(gap));
     first.gaps.extend(second.gaps);
@@ -270,7 +270,7 @@ async fn query(session: &Session, request: v1::QueryRequest) -> Result<SearchRes
     Ok((records, coverage))
 }
 
-/// `answer` has the other members of the JSON output.
+/// Prints the records. `body` has the other fields of the JSON output.
 fn show(session: &Session, mut body: Value, records: &[v1::AuditRecord], with_detail: bool) -> Result<(), Failure> {
     body["records"] = records.iter().map(|record| to_json(record, with_detail)).collect();
     session.out.show(&body, |out| {

@@ -1,7 +1,7 @@
-//! `holdfast audit report`: evidence for the controls of a framework, in a folder that verifies offline.
+//! `holdfast audit report`: evidence for the controls of a compliance framework, in a folder that can be verified offline.
 //!
-//! The server counts records by operation and outcome. `ops/cli/report/controls.toml` says which counts answer which control, and the
-//! templates beside it say how they look.
+//! The server counts records by operation and outcome. `ops/cli/report/controls.toml` maps those counts to controls, and the
+//! templates beside it define the layout.
 
 mod approvals;
 mod catalog;
@@ -37,7 +37,7 @@ use counts::Counts;
 use folder::Folder;
 use render::Templates;
 
-/// Proofs in one call. Each may need a file from the archive, so few fit into a deadline.
+/// Proofs per request. Each may need a file from the archive, so only a few finish within the deadline.
 const PROOFS_PER_CALL: usize = 8;
 
 /// Writes a report.
@@ -108,7 +108,7 @@ impl Report {
         let request = v1::SummarizeRequest { from_ms, to_ms, from_seq: 0, to_seq: checkpoint.last_seq };
         let mut names = Names::new();
         let (counts, mut summary) = Counts::fetch(session, &client, request, &mut names).await?;
-        // An older server does not know the operations.
+        // Older servers do not know the operations that the approvals check queries.
         if summary.checks_version >= 2 && catalog.has_check(approvals::CHECK) {
             let period_ms = from_ms..self.until.unwrap_or(u64::MAX);
             summary.checks.push(approvals::fetch(&client, period_ms, (counts.oldest, checkpoint.last_seq)).await?);
@@ -118,7 +118,8 @@ impl Report {
         let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();
         wanted.extend([counts.oldest, checkpoint.last_seq]);
         if let Some(until) = self.until {
-            // The export of the period ends with this record, so its proof shows that both are of one history.
+            // An export of the period ends with this record, so its proof shows that the export and the report come from the same
+            // log.
             wanted.extend(export::first_since(&client, until).await?.filter(|seq| *seq <= checkpoint.last_seq));
         }
         let records = add_evidence(&client, &mut folder, &wanted, &checkpoint.text).await?;
@@ -177,7 +178,7 @@ impl Report {
     }
 }
 
-/// Adds a proof for each record, and returns their fields as the proofs have them.
+/// Adds a proof for each record, and returns the record fields from those proofs.
 async fn add_evidence(
     client: &Client,
     folder: &mut Folder,
@@ -208,7 +209,7 @@ async fn record_manifest(session: &Session, client: &Client, digest: &str) -> Re
     Ok(response.proofs.pop().unwrap_or_default().text)
 }
 
-/// Proves that the checkpoint in `sealed` extends `old`. There is no such proof if their trees begin at different records.
+/// Proves that the checkpoint in `manifest_proof` extends `old`. Returns `None` if their trees begin at different records.
 async fn prove_consistency(client: &Client, old: &v1::Checkpoint, manifest_proof: &str) -> Result<Option<String>, Failure> {
     let Ok(Proof::Inclusion(proof)) = Proof::parse(manifest_proof) else {
         return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", "it is not an inclusion proof"));

@@ -1,4 +1,4 @@
-//! `holdfast audit retention`.
+//! `holdfast audit retention`: sets how long audit records stay on the nodes.
 
 use clap::Subcommand;
 use proto_client::v1;

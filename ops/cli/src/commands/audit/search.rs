@@ -1,4 +1,4 @@
-//! Reads the records of a search, and what the answer covers.
+//! Streams the results of an audit search, and returns their coverage.
 
 use futures::TryStreamExt;
 use proto_client::v1;
@@ -9,7 +9,7 @@ use crate::{
     settings::Session,
 };
 
-/// Visits each record as it arrives. There is no coverage if the server's release does not state it.
+/// Visits each record as it arrives. Returns the coverage, or `None` if the server's release does not report it.
 pub(super) async fn for_each(
     session: &Session,
     request: v1::QueryRequest,
@@ -31,12 +31,13 @@ pub(super) async fn for_each(
     }
 }
 
-/// Such a record shows that its environment has existed. Failed requests and policy tests are also recorded under mistyped names.
+/// Whether the record proves that its environment existed. Failed requests and policy tests are also recorded under mistyped
+/// names.
 pub(super) fn is_success(record: &v1::AuditRecord) -> bool {
     record.outcome == "done" && record.operation != "policy.test"
 }
 
-/// As [`each`], without the coverage.
+/// Like [`for_each`], for older servers that report no coverage.
 async fn for_each_legacy(
     session: &Session,
     request: v1::QueryRequest,

@@ -1,7 +1,8 @@
 //! Verifies an export against signed files, in one pass.
 //!
-//! The Merkle tree is rebuilt from its first record, or from the first record that has an inclusion proof. Wherever a signed file fixes
-//! the root, the two must agree, and then all records since that start are exactly as they were signed.
+//! The Merkle tree is rebuilt from its first record, or from the first record that has an inclusion proof. Wherever a signed file
+//! commits to a root hash, the rebuilt root must match. That proves that all records since the start are exactly as they were
+//! signed.
 
 use std::{
     collections::BTreeMap,
@@ -37,7 +38,7 @@ pub(crate) struct SignedBundle {
     runs: BTreeMap<Tree, RebuiltTree>,
 }
 
-/// The records that were added to one tree.
+/// A Merkle tree that is being rebuilt from consecutive records of the export.
 struct RebuiltTree {
     tree: Frontier,
     first: Position,
@@ -51,7 +52,7 @@ struct Position {
     time_ms: u64,
 }
 
-/// Where the export of a period has the proofs of its first and last record.
+/// Returns the paths of the proofs for the first and last record of an exported period.
 pub(super) fn boundary_proof_paths(bundle: &Path) -> [PathBuf; 2] {
     [".first.tlog-proof", ".last.tlog-proof"].map(|suffix| {
         let mut name = bundle.as_os_str().to_owned();
@@ -61,7 +62,7 @@ pub(super) fn boundary_proof_paths(bundle: &Path) -> [PathBuf; 2] {
 }
 
 impl SignedBundle {
-    /// Shows each record to `visit`, before it is known to be valid.
+    /// Reads and verifies an export. Passes each record to `visit` before it is known to be valid.
     pub(super) fn read(path: &Path, history: &mut History, mut visit: impl FnMut(&Leaf<'_>)) -> FileResult<SignedBundle> {
         let failed = |error: std::io::Error| Failure::io(format!("cannot read {}", path.display()), &error);
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed)?);
@@ -100,7 +101,7 @@ impl SignedBundle {
         Ok(())
     }
 
-    /// The first and last of the records that are exactly as they were signed.
+    /// Returns, for each tree, the first and last record of the range that matches a signed root.
     fn signed_ranges(&self) -> impl DoubleEndedIterator<Item = (Tree, Position, Position)> {
         self.runs.iter().filter_map(|(tree, run)| Some((*tree, run.first, run.signed?)))
     }
@@ -109,7 +110,7 @@ impl SignedBundle {
         self.signed_ranges().next_back().map(|(tree, _, last)| (tree, last.seq))
     }
 
-    /// Says which of its records are signed.
+    /// Describes which of the export's records are signed.
     pub(super) fn describe(&self) -> Result<VerifiedClaim, String> {
         let (_, first, last) = self.signed_ranges().next_back().ok_or("no given checkpoint or proof covers its records")?;
         let (first, last) = (first.seq, last.seq);
@@ -122,7 +123,7 @@ impl SignedBundle {
         })
     }
 
-    /// Requires all records of a checkpoint that is in the history.
+    /// Checks that the export contains all records of a checkpoint. The checkpoint must have been added to the history.
     pub(super) fn require_checkpoint(&self, head: &TreeHead) -> Result<VerifiedClaim, String> {
         if !self
             .signed_ranges()
@@ -142,7 +143,8 @@ impl SignedBundle {
         Ok(VerifiedClaim { claim: format!("it contains {} exactly as they were signed{rest}", format_range(head)), document })
     }
 
-    /// Requires all of `records` that are in a period. Times never decrease, so a signed record on either side shows that none is missing.
+    /// Checks that the export contains all of `records` that fall in a period. Timestamps never decrease, so a signed record on
+    /// either side proves that none is missing.
     pub(super) fn require_period(&self, period_ms: &Range<u64>, records: RangeInclusive<u64>) -> Result<(), String> {
         if self.is_unordered {
             return Err("the records of the export are not in the order of their times".to_owned());
@@ -156,7 +158,7 @@ impl SignedBundle {
         if encloses { Ok(()) } else { Err(why.to_owned()) }
     }
 
-    /// Whether its records from a time on, or from the record `oldest`, are those of a prefix whose root is in the history.
+    /// Whether a signed range starts before `from_ms`, or no later than record `oldest`, and contains the last record of `end`.
     pub(super) fn reaches(&self, end: Prefix, from_ms: u64, oldest: u64) -> bool {
         self.signed_ranges().any(|(tree, first, last)| {
             tree == end.0 && (first.seq <= oldest || first.time_ms < from_ms) && (first.seq..=last.seq).contains(&end.1)

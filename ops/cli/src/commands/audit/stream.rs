@@ -1,4 +1,4 @@
-//! `holdfast audit stream`.
+//! `holdfast audit stream`: forwards the audit log to a file, syslog or an HTTP collector.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `holdfast audit verify`.
+//! `holdfast audit verify`: recomputes the hash chain of a node or an exported bundle.
 
 use std::{
     fs::File,
@@ -65,7 +65,7 @@ pub(crate) struct Verify {
     signed: SignedArgs,
 }
 
-/// A link that was kept elsewhere, and the record it stands after; none means the last.
+/// A chain hash that was saved outside the cluster, with its record number. `None` means the last record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Anchor {
     seq: Option<u64>,
@@ -87,18 +87,18 @@ impl Anchor {
         if anchor.seq.is_some() { Ok(anchor) } else { Err("write RECORD:HEX".to_owned()) }
     }
 
-    /// Whether the record `first` is the next after the link.
+    /// Whether record `first` directly follows the anchor.
     fn precedes(&self, first: Option<u64>) -> bool {
         self.seq.zip(first).is_some_and(|(seq, first)| seq.checked_add(1) == Some(first))
     }
 }
 
-/// What was verified, and how it came out.
+/// The verification result for one node or bundle.
 struct Report {
     source: String,
     unit: Unit,
     first_seq: Option<u64>,
-    /// The first record was taken as given, for lack of a link before it.
+    /// The first record was trusted, because the chain hash before it is unknown.
     unanchored: bool,
     /// How many of the records were read from the backup store.
     archived: u64,
@@ -173,7 +173,7 @@ impl Verify {
         Err(Failure::new(Exit::Partial, what, first.why()).hint("verify the others when they answer"))
     }
 
-    /// Verifies one node to its own head, and remembers the link at `common`.
+    /// Verifies one node up to its own head, and remembers the chain hash at record `common`.
     async fn verify_node(
         &self,
         session: &Session,
@@ -214,7 +214,8 @@ impl Verify {
         Ok(Report { source, unit: Unit::Position, first_seq: Some(first), unanchored, archived, verdict })
     }
 
-    /// The link kept elsewhere takes the place of what the journal says of itself.
+    /// Uses `--from-head` as the starting hash if it directly precedes the first record. Returns a finding if the journal
+    /// contradicts it.
     fn apply_anchor(&self, origin: ChainContext) -> (ChainContext, Option<Finding>) {
         let anchor = self.from_head.filter(|anchor| anchor.precedes(origin.first_seq));
         let Some((seq, link)) = anchor.and_then(|anchor| Some((anchor.seq?, anchor.link))) else { return (origin, None) };
@@ -223,7 +224,7 @@ impl Verify {
             let damage = Damage::Anchor { seq, found, expected: link };
             Finding { damage, position: None }
         });
-        // A contradiction is one finding; the records are then checked against what they came with.
+        // A mismatch is reported once. The records are then checked against their own starting hash.
         let before = if mismatch.is_some() { origin.prev_link } else { Some(link) };
         (ChainContext { prev_link: before, ..origin }, mismatch)
     }
@@ -234,7 +235,7 @@ impl Verify {
         wanted.into_iter().flatten().fold(verifier, Verifier::capture_link)
     }
 
-    /// Compares the chain with the links kept elsewhere, and with the head that the node claims.
+    /// Compares the chain with the saved hashes, and with the head that the node claims.
     ///
     /// `--from-head` usually names the record right before the first one. Otherwise its record must be among those that were verified: a
     /// journal that begins later or ends earlier lacks records.
@@ -324,11 +325,11 @@ fn print_results(session: &Session, reports: &[Report], common: Option<u64>) -> 
     Err(Failure::new(Exit::Integrity, what, why).caused_by(Cause::DamagedJournal))
 }
 
-/// Whether all nodes have the same link after the newest record that all of them have.
+/// Whether all nodes have the same chain hash at `common`, the newest record that all of them have.
 fn agree_at(reports: &[Report], common: u64) -> bool {
     let mut links = reports.iter().map(|report| report.verdict.captured.get(&common));
     let first = links.next().flatten();
-    // A journal without records has no link: nothing there differs.
+    // An empty journal has no chain hash to compare.
     common == 0 || (first.is_some() && links.all(|link| link == first))
 }
 

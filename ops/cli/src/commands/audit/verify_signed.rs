@@ -26,7 +26,7 @@ use crate::{
 /// The flags that verify only the hash chain.
 const CHAIN_FLAGS: [&str; 4] = ["all_nodes", "from_seq", "from_head", "expect_head"];
 
-/// The flags for what the nodes have signed.
+/// The flags that verify signed files offline: proofs, checkpoints and reports.
 #[derive(Args, Default)]
 pub(super) struct SignedArgs {
     /// Verify inclusion or consistency proofs offline.
@@ -57,7 +57,7 @@ pub(super) struct SignedArgs {
 struct Findings {
     results: Vec<(PathBuf, Result<VerifiedClaim, String>)>,
     history: History,
-    /// Where each file's view of the log ends.
+    /// The newest prefix of the log that each file commits to. All of them should be linked.
     ends: Vec<Prefix>,
 }
 
@@ -74,7 +74,7 @@ impl Findings {
         Ok(self.add(path, result))
     }
 
-    /// Withdraws the result of a file that is valid only when seen alone.
+    /// Marks a file as invalid because of how it relates to the other files.
     fn reject(&mut self, path: &Path, why: String) {
         match self.results.iter_mut().find(|(existing, _)| path.starts_with(existing)) {
             Some((_, result)) if result.is_ok() => *result = Err(why),
@@ -173,7 +173,7 @@ impl SignedArgs {
         } else {
             findings.results.extend(saved.iter().map(|(_, head)| (path.to_owned(), bundle.require_checkpoint(head))));
         }
-        // The recount ties the export to a report.
+        // With only a report, the export needs no separate link check, because `Recount::finish` ties it to the report.
         findings.ends.extend(bundle.end().filter(|_| report.is_none() || !lists.is_empty()));
         findings.results.extend(self.report.clone().zip(recount.map(|recount| recount.finish(&bundle))));
         findings.results.extend(self.readers.iter().cloned().zip(lists.into_iter().map(|list| list?.finish(&bundle))));
@@ -181,7 +181,8 @@ impl SignedArgs {
     }
 }
 
-/// A cluster whose disks were rolled back signs valid reports. Only a link to the checkpoints that the auditor kept rules that out.
+/// Rejects a report that is not linked to the auditor's saved checkpoints. A cluster whose disks were rolled back still signs
+/// valid reports, and only that link rules this out.
 fn require_link(folder: &Path, head: &TreeHead, saved: &[(&Path, TreeHead)], findings: &mut Findings) {
     let Some((file, other)) = saved.iter().find(|(_, other)| !findings.history.are_linked([head, other].map(prefix))) else {
         return;
@@ -199,8 +200,8 @@ fn require_link(folder: &Path, head: &TreeHead, saved: &[(&Path, TreeHead)], fin
     findings.reject(folder, why);
 }
 
-/// Nodes that rewrite the log can sign a new "older" checkpoint too, so a consistency proof must start from one that the auditor kept.
-/// The first `proofs` results are those of proofs, and the others those of checkpoints and the report.
+/// Rejects consistency proofs that do not start from a given checkpoint: nodes that rewrite the log can sign a new "older"
+/// checkpoint too. The first `proofs` results belong to proofs, and the rest to checkpoints and the report.
 fn require_given_start(results: &mut [(PathBuf, Result<VerifiedClaim, String>)], proofs: usize) {
     let (proofs, checkpoints) = results.split_at_mut(proofs);
     let valid = checkpoints.iter().filter_map(|(_, result)| result.as_ref().ok());

@@ -1,4 +1,4 @@
-//! `holdfast audit verify --policy`: outside witnesses must vouch for every checkpoint in the given files.
+//! `holdfast audit verify --policy`: checks that external witnesses' cosignatures cover every checkpoint in the given files.
 
 use std::path::{Path, PathBuf};
 

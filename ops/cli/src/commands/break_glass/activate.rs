@@ -21,7 +21,7 @@ use crate::{
     settings::{GRANTS_FOLDER, Session, state_home},
 };
 
-/// Each poll is an audit record, so it is not more frequent than a person notices.
+/// Each poll creates an audit record, so this is only as short as it must be to feel responsive.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 const EXAMPLES: &str = "\
@@ -64,7 +64,7 @@ impl Activate {
         let id = self.id;
         let request = if self.wait { await_approval(session, client, id).await? } else { status::fetch(client, id).await? };
         let is_drill = request.kind == "drill";
-        // A grant is activated only once, so its file must be ready before.
+        // A grant can be activated only once, so create its token file first.
         let file = if is_drill || session.out.format() == Format::Raw { None } else { Some(self.token_file(session)?) };
         let response = client.break_glass().activate(v1::ActivateBreakGlassRequest { id }).await;
         let response =
@@ -82,7 +82,7 @@ impl Activate {
         self.check_output(session)?;
         match &self.out {
             Some(path) => TokenFile::create(path.clone()),
-            // The suffix keeps apart requests of different clusters, and a second attempt from the first.
+            // The suffix avoids collisions between clusters and between attempts.
             None => TokenFile::create(grants_folder()?.join(format!("{}-{:04x}.token", self.id, time::now_ms() % 0x1_0000))),
         }
     }
@@ -119,7 +119,7 @@ async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v
                 return Err(failure.hint("talk to the approvers; `holdfast break-glass request` starts a new request"));
             }
             Ok(request) => return Ok(request),
-            // An incident may well include a leader election.
+            // Keep polling through temporary errors: during an incident, the cluster may be electing a leader.
             Err(failure) if matches!(failure.exit, Exit::Unavailable | Exit::OverLimit) && time::now_ms() < expires_at_ms => {
                 "the cluster does not answer; still trying".to_owned()
             }

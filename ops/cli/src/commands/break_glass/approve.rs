@@ -66,7 +66,8 @@ impl Approve {
         status::print_change(session, &approved)
     }
 
-    /// Shows exactly what is approved and asks. Returns the signature, which is empty if none is wanted.
+    /// Shows exactly what is being approved, and asks for confirmation on a terminal. Returns the signature, or an empty string
+    /// if unsigned.
     async fn confirm_and_sign(
         &self,
         session: &Session,
@@ -154,7 +155,7 @@ fn sign(text: &str, key: &Path) -> Result<String, Failure> {
     read_signature(&file.with_extension("sig"))
 }
 
-/// Anything else could be a private key, which must not be sent.
+/// Reads an SSH signature. Rejects any other content, because it could be a private key, which must not be sent.
 fn read_signature(file: &Path) -> Result<String, Failure> {
     let text = proto_text::normalize_newlines(&input::read_text_file(file)?);
     if text.trim_start().starts_with("-----BEGIN SSH SIGNATURE-----") {

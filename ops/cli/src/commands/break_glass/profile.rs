@@ -1,4 +1,4 @@
-//! `holdfast break-glass profile`.
+//! `holdfast break-glass profile`: defines who may request emergency access, and who approves it.
 
 use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
@@ -41,7 +41,7 @@ pub(crate) enum Command {
     },
 }
 
-/// A profile.
+/// Arguments of `holdfast break-glass profile put`.
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 #[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
@@ -183,7 +183,7 @@ fn threshold(profile: &v1::BreakGlassProfile) -> String {
     format!("{} of {}", profile.approvals, display_names::list(&profile.display_names, approvers))
 }
 
-/// Whether the profile works while an identity provider is down, and what would make it work.
+/// Describes whether the profile works while an identity provider is down, and what would make it work.
 fn outage_note(profile: &v1::BreakGlassProfile) -> String {
     let mut principals = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.requesters);
     // A server of an earlier release sends neither field.

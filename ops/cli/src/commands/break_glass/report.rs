@@ -1,4 +1,4 @@
-//! `holdfast break-glass report`.
+//! `holdfast break-glass report`: writes the incident report and exports the approval signatures.
 
 mod content;
 

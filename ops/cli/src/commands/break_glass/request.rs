@@ -1,4 +1,4 @@
-//! `holdfast break-glass request` and `drill`.
+//! `holdfast break-glass request` and `drill`: request emergency access, or rehearse doing so.
 
 use std::path::PathBuf;
 

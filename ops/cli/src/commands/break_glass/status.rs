@@ -1,4 +1,4 @@
-//! How a request is shown: its state, its facts, and the commands that can follow.
+//! Formats a break-glass request: its state, its details, and the suggested next commands.
 
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
@@ -45,7 +45,7 @@ fn approved_by(request: &Request) -> Vec<&str> {
     request.approvals.iter().filter(|approval| approval.valid).map(|approval| approval.approver.as_str()).collect()
 }
 
-/// Where the request is, as a sentence that does not change while the request does not.
+/// Summarizes the request's status. The text changes only when the request does.
 pub(super) fn summary(request: &Request) -> String {
     let name = format!("{} {}", if request.kind == "drill" { "drill" } else { "request" }, request.id);
     let (approved, names) = (approved_by(request), &request.display_names);
@@ -85,12 +85,12 @@ pub(super) fn summary(request: &Request) -> String {
     })
 }
 
-/// The summary, and below it the commands that can follow.
+/// Returns the summary, followed by the suggested next commands.
 pub(super) fn with_next_steps(request: &Request) -> String {
     sanitize_lines(&format!("{}{}", summary(request), steps_text(&next_steps(request))))
 }
 
-/// Each step is what it does, and its command on a line of its own, ready to copy.
+/// Formats each step as a description, with its command on a separate line for copying.
 pub(super) fn steps_text(steps: &[(String, String)]) -> String {
     steps.iter().flat_map(|(what, command)| ["\n\n", what.as_str(), ":\n  ", command.as_str()]).collect()
 }
@@ -122,7 +122,8 @@ fn next_steps(request: &Request) -> Vec<(String, String)> {
     .collect()
 }
 
-/// What is known of a request. `format_time` decides the time zone. Steps that have not happened are empty.
+/// Returns the request's details as labelled values. `format_time` determines the time zone. Steps that have not happened are
+/// empty.
 pub(super) fn details(request: &Request, format_time: fn(u64) -> String) -> Vec<(&'static str, String)> {
     let timestamp = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { format_time(stamp_ms) };
     let names = &request.display_names;
@@ -173,7 +174,7 @@ pub(super) fn details(request: &Request, format_time: fn(u64) -> String) -> Vec<
     rows
 }
 
-/// What a grant may do although grants normally may not.
+/// Lists the normally forbidden actions that a grant may perform.
 pub(super) fn extra_permissions(permission_changes: bool, lasting_credentials: bool) -> String {
     let all = [(permission_changes, "change permissions"), (lasting_credentials, "create credentials that outlive the grant")];
     all.into_iter().filter_map(|(is_allowed, what)| is_allowed.then_some(what)).collect::<Vec<_>>().join(", ")

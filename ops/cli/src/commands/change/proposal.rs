@@ -35,7 +35,7 @@ impl Proposal {
         show::request(session, &client.changes().propose(request).await.context(|| "propose the change".to_owned())?)
     }
 
-    /// One request for all these changes of secrets.
+    /// Submits all `items` as one change request.
     pub(crate) async fn submit_items(
         &self,
         session: &Session,

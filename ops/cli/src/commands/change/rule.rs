@@ -1,4 +1,4 @@
-//! `holdfast change require` and `holdfast change rule`.
+//! `holdfast change require` and `holdfast change rule`: manage the approval rules of protected folders.
 
 use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
@@ -77,7 +77,8 @@ impl Require {
         let response = response.context(|| format!("set the rule of {location}"))?;
         response.warnings.iter().for_each(|warning| session.out.warn(warning));
         let rule = response.rule.unwrap_or_default();
-        // The server names a secret at this path only to a caller who may see it.
+        // The path may be a secret instead of a folder. The server points that out only to callers who may see the secret, so
+        // warn here too.
         let covers_nothing = rule.coverage.as_ref().is_none_or(|coverage| coverage.secrets == 0);
         if covers_nothing && !rule.folder.is_empty() && !self.folder.ends_with('/') {
             session.out.warn(&format!("rules protect folders, not single secrets, and you can see no secret below {location}"));
@@ -104,7 +105,7 @@ impl Command {
     }
 }
 
-/// A mistyped environment must not become the name of a folder: the intended one would stay unprotected.
+/// Resolves a folder. A mistyped environment must not become part of the folder name: the intended folder would stay unprotected.
 async fn resolve_folder(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
     let location = Location::resolve(session, client, text, Purpose::Folder).await?;
     if location.path == text && text.split('/').next().is_some_and(|first| first.contains(':')) {
@@ -128,7 +129,7 @@ async fn list(session: &Session, client: &Client) -> Result<(), Failure> {
     })
 }
 
-/// `12 (pay/a, pay/b, …)`.
+/// Formats the secrets that a rule covers, such as `12 (pay/a, pay/b, …)`.
 fn coverage_text(coverage: &v1::RuleCoverage) -> String {
     let count = format!("{}{}", coverage.secrets, if coverage.truncated { " or more" } else { "" });
     let rest = if coverage.secrets as usize > coverage.paths.len() { ", …" } else { "" };

@@ -1,4 +1,4 @@
-//! Change requests and rules, as tables and as documents.
+//! Formats change requests and rules as tables and JSON.
 
 use std::io::{self, Write};
 
@@ -169,7 +169,7 @@ fn item_row(item: &v1::ChangeItem) -> [String; 5] {
     [item.action.clone(), item.path.clone(), version, value, details.trim().to_owned()]
 }
 
-/// With what the server leaves out of lists.
+/// Like `to_json`, plus the approvers, which the server omits from lists.
 fn to_full_json(request: &v1::ChangeRequest) -> Value {
     let mut body = to_json(request);
     body["approvers"] = json!(request.approvers);

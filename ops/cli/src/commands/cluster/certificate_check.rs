@@ -1,4 +1,4 @@
-//! Finds a new node that clients would reject: the members' public certificate was set up on their machines, and the kit does not know it.
+//! Warns if clients may reject a new node, because the members present a public certificate that the kit does not contain.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use proto::tls::{FROM_ANOTHER_CA, KIT_CA_NAME};
@@ -13,7 +13,8 @@ use crate::{
 
 const KIT_CERTIFICATE: &str = "tls/client.pem";
 
-/// Only a warning, because the new machine may set the certificate in its environment.
+/// Warns if the new node's files lack the public certificate that a member presents. It is not an error, because the new machine
+/// may configure the certificate through environment variables.
 pub(super) async fn warn_if_missing(client: &Client, files: &NodeFiles, out: &Output) {
     if has_only_kit_certificate(files) != Some(true) {
         return;

@@ -1,4 +1,4 @@
-//! `holdfast cluster health`.
+//! `holdfast cluster health`: queries and prints the health of each node.
 
 use std::{
     io::{self, Write},
@@ -15,13 +15,13 @@ use crate::{
     settings::Session,
 };
 
-/// How long a node may take to say how it is.
+/// Timeout for one node's health check.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What one node says, or why it says nothing.
+/// A node with its health, or the error from querying it.
 type NodeHealth = (Node, Result<v1::HealthResponse, Failure>);
 
-/// Asks every node how it is. Fails when one does not answer requests, or something on it fails.
+/// Queries the selected nodes. Fails if any is unreachable, is not ready, or has a failing health check.
 pub(super) async fn run(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
     let requests = nodes::select(session, only).await?.into_iter().map(|node| async move {
         let health = fetch_health(&node).await;
@@ -63,7 +63,7 @@ fn write_table(out: &mut dyn Write, results: &[NodeHealth]) -> io::Result<()> {
     table::rows(out, &["NODE", "ROLE", "ZONE", "STATUS", "READY", "ADDRESS", "PROBLEMS"], results.iter().map(row))
 }
 
-/// What does not pass.
+/// Formats the indicators that do not pass.
 fn problems(health: &v1::HealthResponse) -> String {
     let failing = health.indicators.iter().filter(|indicator| indicator.status != "pass");
     failing.map(|indicator| format!("{}: {}", indicator.name, indicator.says)).collect::<Vec<_>>().join("; ")

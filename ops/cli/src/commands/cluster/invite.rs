@@ -1,4 +1,5 @@
-//! `holdfast cluster invite`: a new node's files are wrapped, the cluster is told of it, and the ticket shown once.
+//! `holdfast cluster invite`: stores a new node's files with response wrapping, adds it as a learner, and issues a single-use
+//! ticket (join token).
 
 use std::{
     io::Write,
@@ -66,7 +67,8 @@ impl Invite {
         let client = session.client().await?;
         let status = client.cluster().status(v1::StatusRequest {}).await.context(|| "list the members".to_owned())?;
         let (members, peer) = (status.members, self.node.peer_address());
-        // Chosen first, because the `holdfastd kit` of a killed invitation may still be writing under its id.
+        // Choose the id before cleaning up an interrupted invitation, so that its id is not reused: its `holdfastd kit` process
+        // may still be writing.
         let id = self.id.unwrap_or_else(|| next_id(&self.directory, &members));
         let interrupted = KitNode::find_interrupted(&self.directory, &peer, &members);
         let is_left_over = |text: String| text.is_empty() || (interrupted.is_some() && Ticket::parse(&text).is_ok());
@@ -113,7 +115,7 @@ impl Invite {
             super::standby::check_can_add(&client, learner.node_id).await?;
         }
         super::certificate_check::warn_if_missing(&client, &files, &session.out).await;
-        // The place is taken before there is a ticket: it is shown once, and must not be lost to a wrong path.
+        // Create the file first: the ticket is issued only once, and must not be lost to a bad path.
         let mut out = self.out.as_deref().map(new_private_file).transpose()?;
         let result = match wrap_and_add(&client, &files, &learner, (self.ttl, already_added)).await {
             Ok(wrapped) if is_standby => super::standby::mark_standby(&client, learner.node_id).await.map(|_| wrapped),
@@ -187,7 +189,7 @@ impl Invite {
     }
 }
 
-/// The CAs that the new machine trusts: those of this client, which may know only a public certificate's, and the cluster's own.
+/// Returns the CAs for the new machine to trust: this client's, which may cover only a public certificate, and the cluster's own.
 fn ca_bundle(files: &NodeFiles, session: &Session) -> Result<String, Failure> {
     let cluster_ca = String::from_utf8_lossy(files.file("tls/ca.pem").unwrap_or_default()).into_owned();
     Ok(match session.ca_pem()?.and_then(|pem| String::from_utf8(pem).ok()) {
@@ -196,7 +198,8 @@ fn ca_bundle(files: &NodeFiles, session: &Session) -> Result<String, Failure> {
     })
 }
 
-/// Wraps first: what was wrapped and handed to nobody ends by itself, a learner without a ticket would wait for good.
+/// Wraps the files, then adds the learner. The order matters: unused wrapped files expire, but a learner without a ticket would
+/// remain forever.
 async fn wrap_and_add(
     client: &Client,
     files: &NodeFiles,
@@ -206,13 +209,13 @@ async fn wrap_and_add(
     let id = learner.node_id;
     let request = v1::WrapRequest { about: format!("files of node {id}"), contents: Bytes::from_owner(files.pack()), ttl_ms };
     let wrapped = client.wrapping().wrap(request).await.context(|| format!("wrap the files of node {id}"))?;
-    // An interrupted request may have added the learner without noting its promotion.
+    // With `auto_promote`, the call is repeated: an interrupted request may have added the learner without recording that flag.
     if already_added && !learner.auto_promote {
         return Ok(wrapped);
     }
     match client.cluster().add_learner(learner.clone()).await {
         Ok(_) => Ok(wrapped),
-        // It was added by a try whose answer was lost, or by somebody else at the same time.
+        // Added by an attempt whose response was lost, or by a concurrent caller.
         Err(error) if error.code == Code::AlreadyExists && learner_exists(client, learner).await? => Ok(wrapped),
         Err(error) => {
             let hint = "no ticket was issued, and the wrapped files will expire: fix the problem and invite again, even if the learner \
@@ -231,10 +234,10 @@ async fn fetch_members(client: &Client) -> Result<Vec<v1::Member>, Failure> {
     Ok(status.context(|| "list the members".to_owned())?.members)
 }
 
-/// Whether the guest is a learner already, as its settings say.
+/// Whether `members` already contains this learner, with the same zone and addresses.
 ///
 /// # Errors
-/// When it votes, or is a learner elsewhere.
+/// If its id belongs to a voter, or to a learner with another zone or address.
 fn has_learner(learner: &v1::AddLearnerRequest, members: &[v1::Member]) -> Result<bool, Failure> {
     let id = learner.node_id;
     let Some(member) = members.iter().find(|member| member.node_id == id) else { return Ok(false) };
@@ -255,7 +258,7 @@ fn has_learner(learner: &v1::AddLearnerRequest, members: &[v1::Member]) -> Resul
     conflict(why, format!("correct {SETTINGS}, or run `holdfast cluster remove {id}` and invite another node id"))
 }
 
-/// Where the new node asks for its files: at those who vote, then where this machine reaches them.
+/// Returns the addresses from which the new node fetches its files: the voters', then this client's configured HTTPS addresses.
 fn ticket_addresses(members: &[v1::Member], configured: &[String]) -> Vec<String> {
     let mut addresses: Vec<String> =
         members.iter().filter(|member| member.voter).map(|member| format!("https://{}", member.client_address)).collect();
@@ -267,7 +270,7 @@ fn ticket_addresses(members: &[v1::Member], configured: &[String]) -> Vec<String
     addresses
 }
 
-/// What is read of a node's settings; the server knows the others.
+/// The subset of a node's settings that this command reads.
 #[derive(Deserialize)]
 struct Settings {
     node: NodeSection,
@@ -289,7 +292,7 @@ struct Addresses {
     peer: Option<String>,
 }
 
-/// How the cluster is told of the node with these settings.
+/// Builds the request that adds a node as a learner, from the node's settings file.
 pub(crate) fn learner_request(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
     let text = std::str::from_utf8(settings).map_err(|_| format!("{SETTINGS} is not text"))?;
     let Settings { node, listen, advertise } =

@@ -1,4 +1,4 @@
-//! `holdfast cluster join`: a new node's files arrive on its machine, once.
+//! `holdfast cluster join`: redeems a single-use ticket (join token) for a new node's files.
 
 use std::path::{Path, PathBuf};
 
@@ -54,7 +54,7 @@ impl Join {
     }
 }
 
-/// Uses the ticket up, and writes its files to `home`.
+/// Redeems the ticket, and writes the node's files to `dir`.
 pub(crate) async fn download(ticket: &Ticket, dir: &Path, session: &Session) -> Result<NodeFiles, Failure> {
     let client = connect(ticket, session).await?;
     let create_error = |error| Failure::io(format!("cannot create a node's directory in {}", dir.display()), &error);
@@ -82,7 +82,7 @@ pub(crate) fn read_ticket(from: &str) -> Result<Ticket, Failure> {
     Ticket::parse(&text).map_err(|why| Failure::usage("cannot use the ticket", why, hint))
 }
 
-/// A client that trusts the ticket's authority alone, and has no token.
+/// Creates a client that trusts only the ticket's CAs, and has no token.
 async fn connect(ticket: &Ticket, session: &Session) -> Result<Client, Failure> {
     let mut config = ClientConfig::new(ticket.addresses.iter().cloned());
     config.ca_pem = Some(ticket.authority.clone().into_bytes());
@@ -91,7 +91,7 @@ async fn connect(ticket: &Ticket, session: &Session) -> Result<Client, Failure> 
     Ok(Client::connect(config).await?)
 }
 
-/// Looks first: that nobody answers, or nobody who is trusted, shows before the ticket is used up.
+/// Unwraps the ticket. Looks it up first, so that connection and TLS errors surface before it is consumed.
 async fn redeem(client: &Client, ticket: &Ticket) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let request = || v1::UnwrapRequest { token: ticket.token.to_string() };
     client.wrapping().lookup(request()).await.map_err(|error| lookup_error(&error))?;
@@ -110,7 +110,7 @@ fn lookup_error(error: &ClientError) -> Failure {
     Failure::from_rpc("reach the cluster of the ticket", error).hint(hint)
 }
 
-/// The ticket does not open, or not again.
+/// The error for a ticket that could not be redeemed, for example because it was already used.
 fn redeem_error(error: &ClientError) -> Failure {
     Failure::from_rpc("use the ticket", error).hint(REDEEM_HINT)
 }
@@ -119,7 +119,6 @@ fn contents_error(why: String) -> Failure {
     Failure::new(Exit::Unexpected, "cannot use the ticket", why).hint(REDEEM_HINT)
 }
 
-/// What to do about a ticket that does not open.
 const REDEEM_HINT: &str = "check the journal (`holdfast audit query --operation wrap.unwrap`) and ask for a new ticket; if someone else used this \
      one, they have the node's keys: remove the node id and rekey the seal";
 

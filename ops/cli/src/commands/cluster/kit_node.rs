@@ -17,7 +17,7 @@ use crate::{
     settings::Session,
 };
 
-/// `nodeN.inviting` has the peer address of a node whose invitation has not finished.
+/// Extension of the marker file `nodeN.inviting`, which contains the peer address of a node whose invitation has not finished.
 const MARKER_EXTENSION: &str = "inviting";
 
 pub(super) struct KitNode {
@@ -55,7 +55,8 @@ impl KitNode {
         Ok(added)
     }
 
-    /// The node that an interrupted invitation has made a learner at this address. What one left before that step is deleted.
+    /// Finds the learner that an interrupted invitation added at this address. If it stopped before adding one, deletes its
+    /// leftover files.
     pub(super) fn find_interrupted(kit: &Path, peer_address: &str, members: &[v1::Member]) -> Option<KitNode> {
         let mut paths = fs::read_dir(kit).ok()?.flatten().map(|entry| entry.path());
         let is_marker = |path: &PathBuf| path.extension().is_some_and(|extension| extension == MARKER_EXTENSION);
@@ -69,7 +70,8 @@ impl KitNode {
         member.filter(|member| !member.voter).map(|_| node)
     }
 
-    /// A node from another cluster's kit could never join, and its ticket would carry that cluster's keys.
+    /// Checks that the kit belongs to this cluster. A node from another cluster's kit could never join, and its ticket would
+    /// carry that cluster's keys.
     pub(super) fn check_cluster(&self, cluster_id: &[u8]) -> Result<(), Failure> {
         let seal = fs::read(self.directory.join(SEAL)).ok().and_then(|bytes| SealFile::parse(&bytes).ok());
         if seal.is_some_and(|seal| seal.cluster().as_slice() != cluster_id) {
@@ -82,7 +84,7 @@ impl KitNode {
         Ok(())
     }
 
-    /// Leaves the kit as it was, after the invitation has failed.
+    /// Reverts the changes to the kit after a failed invitation.
     pub(super) fn undo(&self) {
         let _ = fs::remove_dir_all(&self.directory);
         let _ = fs::remove_file(self.directory.with_extension(MARKER_EXTENSION));
@@ -91,7 +93,8 @@ impl KitNode {
         }
     }
 
-    /// The ticket has the only copy now, so the node cannot start twice under its id.
+    /// Removes the node's data directory from the kit. The ticket then has the only copy, so the node cannot start twice under
+    /// its id.
     pub(super) fn remove_data(&self) -> Result<(), Failure> {
         let _ = fs::remove_file(self.directory.with_extension(MARKER_EXTENSION));
         let data = self.directory.join("data");

@@ -1,4 +1,4 @@
-//! `holdfast cluster standby`.
+//! `holdfast cluster standby`: manages disaster recovery replicas in a second region.
 
 mod branches;
 mod failback;
@@ -101,7 +101,7 @@ impl Add {
             };
             if !invite::learner_exists(&client, &learner).await? {
                 check_can_add(&client, node_id).await?;
-                // It exists already if the answer to an earlier attempt was lost.
+                // The learner already exists if the response to an earlier attempt was lost.
                 if let Err(error) = client.cluster().add_learner(learner.clone()).await
                     && !(error.code == Code::AlreadyExists && invite::learner_exists(&client, &learner).await?)
                 {
@@ -114,7 +114,7 @@ impl Add {
     }
 }
 
-/// Fails in a cluster that has not finished its upgrade, before the new node is added as a plain learner.
+/// Checks that the cluster is fully upgraded and supports standbys, before the new node is added as a plain learner.
 pub(super) async fn check_can_add(client: &Client, node_id: u64) -> Result<(), Failure> {
     match client.cluster().add_standby(v1::AddStandbyRequest { node_id }).await {
         Err(error) if error.code != Code::NotFound => Err(Failure::from_rpc(&format!("add node {node_id} as a standby"), &error)),
@@ -127,7 +127,7 @@ pub(super) async fn mark_standby(client: &Client, node_id: u64) -> Result<v1::Me
     client.cluster().add_standby(v1::AddStandbyRequest { node_id }).await.context(|| format!("make node {node_id} a standby"))
 }
 
-/// The lag of a standby, for tables.
+/// Formats a standby's replication lag for tables.
 pub(super) fn format_lag(standby: &v1::Member) -> String {
     match standby.lag_ms {
         None => "unknown".to_owned(),

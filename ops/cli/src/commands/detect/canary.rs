@@ -1,4 +1,4 @@
-//! `holdfast detect canary`.
+//! `holdfast detect canary`: manages decoy secrets that raise an alert when read.
 
 use clap::Subcommand;
 use proto_client::v1;

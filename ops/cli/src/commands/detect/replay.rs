@@ -1,4 +1,4 @@
-//! `holdfast detect replay`.
+//! `holdfast detect replay`: runs the detection rules over past audit records.
 
 use clap::Args;
 use futures::TryStreamExt;
@@ -12,7 +12,7 @@ use crate::{
     settings::Session,
 };
 
-/// Further findings are only counted.
+/// Maximum number of findings to show. Further ones are only counted.
 const SHOWN_MAX: usize = 10_000;
 
 const EXAMPLES: &str = "\
@@ -23,7 +23,7 @@ Examples:
 
 A replay uses today's rules, silences and canaries. It raises no alert and imposes no restriction.";
 
-/// Which records and rules.
+/// Arguments of `holdfast detect replay`: the period and the rules to replay.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Replay {

@@ -1,4 +1,4 @@
-//! `holdfast detect rules` and `set`.
+//! Lists and updates the detection rules of `holdfast detect`.
 
 use clap::Args;
 use proto_client::{Client, v1};
@@ -34,7 +34,7 @@ Examples:
 
 Try thresholds on past records first, with `holdfast detect replay`.";
 
-/// When a rule matches.
+/// The flags that set a rule's thresholds.
 #[derive(Args)]
 pub(super) struct Thresholds {
     /// The rule matches above this count.

@@ -1,4 +1,4 @@
-//! `holdfast detect silence`, `silences` and `unsilence`.
+//! `holdfast detect silence`: creates, lists and deletes temporary exemptions from detection rules.
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use proto_client::v1;
@@ -17,7 +17,7 @@ Examples:
   holdfast detect silence create secret-reads --secrets 'production:shared/*' --duration 365d --reason 'every pod reads these'
   holdfast detect silence create distinct-secrets --principal machine/backup --duration 90d --reason 'nightly export'";
 
-/// A silence.
+/// Arguments that create a silence.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Silence {

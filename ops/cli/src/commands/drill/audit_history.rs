@@ -1,4 +1,4 @@
-//! Checks that the scratch cluster gets the audit records from before the restore point back.
+//! Checks that the scratch cluster recovers the audit records from before the restore point.
 
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,7 @@ const STEP: &str = "the audit log from before the restore is reattached, and its
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Gives the verdict of `snapshot verify` on the records that are not archived. Returns whether it found no problem.
+/// Runs the checks of `snapshot verify` on the records that are not archived. Returns `false` if they find a problem.
 pub(super) async fn verify(
     from: &str,
     identity_key: &Key,
@@ -42,7 +42,7 @@ pub(super) async fn verify(
     Ok(false)
 }
 
-/// `client` is that of the restored node.
+/// Checks that the restored node, which `client` connects to, reattaches the earlier records with an intact hash chain.
 pub(super) async fn check(
     session: &Session,
     client: &Client,
@@ -65,7 +65,7 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// Waits until the node's journal starts at `first`. Returns why it does not.
+/// Waits until the node's journal reaches back to record `first`. Returns the reason if that fails.
 async fn wait_for_reattach(client: &Client, first: u64) -> Result<Option<String>, Failure> {
     let (mut oldest, mut last_progress) = (u64::MAX, Instant::now());
     loop {
@@ -78,7 +78,7 @@ async fn wait_for_reattach(client: &Client, first: u64) -> Result<Option<String>
         }
         let health =
             client.cluster().health(v1::HealthRequest::default()).await.context(|| "read the node's health".to_owned())?;
-        // The scratch nodes copy nothing, so they have this indicator only if they cannot read a copy.
+        // Scratch nodes write no audit backup, so they have this indicator only if they cannot read one.
         if let Some(indicator) = health.indicators.iter().find(|indicator| indicator.name == "audit-backup") {
             return Ok(Some(indicator.says.clone()));
         }

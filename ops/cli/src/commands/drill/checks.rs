@@ -1,4 +1,4 @@
-//! What is looked at in a scratch cluster.
+//! The checks that a drill runs against the scratch cluster.
 
 use std::{path::Path, time::Instant};
 
@@ -18,7 +18,7 @@ use crate::{
     value::Plain,
 };
 
-/// A secret whose value is known by its digest.
+/// A secret with the expected digest of its value.
 pub(super) struct Canary {
     environment: String,
     path: String,
@@ -45,7 +45,7 @@ pub(super) fn read_canaries(path: &Path) -> Result<Vec<Canary>, Failure> {
     lines.map(|line| canary(line).ok_or_else(|| invalid(line))).collect()
 }
 
-/// The journal of every node goes on from the chain of the snapshot.
+/// Checks that every node's journal continues the snapshot's hash chain.
 pub(super) async fn verify_chain(clients: &[Client], restored: &RestoreOutput, report: &mut Report) -> Result<(), Failure> {
     let before = hex::decode(&restored.chain).ok().and_then(|chain| chain.try_into().ok()).unwrap_or_default();
     let mut continues = true;
@@ -60,17 +60,17 @@ pub(super) async fn verify_chain(clients: &[Client], restored: &RestoreOutput, r
     Ok(())
 }
 
-/// All nodes stand at the same state at the same record.
+/// Checks that all nodes have the same state digest.
 pub(super) async fn verify_same_state(clients: &[Client], report: &mut Report) -> Result<(), Failure> {
-    // A question is a record itself: they are asked until two rounds of it meet.
+    // The nodes may briefly be at different records, so retry until they agree.
     for _ in 0..50 {
         let mut states = Vec::new();
         for client in clients {
             let status = client.cluster().status(v1::StatusRequest {}).await.context(|| "get the cluster status".to_owned())?;
             states.push((status.seq, status.chain, status.state_digest));
         }
-        // Each asked after the one before: the state of the earlier record is not at hand, digests of states are the same where only
-        // looks lie between.
+        // The nodes are queried in turn, so their record numbers may differ. Only state digests are compared, which reads do not
+        // change.
         if states.iter().all(|state| state.2 == states[0].2) {
             report.record_check("all nodes hold the same state", true, "");
             return Ok(());
@@ -80,7 +80,7 @@ pub(super) async fn verify_same_state(clients: &[Client], report: &mut Report) -
     Ok(())
 }
 
-/// Every environment has as many secrets as came back; some path of them.
+/// Checks that each environment has as many live secrets as were restored. Returns the environment and path of one to read.
 pub(super) async fn verify_counts(
     client: &Client,
     restored: &RestoreOutput,
@@ -90,7 +90,7 @@ pub(super) async fn verify_counts(
     for (environment, expected) in &restored.environments {
         let found = secrets_below(client, environment, "").await?;
         if first.is_none() && !found.is_empty() {
-            // No store confirms a pulled value here, so a read of one with `--stale-max` would be refused.
+            // No external store confirms pulled values here, so reading one whose route has `--stale-max` would be refused.
             let listed = client.routes().list(v1::ListRoutesRequest { environment: environment.clone() }).await;
             let routes = listed.map(|response| response.routes).unwrap_or_default();
             let may_be_stale = |path: &str| routes.iter().any(|route| route.stale_max_ms > 0 && path.starts_with(&route.prefix));
@@ -103,7 +103,7 @@ pub(super) async fn verify_counts(
     Ok(first)
 }
 
-/// One secret is answered.
+/// Reads one secret, if there is any, and records the recovery time.
 pub(super) async fn read_first_secret(
     client: &Client,
     first: Option<&(String, String)>,
@@ -123,7 +123,7 @@ async fn get(client: &Client, environment: &str, path: &str) -> Result<v1::GetRe
     client.secrets().get(request).await.context(|| format!("read {path} in {environment}"))
 }
 
-/// Known secrets have the values that they should.
+/// Checks each canary's value against its expected digest.
 pub(super) async fn verify_canaries(client: &Client, canaries: &[Canary], report: &mut Report) -> Result<(), Failure> {
     for canary in canaries {
         let Canary { environment, path, digest } = canary;

@@ -1,4 +1,4 @@
-//! Checks that the drilled location is not a stale copy.
+//! Checks that the backup location under test is not a stale copy.
 
 use std::time::Duration;
 
@@ -14,11 +14,13 @@ use crate::{
 
 pub(super) const STEP: &str = "the backup is up to date";
 const SAME_HISTORY: &str = "the restored record has the same chain hash in the running cluster";
-/// An election or one slow upload must not fail a drill, because that raises an alert.
+/// How long to wait for failing backups to recover. An election or one slow upload must not fail a drill, because that raises an
+/// alert.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const RECOVERY_POLL: Duration = Duration::from_secs(3);
 
-/// Asks the running cluster what it has saved. That precedes the restore, so that the cluster's own location has at least as much.
+/// Lists the running cluster's snapshots. Call this before the restore, so that a snapshot saved meanwhile does not make the
+/// restored backup look stale.
 pub(super) async fn fetch_snapshots(session: &Session) -> Result<v1::ListSnapshotsResponse, Failure> {
     let (client, deadline) = (session.client().await?, Instant::now() + RECOVERY_TIMEOUT);
     loop {
@@ -57,7 +59,7 @@ pub(super) fn check(
             Some(format!("it is of epoch {epoch}, but the cluster is at epoch {}", cluster.epoch))
         }
         (_, Some(max_age)) => {
-            // The newest record of an idle cluster is old.
+            // An idle cluster writes no records, so an old backup is not stale if it has everything that the cluster has saved.
             let has_everything =
                 cluster.is_some_and(|cluster| !cluster.failing) && in_location.is_some_and(|saved| revision >= saved);
             (Duration::from_millis(age_ms) > max_age && !has_everything)
@@ -82,7 +84,8 @@ pub(super) fn check(
     report.record_check(STEP, stale.is_none(), stale.map(|why| format!("it is stale: {why}")).unwrap_or_default());
 }
 
-/// Record numbers repeat after machines were reverted or cloned, so only the chain hash shows whose backup this is.
+/// Compares the restored chain hash with the running cluster's. Record numbers repeat after machines are reverted or cloned, so
+/// only the hash shows which history the backup belongs to.
 pub(super) async fn check_history(session: &Session, restored: &RestoreOutput, report: &mut Report) -> Result<(), Failure> {
     let (record, client) = (restored.revision, session.client().await?);
     let cluster = match client.snapshots().get_chain_hash(v1::GetChainHashRequest { record }).await {

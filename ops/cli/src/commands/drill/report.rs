@@ -1,4 +1,4 @@
-//! What a drill found: a document that is signed with the cluster's key, and a few lines for people.
+//! The drill report: a JSON document signed with the cluster's key, and a text summary.
 
 use std::{
     io::{self, Write},
@@ -14,7 +14,8 @@ use super::scratch::RestoreOutput;
 
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/drill report\n";
 
-/// One thing that was looked at.
+/// The result of one step or check. `what` is its label, and `after_ms` is the time since the drill started, or 0 if it is not
+/// timed.
 #[derive(Serialize)]
 pub(super) struct Step {
     what: String,
@@ -29,7 +30,7 @@ impl Step {
     }
 }
 
-/// What a drill found.
+/// The results of a drill. `made_ms` is the report's creation time.
 #[derive(Serialize)]
 pub(super) struct Report {
     schema: &'static str,
@@ -39,13 +40,13 @@ pub(super) struct Report {
     pub(super) secrets: u64,
     values: u64,
     pub(super) restorable: Option<Restorable>,
-    /// Audit records from before the restore point that came back and were verified.
+    /// The number of audit records from before the restore point that were recovered and verified.
     pub(super) audit_records: u64,
     bytes: u64,
     files: Vec<String>,
     chain: String,
     state_digest: String,
-    /// From the start to the first secret that was answered.
+    /// Time from the start of the drill until the first secret was read.
     pub(super) recovered_ms: u64,
     pub(super) total_ms: u64,
     steps: Vec<Step>,
@@ -97,9 +98,9 @@ impl Report {
         !self.steps.is_empty() && self.steps.iter().all(|step| step.passed)
     }
 
-    /// One line of JSON, one line with its signature.
+    /// Returns the report as one line of JSON, followed by a line with the public key and signature.
     pub(super) fn sign(&self, signer: &Signer) -> Vec<u8> {
-        // Texts and numbers always serialize.
+        // Strings and numbers always serialize.
         let json = serde_json::to_vec(self).unwrap_or_default();
         let signature = signer.sign(&[SIGNED_CONTEXT, &json].concat());
         let line = format!("\n{} {}\n", signer.public(), hex::encode(&signature));
@@ -129,7 +130,7 @@ impl Report {
     }
 }
 
-/// What stands for a report in the journal.
+/// Returns the hash that identifies a signed report in the journal.
 pub(super) fn digest(signed: &[u8]) -> [u8; 32] {
     *blake3::hash(signed).as_bytes()
 }

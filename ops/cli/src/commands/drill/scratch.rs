@@ -1,4 +1,4 @@
-//! A cluster for an hour: three processes of the server on this machine, in a directory that goes with them.
+//! The drill's scratch cluster: three local server processes in a temporary directory, all removed on drop.
 
 use std::{
     fs::File,
@@ -21,11 +21,11 @@ use crate::{
 
 /// How long three nodes may take to agree on a leader.
 const READY_TIMEOUT: Duration = Duration::from_secs(600);
-/// Numbers that no cluster gives its nodes.
+/// The first scratch node id, far above the ids that real clusters use.
 const FIRST_ID: u64 = 1 << 40;
 const NODES: u64 = 3;
 
-/// What the restore says that it did.
+/// The output of `holdfastd restore --json`.
 #[derive(Debug, Deserialize)]
 pub(super) struct RestoreOutput {
     pub(super) cluster: String,
@@ -41,7 +41,7 @@ pub(super) struct RestoreOutput {
     pub(super) restorable: Option<storage_backup::Restorable>,
 }
 
-/// What the restore found of the audit backup.
+/// The extent of the audit backup that the restore found.
 #[derive(Debug, Deserialize)]
 pub(super) struct AuditHistory {
     pub(super) first: u64,
@@ -52,11 +52,11 @@ pub(super) struct AuditHistory {
 pub(super) struct ScratchCluster {
     server: PathBuf,
     directory: tempfile::TempDir,
-    /// Of each node: where clients and where the others reach it.
+    /// The client and peer address of each node.
     addresses: Vec<(String, String)>,
     cluster: [u8; 16],
     keyring: Keyring,
-    /// Opens the scratch seal. It is never written, so a drill that is killed leaves nothing readable.
+    /// The key of the scratch seal. It is never written to disk, so a killed drill leaves nothing readable.
     seal_key: Zeroizing<String>,
     children: Vec<Child>,
     /// One for each node.
@@ -64,7 +64,7 @@ pub(super) struct ScratchCluster {
 }
 
 impl ScratchCluster {
-    /// Lays out three nodes around the cluster's keyring, under a seal of their own.
+    /// Creates a kit for three nodes that use the cluster's keyring under a new, temporary seal.
     pub(super) fn prepare(server: Option<PathBuf>, file: &SealFile, keyring: Keyring) -> Result<ScratchCluster, Failure> {
         let server = server::program(server)?;
         let directory = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
@@ -105,14 +105,15 @@ impl ScratchCluster {
         Ok(self.keyring.snapshot_signer(&self.cluster))
     }
 
-    /// The server, without settings from the environment of this machine: a scratch node must not save where a real one does.
+    /// Builds a server command without the inherited `HOLDFAST_*` settings, except those for object store access. A scratch node
+    /// must not write where a real one does.
     fn command(&self) -> Command {
         let mut command = Command::new(&self.server);
         let is_setting = |name: &str| name.starts_with("HOLDFAST_") && !storage_backup::is_store_variable(name);
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(&name.to_string_lossy())) {
             command.env_remove(name);
         }
-        // A process that is killed cannot remove its downloads.
+        // Put temporary files in the scratch directory, because a killed process cannot remove its downloads.
         command.env("TMPDIR", self.directory.path()).stdin(Stdio::null());
         command
     }
@@ -121,7 +122,7 @@ impl ScratchCluster {
         server::run(self.command().args(arguments), Exit::Integrity)
     }
 
-    /// As `run`, for a long step that reads the seal key. If the future is dropped, [`stop`](Scratch::stop) ends the process.
+    /// Like `run`, for a long step that reads the seal key. If the future is dropped, [`stop`](Self::stop) kills the process.
     async fn run_in_background(&mut self, arguments: &[String]) -> Result<Vec<u8>, Failure> {
         let failed = |error: std::io::Error| Failure::io("cannot run the server in the scratch directory", &error);
         let [out, log] = ["stdout", "stderr"].map(|name| self.directory.path().join(name));
@@ -154,13 +155,13 @@ impl ScratchCluster {
     ) -> Result<RestoreOutput, Failure> {
         let config = self.node_dir(0).join("holdfast.toml").display().to_string();
         let token = self.kit().join("root-token").display().to_string();
-        // It would tell people that their cluster was restored.
+        // With alert sinks, the scratch cluster would notify operators that their cluster was restored.
         let fixed =
             ["restore", "--without-sinks", "--json", "--config", &config, "--from", from, "--token-file", &token, "--kit"];
         let mut arguments: Vec<String> = fixed.iter().map(|&argument| argument.to_owned()).collect();
         arguments.push(self.kit().display().to_string());
         arguments.extend(at_revision.into_iter().flat_map(|revision| ["--at-revision".to_owned(), revision.to_string()]));
-        // The checks compare the cluster with the restore point.
+        // Do not reapply later changes, because the checks compare the cluster with the exact restore point.
         arguments.push("--no-reapply".to_owned());
         arguments.extend(epoch.map(|epoch| format!("--epoch={epoch}")));
         arguments.extend(name.map(|name| format!("--name={name}")));
@@ -169,7 +170,7 @@ impl ScratchCluster {
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot parse the output of the restore", error.to_string()))
     }
 
-    /// Starts all nodes and waits until they agree; a client of each.
+    /// Starts and unseals all nodes, and waits until they agree on a leader. Returns a client for each.
     pub(super) async fn start(&mut self) -> Result<Vec<Client>, Failure> {
         for number in 0..NODES {
             let log = File::create(self.kit().join(format!("node{number}.log")));
@@ -186,7 +187,7 @@ impl ScratchCluster {
             self.children.push(child);
             match started {
                 Ok(process) => self.watchdogs.push(process),
-                // A container image may have no shell. There the nodes end with the container.
+                // A container image may have no shell. In that case the nodes stop with the container.
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 Err(error) => return Err(Failure::io("cannot start the watchdog of a node", &error)),
             }
@@ -216,7 +217,7 @@ impl ScratchCluster {
         Ok(clients)
     }
 
-    /// Gives the key to the nodes that wait for it. Whether all are unsealed.
+    /// Sends the seal key to each node. Returns whether all are unsealed.
     async fn unseal(&self, clients: &[Client]) -> bool {
         let mut are_unsealed = true;
         for client in clients {
@@ -240,11 +241,11 @@ impl ScratchCluster {
         Ok(Client::connect(config).await?)
     }
 
-    /// Ends the processes.
+    /// Kills all child processes.
     pub(super) fn stop(&mut self) {
         // Watchdogs first, so that none signals a process id that has been reused.
         for mut child in self.watchdogs.drain(..).chain(self.children.drain(..)) {
-            // One that has ended by itself is gone already.
+            // Errors are ignored, because the process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -257,14 +258,14 @@ impl Drop for ScratchCluster {
     }
 }
 
-/// Kills `pid` when its own standard input closes, which happens when this process is killed.
+/// Spawns a shell that kills `pid` when the shell's standard input closes, which happens when this process is killed.
 fn spawn_watchdog(pid: u32) -> std::io::Result<Child> {
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", "trap '' HUP INT TERM; read -r _; kill -KILL $1", "sh"]).arg(pid.to_string());
     shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
 }
 
-/// Whether all know the same leader.
+/// Whether all nodes report the same leader.
 async fn agree_on_leader(clients: &[Client]) -> bool {
     let mut leaders = Vec::new();
     for client in clients {
@@ -274,7 +275,7 @@ async fn agree_on_leader(clients: &[Client]) -> bool {
     leaders[0] != 0 && leaders.iter().all(|leader| *leader == leaders[0])
 }
 
-/// Free ports of loopback, all found before any is let go.
+/// Finds two free loopback ports per node. All are bound before any is released, so they are distinct.
 fn free_addresses() -> Result<Vec<(String, String)>, Failure> {
     let failed = |error: std::io::Error| Failure::io("cannot find a free port", &error);
     let bind = || std::net::TcpListener::bind("127.0.0.1:0");
@@ -285,7 +286,7 @@ fn free_addresses() -> Result<Vec<(String, String)>, Failure> {
     found.map_err(failed)
 }
 
-/// Writes a `seal.json` with `ring` under a new key, and returns the key.
+/// Writes a `seal.json` that encrypts `keyring` under a new key, and returns the key.
 fn write_seal(directory: &Path, file: &SealFile, keyring: &Keyring) -> Result<Zeroizing<String>, Failure> {
     let text = SealKey::generate_key_file(&OsEntropy);
     let sealed = SealKey::from_key_file(&text)

@@ -8,7 +8,7 @@ use crate::{
     process::ignored_signals,
 };
 
-/// Catches the signals from its creation on.
+/// Catches termination signals from the moment it is created.
 pub(super) struct Interruption(Vec<Signal>);
 
 impl Interruption {
@@ -19,7 +19,7 @@ impl Interruption {
         signals.map(Interruption).map_err(|error| Failure::io("cannot catch signals", &error))
     }
 
-    /// Waits for a signal, and returns how the drill ends.
+    /// Waits for a signal, and returns the error that the drill exits with.
     pub(super) async fn wait(&mut self) -> Failure {
         select_all(self.0.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
         Failure::new(Exit::Partial, "the drill was interrupted", "a signal stopped it before the snapshots were checked")

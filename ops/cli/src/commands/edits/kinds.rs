@@ -1,10 +1,10 @@
-//! For each verb `update`: which flag changes which field of the API.
+//! Maps the flags of each `update` subcommand to API fields.
 
 /// How the text of a flag becomes the value of its field.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum FlagType {
     Text,
-    /// Text that replaces this other field.
+    /// Text that also unsets the named field.
     Replaces(&'static str),
     /// The address of an audit stream, whose kind is the flag's id.
     Receiver,
@@ -13,7 +13,7 @@ pub(super) enum FlagType {
     Path,
     Duration,
     Switch,
-    /// The contents of a file, which replace this other field if one is named.
+    /// The contents of a file. Also unsets the named field, unless the name is empty.
     File(&'static str),
     Pem,
     /// A credential from standard input.
@@ -35,14 +35,14 @@ use FlagType::{
     Switch, Text,
 };
 
-/// The id of a flag of the model command, its field, and its form.
+/// A flag's id in the base command, its API field, and its type.
 pub(super) type Flag = (&'static str, &'static str, FlagType);
 
 pub(super) struct Kind {
     pub(super) noun: &'static str,
-    /// The verb whose arguments lend their names and help.
+    /// The subcommand from which argument names and help texts are copied.
     pub(super) base: &'static str,
-    /// The kind in the API.
+    /// The name of the object kind in the API.
     pub(super) api_name: &'static str,
     pub(super) is_in_environment: bool,
     /// Whether the API has fields without a flag, for which there is `--set`.

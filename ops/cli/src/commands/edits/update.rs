@@ -27,7 +27,7 @@ use crate::{
 
 const KEY_ARGS: [&str; 2] = ["authority", "name"];
 
-/// The verb, with the arguments of `model` under the same names.
+/// Builds the `update` subcommand, reusing the argument names of `base`.
 pub(super) fn command(kind: &Kind, base: &Command) -> Command {
     let base_arg = |id: &str| base.get_arguments().find(|argument| argument.get_id() == id);
     let keys = KEY_ARGS.into_iter().filter_map(base_arg).cloned();
@@ -46,7 +46,7 @@ pub(super) fn command(kind: &Kind, base: &Command) -> Command {
         .args(proposal_arguments(kind))
 }
 
-/// `--propose` and `--reason`, for policies and for what they are granted to.
+/// Returns `--propose` and `--reason` for policies and for the identities that they are granted to.
 fn proposal_arguments(kind: &Kind) -> Vec<Arg> {
     let is_common = ["policy", "user", "entity", "group"].contains(&kind.api_name);
     if !is_common && !["machine", "issuer", "cert-role"].contains(&kind.api_name) {
@@ -61,7 +61,7 @@ pub(super) fn is_proposal(matches: &ArgMatches) -> bool {
     matches!(matches.try_get_one::<bool>("propose"), Ok(Some(true)))
 }
 
-/// The actions of a form, each of which has an argument.
+/// Returns the actions that a flag type supports. Each gets its own argument.
 fn actions(flag_type: FlagType) -> &'static [&'static str] {
     match flag_type {
         FlagType::List | FlagType::Names => &["set", "add", "remove"],
@@ -72,13 +72,13 @@ fn actions(flag_type: FlagType) -> &'static [&'static str] {
 }
 
 fn arguments(noun: &'static str, (id, _, flag_type): Flag, base: &Arg) -> impl Iterator<Item = Arg> {
-    // clap takes only names that live as long as the program.
+    // clap requires `'static` names.
     let leak = |text: String| -> &'static str { text.leak() };
     actions(flag_type).iter().map(move |action| {
         let long = base.get_long().unwrap_or(id);
         let argument = Arg::new(leak(format!("{action}:{id}")));
         let argument = match (*action, flag_type) {
-            // An omitted flag keeps its value here, so the model's default does not apply.
+            // An omitted flag keeps its value here, so the base command's default does not apply.
             ("set", _) => {
                 let help = base.get_help().map(ToString::to_string).unwrap_or_default();
                 let end = [" (default", "; ", ". "].into_iter().filter_map(|mark| help.find(mark)).min().unwrap_or(help.len());
@@ -113,7 +113,7 @@ pub(crate) struct Update {
 }
 
 impl Update {
-    /// `None` for any other command.
+    /// Parses an `update` subcommand. Returns `None` for any other command.
     pub(crate) fn from_matches(path: &[&str], command: &Command, matches: &ArgMatches) -> Option<Update> {
         let noun = path.strip_suffix(&["update"])?.join(" ");
         let kind = KINDS.iter().find(|kind| kind.noun == noun)?;
@@ -173,7 +173,7 @@ impl Update {
             .done(&json!({ "kind": report.kind, "name": self.values("name").concat() }), &format!("updated {}", self.subject()))
     }
 
-    /// The change request that makes these updates.
+    /// Builds the change request for these updates.
     async fn build_proposal(&self, client: &Client, updates: &[v1::FieldUpdate]) -> Result<admin_request::Kind, Failure> {
         let name = self.values("name").concat();
         if self.kind.api_name == "policy" {
@@ -197,7 +197,7 @@ impl Update {
 
     /// The rules of a flag such as `--add-allow`.
     fn rules(&self, action: &str, effect: &str) -> Result<Vec<v1::Rule>, Failure> {
-        // Where a rule is replaced, the conditions are those of the new one.
+        // When a rule is replaced, `--when` applies only to the new rule.
         let is_replaced = action == "remove" && ["add:allow", "add:deny"].iter().any(|id| !self.values(id).is_empty());
         let when = if is_replaced { Vec::new() } else { self.values("set:when") };
         self.values(&format!("{action}:{effect}")).iter().map(|rule| policy::parse_rule(rule, effect == "deny", &when)).collect()
@@ -220,7 +220,7 @@ impl Update {
         };
         let Some(first) = values.first().cloned() else { return Ok(Vec::new()) };
         let field = self.field(client, flag).await?;
-        // Most often it is a variable that is not set, and it would drop a restriction.
+        // An empty value is usually an unset shell variable, and would drop a restriction.
         if values.iter().any(|value| value.trim().is_empty()) {
             return Err(self.usage_error(format!("a value for {field} is empty; to remove it, use --unset")));
         }
@@ -272,7 +272,7 @@ impl Update {
         })
     }
 
-    /// The credential of an alert sink has another field for each kind of sink.
+    /// Returns the API field of a flag. For an alert sink's credential, it depends on the kind of sink.
     async fn field(&self, client: &Client, (_, field, flag_type): Flag) -> Result<&'static str, Failure> {
         if flag_type != FlagType::Credential || !field.is_empty() {
             return Ok(field);

@@ -54,12 +54,13 @@ async fn destroy_all(session: &Session, client: &Client, name: &str, confirmed: 
     destroy::destroy_all(session, client, name, &paths, false).await
 }
 
-/// The list in the server's refusal, such as `routes, secrets (a, b)`.
+/// Extracts the list of dependents from the server's error message, such as `routes, secrets (a, b)`.
 fn dependents(message: &str) -> Option<&str> {
     Some(message.split_once(" is in use by ")?.1.rsplit_once(", but must be unused")?.0)
 }
 
-/// Paths contain no parentheses. Any unknown wording counts as another kind of dependent.
+/// Whether all dependents are secrets. Relies on paths containing no parentheses. Unknown wording is treated as another kind of
+/// dependent.
 fn are_only_secrets(dependents: &str) -> bool {
     let kinds: String = dependents.split(['(', ')']).step_by(2).collect();
     kinds.split(',').all(|kind| matches!(kind.trim(), "secrets" | "deleted secrets that are not destroyed"))

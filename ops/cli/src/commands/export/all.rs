@@ -1,4 +1,4 @@
-//! `holdfast export --all`: collects everything that the caller can read, and names the rest.
+//! `holdfast export --all`: collects everything that the caller can read, and lists what was left out.
 
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
@@ -26,14 +26,14 @@ const GAPS_SHOWN_MAX: usize = 10;
 #[derive(Default)]
 pub(super) struct FullExport {
     pub(super) archive: Archive,
-    /// What another caller, or a later run, could have included.
+    /// Omissions that another caller, or a later run, could have included.
     gaps: Vec<String>,
-    /// Deleted and expired versions, which nobody can read.
+    /// The number of deleted and expired versions, which cannot be read.
     unreadable: usize,
 }
 
 impl FullExport {
-    /// With `only`, just the secrets of that folder.
+    /// Reads everything or, with `only`, just the secrets of that folder.
     pub(super) async fn read(session: &Session, client: &Client, only: Option<Location>) -> Result<FullExport, Failure> {
         let mut all = FullExport::default();
         all.archive.holdfast_export = FORMAT_VERSION;
@@ -90,7 +90,8 @@ impl FullExport {
         self.archive.environments.iter().map(|environment| environment.secrets.len()).sum()
     }
 
-    /// A refusal becomes a gap. An outage or a rate limit ends the export, so that it does not replace a better file.
+    /// Records a non-fatal error as a gap. An outage or a rate limit aborts the export, so that it does not overwrite a more
+    /// complete file.
     fn or_record_gap<T>(&mut self, what: &str, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
         match result {
             Err(failure) if !bulk::is_fatal(&failure) && failure.exit != Exit::OverLimit => {
@@ -142,7 +143,7 @@ impl FullExport {
         Ok(())
     }
 
-    /// Names the rules that cover exported secrets, so that an import can warn that they are missing.
+    /// Lists the approval rules that cover exported secrets, so that an import can warn that they are missing.
     async fn note_protected_folders(&mut self, client: &Client) -> Result<(), Failure> {
         let response = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
         let rules = match response.context(|| "list the protected folders".to_owned()) {

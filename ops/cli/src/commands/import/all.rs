@@ -27,7 +27,7 @@ use crate::{
 enum Outcome {
     Written,
     Unchanged,
-    /// With the reason.
+    /// Skipped for the given reason.
     Skipped(&'static str),
 }
 
@@ -37,7 +37,7 @@ struct Importer<'a> {
     options: &'a FileImport,
 }
 
-/// What became of each item, by its description.
+/// The outcome of each item, labelled with the item's description.
 #[derive(Default)]
 struct Report {
     outcomes: Vec<(String, Result<Outcome, Failure>)>,
@@ -78,7 +78,8 @@ pub(super) async fn run(session: &Session, options: &FileImport) -> Result<(), F
     report.show(session, options.dry_run)
 }
 
-/// An export is an exact copy, so a value that other imports refuse only gets a note.
+/// Reports what was not imported, and values that look unusable. Other imports reject such values, but an export is an exact
+/// copy.
 fn report_omissions(session: &Session, archive: &Archive) {
     let mut unusable = Vec::new();
     for environment in &archive.environments {
@@ -98,7 +99,7 @@ fn report_omissions(session: &Session, archive: &Archive) {
 }
 
 impl Importer<'_> {
-    /// For an item that exists and differs. `None` means that it is to be overwritten.
+    /// Decides the outcome for an item that exists and differs. `None` means that it should be overwritten.
     fn resolve_conflict(&self, why: &str) -> Option<Result<Outcome, Failure>> {
         if self.options.skip_existing {
             return Some(Ok(Outcome::Skipped("it exists")));
@@ -117,7 +118,8 @@ impl Importer<'_> {
         if current.is_some_and(is_same) {
             return Ok(Outcome::Unchanged);
         }
-        // An empty environment is a default one, or was created by an interrupted run, unless someone has raised its approvals.
+        // An empty environment is assumed to be a default one, or left by an interrupted run. It is no conflict, unless its
+        // approvals were raised.
         let is_stricter = |env: &v1::Environment| {
             env.approvals > wanted.approvals.max(1) || env.emergency_approvals > wanted.emergency_approvals
         };

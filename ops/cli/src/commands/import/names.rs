@@ -1,4 +1,4 @@
-//! Finds the secrets that variable names came from: `export --variables` writes `db/api-key` as `DB_API_KEY`.
+//! Matches imported variable names to existing secrets: `export --variables` writes `db/api-key` as `DB_API_KEY`.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -17,7 +17,8 @@ use crate::{
 /// The server's limit for `FindNames`.
 const NAMES_MAX: usize = 1024;
 
-/// Renames such entries. A second secret with the same variable name would make `run` and `export` refuse the folder.
+/// Renames each entry that is the variable name of an existing secret to that secret's name. A second secret with the same
+/// variable name would make `run` and `export` refuse the folder.
 pub(super) async fn match_existing(
     session: &Session,
     client: &Client,
@@ -27,7 +28,7 @@ pub(super) async fn match_existing(
     if !entries.iter().any(|(name, _)| variable_name(name) == *name) {
         return Ok(());
     }
-    // An import needs no list permission.
+    // Importing does not require the list permission, so skip the matching without it.
     if !may_list_below(client, &folder.environment, &folder.path).await? {
         return Ok(());
     }
@@ -66,8 +67,8 @@ pub(super) async fn match_existing(
     Ok(())
 }
 
-/// The secrets of a folder that have these names or variable names, and possibly others: for very many names, and with nodes up to
-/// 0.4.0, the whole folder is listed with `options`.
+/// Returns the secrets in a folder that have these names or variable names, and possibly others. With too many names, or with
+/// nodes up to 0.4.0, it lists the whole folder with `options`.
 pub(super) async fn find(
     client: &Client,
     environment: &str,

@@ -1,4 +1,4 @@
-//! What an import finds where it is going to write, and what it would do.
+//! Compares import entries with existing secrets, and predicts the result for `--dry-run`.
 
 use std::{collections::HashMap, io::Write};
 
@@ -16,15 +16,15 @@ use crate::{
 
 const VALUE_BYTES_MAX: usize = 1 << 20;
 
-/// What stands at one path.
+/// The existing value at a path, compared with the imported one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Existing {
     Absent,
     /// The same value, in this version.
     Same(u64),
-    /// Another value that is not empty.
+    /// A different, non-empty value.
     Different(u64),
-    /// Some value: it was not compared, or may not be read, or is empty.
+    /// A value that was not compared, cannot be read, or is different but empty.
     Present(u64),
 }
 
@@ -34,7 +34,7 @@ impl Existing {
     }
 }
 
-/// What stands at the paths of the entries, in their order. Values are compared where that is asked for and the token may read them.
+/// Looks up each entry's path, in order. Values are compared if `compare` is set and the token may read them.
 pub(super) async fn find_existing(
     session: &Session,
     client: &Client,
@@ -67,7 +67,7 @@ pub(super) async fn find_existing(
     Ok(entries.iter().map(classify).collect())
 }
 
-/// What an import would do with each entry.
+/// The predicted action for each entry.
 pub(super) struct DryRun(Vec<PlannedItem>);
 
 struct PlannedItem {
@@ -102,7 +102,7 @@ impl DryRun {
         Ok(DryRun(entries.into_iter().zip(existing).zip(allowed).map(plan_item).collect()))
     }
 
-    /// Shows it, and ends as the import would.
+    /// Prints the plan, and returns the result that the import would have.
     pub(super) fn show(self, session: &Session, environment: &str) -> Result<(), Failure> {
         let DryRun(items) = self;
         let why = |item: &PlannedItem| item.failure.as_ref().map(|failure| failure.why().to_owned());
@@ -132,7 +132,7 @@ impl DryRun {
 }
 
 impl FileImport {
-    /// What would be done about one path, and why it would fail.
+    /// Returns the action for one path, and the error if it would fail.
     fn plan_action(&self, path: &str, existing: Existing, may_write: bool) -> (&'static str, Option<Failure>) {
         let failure = |exit, why: String| Some(Failure::new(exit, format!("cannot write {path}"), why));
         if let Some(why) = path_error(path) {
@@ -151,7 +151,7 @@ impl FileImport {
     }
 }
 
-/// The server takes no larger value.
+/// Checks a value against the server's size limit.
 pub(super) fn check_size(path: &str, plain: &Plain) -> Result<(), Failure> {
     let bytes = plain.raw().len();
     if bytes <= VALUE_BYTES_MAX {
@@ -161,7 +161,8 @@ pub(super) fn check_size(path: &str, plain: &Plain) -> Result<(), Failure> {
     Err(Failure::new(Exit::Usage, format!("cannot write {path}"), why))
 }
 
-/// Why the server takes no secret at this path: its rules for names, which `cluster-tests` hold against the server's own.
+/// Returns why the server would reject this path. This duplicates the server's naming rules, and `cluster-tests` checks that they
+/// agree.
 pub(super) fn path_error(path: &str) -> Option<&'static str> {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@:=,+~".contains(character);
     let segments: Vec<_> = path.split('/').collect();

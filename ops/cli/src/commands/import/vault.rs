@@ -1,7 +1,8 @@
-//! `holdfast import vault`: what a running Vault or OpenBao has, by its API, into the same places of Vault's API here.
+//! `holdfast import vault`: copies data from a running Vault or OpenBao to the same paths in Holdfast's Vault-compatible API.
 //!
-//! Everything is looked at twice: to tell what would be done, and to do it. Names are walked through, never gathered, and nothing is kept
-//! of what was written: the two sides are compared each time, so an import can be repeated, and goes on where another one ended.
+//! It makes two passes: a preview, then the import. Folders are traversed incrementally, without collecting all names. No
+//! progress is stored: source and target are compared each time, so an import can be repeated, and resumes where an earlier one
+//! stopped.
 
 mod api;
 mod auth_objects;
@@ -37,7 +38,7 @@ use crate::{
     transfer::join_truncated,
 };
 
-/// Secrets and folders that are asked for at the same time.
+/// Maximum number of items and folders that are processed concurrently.
 const IN_FLIGHT: usize = 32;
 
 const EXAMPLES: &str = "\
@@ -65,12 +66,12 @@ pub(crate) struct Vault {
     overwrite: bool,
 }
 
-/// The two sides.
+/// The source, target and shared state of one import.
 struct Importer {
     source: Source,
     target: Target,
     overwrite: bool,
-    /// Policies that deny something, and that Holdfast refuses.
+    /// Policies with deny rules that Holdfast rejected.
     rejected: RefCell<BTreeSet<String>>,
     renumbered: RefCell<BTreeSet<String>>,
 }
@@ -133,7 +134,7 @@ impl Vault {
     }
 }
 
-/// Vault is there, open, and not the cluster that everything is to go to.
+/// Checks that the source is a reachable, unsealed Vault, and not Holdfast itself.
 async fn check_source(source: &Source) -> Result<(), Failure> {
     let invalid = |why: &str, hint: &str| Failure::usage(format!("cannot import from {}", source.address), why, hint);
     let address_hint = "give the address of Vault with --vault-addr or VAULT_ADDR";
@@ -149,7 +150,7 @@ async fn check_source(source: &Source) -> Result<(), Failure> {
 }
 
 impl Importer {
-    /// Has every name of an area visited, several at once.
+    /// Walks a section's folders, and calls `visit` concurrently for each item.
     async fn walk(
         &self,
         section: &Section,
@@ -172,7 +173,7 @@ impl Importer {
             }
         };
         loop {
-            // The newest names first: a folder is walked through before the next one is listed.
+            // Depth first: the most recently listed names are processed next.
             while in_flight.len() < IN_FLIGHT
                 && let Some(name) = pending.pop()
             {
@@ -185,7 +186,8 @@ impl Importer {
         }
     }
 
-    /// The names in a folder. Both sides are asked once for all of them: what is not here needs no look of its own.
+    /// Lists a folder in Vault, and marks the names that also exist in Holdfast, so that missing items need no lookup of their
+    /// own.
     async fn list_folder(&self, section: &Section, folder: &ListedKey) -> Result<Vec<ListedKey>, ApiError> {
         let part = if section.content == Content::KvV2 { "metadata/" } else { "" };
         let path = format!("{}{part}{}", section.path, folder.path);
@@ -211,7 +213,7 @@ impl Importer {
         AuthObjects { source, target, kind, path: &section.path, overwrite: *overwrite, rejected }
     }
 
-    /// Tells what would become of one thing.
+    /// Records the predicted outcome for one item.
     async fn preview(&self, section: &Section, name: &ListedKey, report: &Report<'_>) -> Result<(), Failure> {
         let result = match section.content {
             Content::KvV2 => self.secrets(section).preview(name).await,
@@ -230,7 +232,7 @@ impl Importer {
         report.record(&name.path, outcome)
     }
 
-    /// Brings one thing. `newcomers` are those who cannot log in yet.
+    /// Imports one item. Adds new roles and users to `new_logins`, because they still need credentials.
     async fn import(
         &self,
         section: &Section,
@@ -250,7 +252,7 @@ impl Importer {
         report.record(&name.path, outcome)
     }
 
-    /// Makes the mounts that are missing. What would be in one that cannot be made is not taken.
+    /// Creates the missing mounts. Sections for which that is refused are reported and left out of the result.
     async fn create_mounts(&self, sections: Vec<Section>, report: &Report<'_>) -> Result<Vec<Section>, Failure> {
         let mut ready = Vec::with_capacity(sections.len());
         for section in sections {
@@ -267,7 +269,7 @@ impl Importer {
     }
 }
 
-/// A refusal is what becomes of one thing; all else ends the import.
+/// Converts a refused request into a per-item result with `refused`. A fatal error aborts the import.
 fn recover_refusal<T>(result: Result<T, ApiError>, refused: impl FnOnce(String) -> T) -> Result<T, Failure> {
     match result {
         Ok(result) => Ok(result),
@@ -279,7 +281,8 @@ fn recover_refusal<T>(result: Result<T, ApiError>, refused: impl FnOnce(String) 
 /// Writes a policy in Vault's language, which only the Vault API accepts.
 pub(super) async fn write_policy(session: &Session, name: &str, text: &str) -> Result<(), Failure> {
     let refused = |why: String| Err(Failure::new(Exit::Usage, format!("cannot write the policy {name}"), why));
-    // Outside its namespace, its paths would mean other secrets.
+    // A name with a slash may belong to a Vault namespace. Written outside that namespace, the policy's paths would refer to
+    // other secrets.
     if name.contains('/') {
         return refused("it may belong to a Vault namespace: write its vault_text there with `bao policy write`".to_owned());
     }
@@ -289,7 +292,7 @@ pub(super) async fn write_policy(session: &Session, name: &str, text: &str) -> R
     recover_refusal(written.map(Ok), refused)?
 }
 
-/// Says who needs something before he can log in.
+/// Lists the imported roles and users that need new secret ids or passwords before they can log in.
 fn note_new_logins(session: &Session, new_logins: &[(Kind, String)]) {
     for (kind, hint) in [
         (Kind::Roles, "role ids are the same, and new secret ids are needed (vault write -f ROLE/secret-id)"),

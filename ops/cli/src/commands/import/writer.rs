@@ -13,7 +13,7 @@ pub(super) fn concurrency<'a>(values: impl Iterator<Item = &'a Plain>) -> usize 
     proto_client::write_concurrency(values.map(Plain::size_bytes))
 }
 
-/// The result of each entry, in order.
+/// Writes the entries, and returns the outcome of each, in order.
 pub(super) async fn write(
     import: &FileImport,
     session: &Session,

@@ -1,4 +1,4 @@
-//! All that the root token of a new cluster is used for.
+//! Initial setup with a new cluster's root token: the first snapshot, the defaults, and the administrators' invitations.
 
 use std::{collections::BTreeSet, path::Path};
 
@@ -16,7 +16,7 @@ use crate::{
     secret_file::write_private,
 };
 
-/// Not printable: the link sets the administrator's password.
+/// Has no `Debug` implementation, because the link sets the administrator's password.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Invitation {
     pub(super) name: String,
@@ -26,8 +26,8 @@ pub(super) struct Invitation {
 
 /// Tests the backup location, invites the administrators, and revokes the root token.
 ///
-/// The links are written to `saved` before the revocation, and shown only after it. So an interrupted run locks nobody out, and a
-/// repeated one replaces only links that nobody has seen.
+/// The invitation links are written to the file `saved` before the revocation, and shown only after it. So an interrupted run
+/// cannot lock the administrators out, and a repeated run replaces only links that were never shown.
 pub(super) async fn bootstrap(
     client: &Client,
     token_file: &Path,

@@ -16,12 +16,13 @@ use crate::{
     settings::Session,
 };
 
-/// A URL, or an absolute path.
+/// Normalizes a backup location to a URL or an absolute path.
 pub(super) fn location(given: &str) -> Result<String, Failure> {
     Ok(if given.contains("://") { given.to_owned() } else { absolute(&expand_home(Path::new(given)))?.display().to_string() })
 }
 
-/// Gives the backups to the service's user, whose id may differ from that on the lost machine, unless another cluster uses them too.
+/// Changes the owner of the backups to the service user, whose id may differ from the lost machine's. Does nothing if another
+/// cluster shares the directory.
 pub(super) fn take_ownership(machine: &Machine, node: &NodeDirectory, cluster: &str) -> Result<(), Failure> {
     let (Some(directory), (user, group)) = (&node.backup_directory, machine.owner) else { return Ok(()) };
     let timelines = directory.join("timelines");
@@ -30,7 +31,7 @@ pub(super) fn take_ownership(machine: &Machine, node: &NodeDirectory, cluster: &
     if clusters != [cluster] || !(is_unwritable(directory) || is_unwritable(&timelines)) {
         return Ok(());
     }
-    // Only the former service's files: the directory may hold others' too.
+    // Only the previous service user's files, because the directory may contain other files too.
     let old_uid = timelines.metadata().map_err(io_error("read", &timelines))?.uid();
     let mut command = Command::new("chown");
     command.args(["-RPh", &format!("--from={old_uid}"), &format!("{user}:{group}")]).arg(directory.join("."));
@@ -38,7 +39,8 @@ pub(super) fn take_ownership(machine: &Machine, node: &NodeDirectory, cluster: &
     chown(directory, Some(user), Some(group)).map_err(io_error("change the owner of", directory))
 }
 
-/// Any voter may come to write the backups, so a directory of its own would split them.
+/// Rejects an empty backup directory, because the directory that the nodes share already contains backups. Any voter may later
+/// write backups, so an unshared directory would scatter them across machines.
 pub(super) fn check_shared(node: &NodeDirectory) -> Result<(), Failure> {
     match &node.backup_directory {
         Some(directory) if is_empty(directory)? => Err(Failure::usage(
@@ -50,7 +52,8 @@ pub(super) fn check_shared(node: &NodeDirectory) -> Result<(), Failure> {
     }
 }
 
-/// Gives an empty directory to the service's user. One with files keeps its owner, which other nodes or programs may need.
+/// Creates the backup directory, and makes the service user its owner if needed. A non-empty one keeps its owner, which other
+/// nodes or programs may need.
 pub(super) fn prepare(machine: &Machine, node: &NodeDirectory, session: &Session) -> Result<(), Failure> {
     let Some(directory) = &node.backup_directory else { return Ok(()) };
     let ((user, group), dir) = (machine.owner, directory.display());

@@ -1,4 +1,5 @@
-//! The first server of a new cluster: its kit, its first snapshot, and the invitations of its administrators.
+//! Installs the first server of a new cluster: creates the kit (the bootstrap bundle of certificates, settings and keys), saves
+//! the first snapshot, and invites the administrators.
 
 use std::{
     fs,

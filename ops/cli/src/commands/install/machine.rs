@@ -1,7 +1,7 @@
-//! The package's directories and service.
+//! Manages the package's directories and service on this machine.
 //!
-//! `/etc/holdfast/installing` exists while an installation is unfinished, and names its source. `holdfast.toml` is written last, because
-//! the service cannot start without it: before that the data may be copied again, and afterwards never.
+//! `/etc/holdfast/installing` exists while an installation is unfinished, and records its source. `holdfast.toml` is written
+//! last, because the service cannot start without it. Until then the data may be copied again, but never afterwards.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -58,7 +58,8 @@ impl Machine {
         Ok(Machine { settings, data, default_backups, owner, start_command, _lock: lock })
     }
 
-    /// Whether an installation from `source` is unfinished. Otherwise the machine must have no part of a node.
+    /// Returns whether an unfinished installation from `source` can be resumed. Otherwise fails if the machine has any node files
+    /// or data.
     pub(super) fn check_resume(&self, source: &str) -> Result<bool, Failure> {
         let unfinished = fs::read_to_string(self.progress_path("source")).ok();
         if unfinished.as_deref() == Some(source) {
@@ -81,7 +82,8 @@ impl Machine {
         fs::read_to_string(self.progress_path("source")).is_ok_and(|unfinished| unfinished == source)
     }
 
-    /// The variables of the service, such as credentials, that this process lacks. As for systemd, the last line with a name applies.
+    /// Returns the service's environment variables, such as credentials, that this process lacks. As in systemd, the last
+    /// assignment wins.
     pub(super) fn service_env(&self) -> Result<Vec<(String, String)>, Failure> {
         let path = self.settings.with_file_name("default/holdfast");
         let text = if path.exists() { input::read_text_file(&path)? } else { Default::default() };
@@ -90,7 +92,8 @@ impl Machine {
         Ok(entries.filter(|entry| std::env::var_os(&entry.name).is_none()).map(|entry| (entry.name, entry.value)).collect())
     }
 
-    /// Deletes a test copy, or a node that has never started. The note that tells them from a real node is deleted last.
+    /// Deletes a test copy, or a node that has never started. The restore marker, which distinguishes them from a real node, is
+    /// deleted last.
     pub(super) fn remove_node(&self) -> Result<(), Failure> {
         let data = self.data.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         let data = data.filter(|path| !path.ends_with("lost+found") && !path.ends_with(RESTORE_MARKER));
@@ -107,7 +110,7 @@ impl Machine {
         write_private(&self.progress_path("source"), source.as_bytes())
     }
 
-    /// A file that is kept until the installation has finished.
+    /// Returns the path of a file that is kept until the installation has finished.
     pub(super) fn progress_path(&self, name: &str) -> PathBuf {
         self.settings.join(PROGRESS_DIR).join(name)
     }
@@ -172,7 +175,7 @@ impl Machine {
         directory.sync_all()
     }
 
-    /// Writes a private file of the service's user, atomically. The next run removes what an interrupted one left.
+    /// Atomically writes a private file owned by the service user. Removes a temporary file left by an interrupted run.
     fn write(&self, path: &Path, mut contents: impl io::Read) -> io::Result<()> {
         let partial = path.with_file_name(".installing");
         let _ = fs::remove_file(&partial);
@@ -184,7 +187,7 @@ impl Machine {
         fs::rename(partial, path)
     }
 
-    /// A restart, so that a second run picks up corrected settings and credentials.
+    /// Starts or restarts the service, so that a second run picks up corrected settings and credentials.
     fn start(&self, node: &NodeDirectory) -> Result<(), Failure> {
         if let Some(script) = &self.start_command {
             return run_script(script, "see the node's log");
@@ -198,7 +201,7 @@ impl Machine {
     }
 }
 
-/// The service's sandbox makes every other directory read-only.
+/// Writes a systemd drop-in that lets the service write to `directory`, which its sandbox would make read-only.
 fn allow_writes(directory: &Path) -> io::Result<()> {
     Path::new(DROP_IN).parent().map_or(Ok(()), fs::create_dir_all)?;
     let escaped = directory.display().to_string().replace('%', "%%").replace('\\', "\\\\").replace('"', "\\\"");

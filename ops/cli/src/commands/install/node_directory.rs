@@ -1,4 +1,4 @@
-//! The directory from which a node is installed.
+//! A node's directory in a kit (bootstrap bundle), from which the node is installed.
 
 use std::{
     ops::Range,
@@ -64,13 +64,13 @@ impl NodeDirectory {
         self.path.join("data")
     }
 
-    /// Whether it has no state, and initializes no cluster either.
+    /// Whether the node has no usable state, and would not bootstrap a cluster either.
     pub(super) fn is_empty(&self) -> bool {
         let has = |name: &&str| self.data().join(name).exists();
         self.data().is_dir() && (has(&"restoring") || !["bootstrap.sealed", "plan.json", "snapshots", "wal"].iter().any(has))
     }
 
-    /// Whether its kit knows no other node, from which it could get the state.
+    /// Whether the kit has no other node from which this one could replicate the state.
     pub(super) fn is_alone_in_kit(&self) -> bool {
         let only_address = format!("addr = [\"https://{}\"]", self.member.client_address);
         let entries = self.path.parent().and_then(|kit| kit.read_dir().ok()).into_iter().flatten().flatten();
@@ -82,7 +82,7 @@ impl NodeDirectory {
         self.path.join("seal.key").exists()
     }
 
-    /// The settings with another data directory, and everything else as it was written.
+    /// Returns the settings text with only `node.data` replaced.
     pub(super) fn settings_with_data(&self, data: &Path) -> String {
         let mut settings = self.settings.clone();
         settings.replace_range(self.data_span.clone(), &toml::Value::String(data.display().to_string()).to_string());

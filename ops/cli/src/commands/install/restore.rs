@@ -1,6 +1,7 @@
 //! `install --restore`: `holdfastd restore-kit` builds a new kit from the backup, and its only node is installed here.
 //!
-//! Until the node has its settings file, a repeated run restores again. Afterwards the node may have served, so a run only continues.
+//! Until the node has its settings file, a repeated run restores again. After that, the node may have served requests, so a
+//! repeated run only completes the remaining steps.
 
 use std::{
     fs,
@@ -32,7 +33,7 @@ use crate::{
     settings::Session,
 };
 
-/// In the new kit.
+/// The file in the new kit that stores the [`Receipt`].
 const RECEIPT: &str = "restore.json";
 
 #[derive(Args)]
@@ -76,7 +77,7 @@ pub(super) struct Restore {
     pub(super) dry_run: bool,
 }
 
-/// What `holdfastd restore-kit` has printed.
+/// The output of `holdfastd restore-kit`.
 #[derive(Serialize, Deserialize)]
 struct Receipt {
     node_id: u64,
@@ -93,7 +94,7 @@ pub(super) struct RestoreRun<'a> {
     options: &'a Restore,
     machine: &'a Machine,
     session: &'a Session,
-    /// For `holdfastd restore-kit`.
+    /// The arguments for `holdfastd restore-kit`.
     arguments: Vec<String>,
     /// Shares or the passphrase, one on each line.
     keys: Zeroizing<String>,
@@ -184,7 +185,7 @@ impl<'a> RestoreRun<'a> {
         self.options.take_over && RestoreMarker::read(&self.machine.data).is_some_and(|marker| marker.is_restored_test_copy())
     }
 
-    /// The result of an earlier run, if that is this machine's node.
+    /// Returns the receipt of an earlier run, if that run installed this machine's node. Fails if it used other options.
     fn previous_receipt(&self) -> Result<Option<Receipt>, Failure> {
         let marker = RestoreMarker::read(&self.machine.data).filter(|_| self.machine.has_node() && !self.replaces_test_copy());
         match self.read_receipt().filter(|receipt| marker.is_some_and(|marker| receipt.report["epoch"] == marker.epoch)) {
@@ -252,7 +253,7 @@ impl<'a> RestoreRun<'a> {
         command.args(self.options.dry_run.then_some("--dry-run")).envs(self.machine.service_env()?);
         let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut child = child.map_err(io_error("run", &program))?;
-        // If it ends without reading, its own error says why.
+        // If the child exits without reading, its own error explains why.
         let _ = child.stdin.take().map(|mut stdin| stdin.write_all(self.keys.as_bytes()));
         let stdout =
             server::check_output(&command, child.wait_with_output().map_err(io_error("run", &program))?, Exit::Unexpected)

@@ -1,4 +1,4 @@
-//! A node that was restored: what its data directory says, and its first requests.
+//! Reads a restored node's marker file, unseals the node, and saves its first snapshot.
 
 use std::{path::Path, time::Duration};
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::POLL_INTERVAL;
 use crate::{exit::Failure, input, settings::Session};
 
-/// The server's note in the data directory.
+/// The file that the server writes to the data directory after a restore.
 pub(super) const RESTORE_MARKER: &str = "restored.json";
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -16,7 +16,7 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 pub(super) struct RestoreMarker {
     pub(super) epoch: u32,
     pub(super) is_test_copy: bool,
-    /// Of the root token, which a quorum recovery does not create.
+    /// The accessor of the new root token. A quorum recovery creates none.
     accessor: Option<String>,
 }
 
@@ -25,13 +25,14 @@ impl RestoreMarker {
         serde_json::from_slice(&std::fs::read(data.join(RESTORE_MARKER)).ok()?).ok()
     }
 
-    /// Unlike the test copy of a recovery, it holds nobody's original data.
+    /// Whether the node is a test copy restored from a backup. Such a copy can be deleted safely, whereas a test copy created by
+    /// a quorum recovery holds a surviving node's original data.
     pub(super) fn is_restored_test_copy(&self) -> bool {
         self.is_test_copy && self.accessor.is_some()
     }
 }
 
-/// Gives the lines of `keys` to the node while it is sealed. Returns only if it refuses one.
+/// Submits each line of `keys` to the node while it is sealed. Returns only if an unseal request fails.
 pub(super) async fn submit_unseal_keys(client: &Client, node_id: u64, keys: &str) -> Failure {
     for key in keys.lines().map(str::trim).filter(|key| !key.is_empty()) {
         let status = loop {

@@ -59,7 +59,7 @@ impl Preset {
         Ok(())
     }
 
-    /// Each account has its own issuer URL.
+    /// Each AWS account has its own issuer URL.
     fn aws(&self, url: &str) -> Result<TrustConfig, Failure> {
         if url.is_empty() {
             let hint = "`aws iam get-outbound-web-identity-federation-info` prints it";
@@ -78,7 +78,8 @@ impl Preset {
         Ok(TrustConfig { url: url.to_owned(), jwks_url: format!("{url}/.well-known/jwks.json"), claims })
     }
 
-    /// The app registration chooses between two token versions, which name their issuer differently.
+    /// Accepts two issuer URLs, because Azure's v1 and v2 tokens use different ones, and the app registration selects the
+    /// version.
     fn azure(&self) -> Result<TrustConfig, Failure> {
         let tenant = self.tenant.as_deref().and_then(parse_guid);
         let tenant = tenant
@@ -110,7 +111,8 @@ impl Preset {
     }
 }
 
-/// Tokens name an application by its client id or by its default URI, depending on their version and on the request.
+/// Returns the accepted audiences. A client id is accepted both bare and as `api://ID`, because tokens use either form, depending
+/// on their version and on the request.
 fn azure_audience(given: &str) -> Result<String, Failure> {
     if given.is_empty() {
         let why = "--cloud azure needs --audience, the client id of an app registration for Holdfast";
@@ -119,7 +121,7 @@ fn azure_audience(given: &str) -> Result<String, Failure> {
     Ok(parse_guid(given.trim_start_matches("api://")).map_or_else(|| given.to_owned(), |id| any_of(&[format!("api://{id}"), id])))
 }
 
-/// In lower case, as tokens have it.
+/// Parses a GUID, and returns it in lower case, as it appears in tokens.
 fn parse_guid(text: &str) -> Option<String> {
     Uuid::parse_str(text.trim()).ok().map(|id| id.to_string())
 }

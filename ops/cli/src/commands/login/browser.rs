@@ -1,4 +1,4 @@
-//! Opens an address in the user's browser.
+//! Opens a URL in the user's browser.
 
 use std::{path::Path, process::Stdio};
 
@@ -8,7 +8,8 @@ use crate::settings::EnvLookup;
 
 const OPENER: &str = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
 
-/// The shell command that opens `$1`: that of `$BROWSER`, or the desktop's. None if the user would not see the browser.
+/// Returns the shell command that opens `$1`, using `$BROWSER` or the desktop's opener. `None` if the user would not see the
+/// browser.
 pub(super) fn command(variables: EnvLookup<'_>) -> Option<String> {
     let variable = |name: &str| variables(name).filter(|value| !value.trim().is_empty());
     let Some(browser) = variable("BROWSER") else {
@@ -24,9 +25,9 @@ pub(super) fn command(variables: EnvLookup<'_>) -> Option<String> {
     })
 }
 
-/// Completes when the command has ended, which for some browsers is when their window is closed. The error says why it failed.
+/// Runs the command and waits for it to exit, which some browsers do only when their window closes.
 pub(super) async fn open(command: &str, url: &str) -> Result<(), String> {
-    // The address comes from the server, so it is an argument and never part of the script.
+    // The URL comes from the server, so it is passed as an argument and is never part of the script.
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", command, "sh", url]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     // Its own process group keeps Ctrl-C from closing the browser.

@@ -1,4 +1,4 @@
-//! Receives the identity provider's redirect: from the browser on a loopback port (RFC 8252), or as an address that the user pastes.
+//! Receives the OIDC redirect: from the browser on a loopback port (RFC 8252), or as a URL that the user pastes.
 
 use std::{
     io::{self, BufRead, Read},
@@ -19,10 +19,10 @@ use crate::{exit::Failure, output::Output};
 /// The port and path of Vault's CLI, so that roles and providers that are set up for it work unchanged.
 pub(super) const PORT_DEFAULT: u16 = 8250;
 const PATH: &str = "/oidc/callback";
-/// Browsers send the cookies of every program on localhost.
+/// The limit is generous, because browsers send the cookies of every program on localhost.
 const REQUEST_BYTES_MAX: u64 = 64 << 10;
 const PASTED_BYTES_MAX: u64 = 1 << 20;
-/// Browsers open connections in advance, and may never use them.
+/// Several connections are served at once, because browsers open some in advance and may never use them.
 const CONNECTIONS_MAX: usize = 32;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -33,14 +33,14 @@ pub(super) struct Listener {
     port: u16,
 }
 
-/// The redirect that ends this login.
+/// The redirect that completes this login.
 pub(super) struct Redirect {
     url: Url,
     browser: Option<TcpStream>,
 }
 
 impl Listener {
-    /// Port 0 selects a free one.
+    /// Binds the callback port. Port 0 selects a free port.
     pub(super) async fn bind(port: u16) -> Result<Listener, Failure> {
         let failed = |error: io::Error| {
             let is_taken = error.kind() == io::ErrorKind::AddrInUse;
@@ -62,7 +62,8 @@ impl Listener {
         self.port
     }
 
-    /// Waits for the redirect with this `state`. Any web page can send requests to the port, so others do not end the login.
+    /// Waits for the redirect with this `state`. Any web page can send requests to the port, so other requests do not abort the
+    /// login.
     pub(super) async fn receive(&self, state: &str) -> Result<Redirect, Failure> {
         let mut requests = FuturesUnordered::new();
         loop {
@@ -91,7 +92,7 @@ impl Listener {
 }
 
 impl Redirect {
-    /// A parameter of its query; empty if it is missing.
+    /// Returns a query parameter, or an empty string if it is missing.
     pub(super) fn parameter(&self, name: &str) -> String {
         parameter(&self.url, name)
     }
@@ -108,10 +109,10 @@ pub(super) fn redirect_uri(port: u16) -> String {
     format!("http://localhost:{port}{PATH}")
 }
 
-/// Reads addresses from standard input until one has this `state`. `None` if the input ends before that.
+/// Reads URLs from standard input until one has this `state`. Returns `None` at the end of the input.
 pub(super) async fn read_pasted(state: &str, out: &Output) -> Option<Redirect> {
     let (sender, mut lines) = mpsc::channel(1);
-    // A read cannot be cancelled, so the runtime's own threads would keep the program from ending.
+    // A blocking read cannot be cancelled, so on a runtime thread it would keep the program from exiting.
     std::thread::spawn(move || {
         let input = io::stdin().lock().take(PASTED_BYTES_MAX);
         input.lines().map_while(Result::ok).try_for_each(|line| sender.blocking_send(line))
@@ -131,7 +132,7 @@ pub(super) fn parameter(url: &Url, name: &str) -> String {
     url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned()).unwrap_or_default()
 }
 
-/// The redirect in an address or a request target, if it has this `state`. Browsers may leave out the scheme when an address is copied.
+/// Parses a callback URL or request target, if it has this `state`. Browsers may omit the scheme when a URL is copied.
 fn parse_redirect(text: &str, state: &str) -> Option<Url> {
     let (path, query) = text.split_once('?')?;
     let url = Url::parse(&format!("http://localhost{PATH}?{query}")).ok()?;
@@ -152,7 +153,7 @@ async fn serve(mut stream: TcpStream, state: &str) -> Option<Redirect> {
     Some(Redirect { url, browser: Some(stream) })
 }
 
-/// The text is never interpreted as HTML, because it may quote the provider.
+/// Sends a plain-text response. It must never be interpreted as HTML, because it may quote the provider.
 async fn respond(mut stream: TcpStream, status: &str, text: &str) {
     let response = format!(
         "HTTP/1.1 {status}\r\ncontent-type: text/plain; charset=utf-8\r\nx-content-type-options: nosniff\r\n\

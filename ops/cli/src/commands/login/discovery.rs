@@ -1,4 +1,5 @@
-//! Which logins a server offers: the auth mounts that it lists without a token (`listing_visibility=unauth`), or else the usual ones.
+//! Discovers a server's login methods from the auth mounts that it lists without a token (`listing_visibility=unauth`), or the
+//! default mounts.
 
 use super::{callback::PORT_DEFAULT, method::Method, oidc, vault_api::VaultApi};
 use crate::{exit::Failure, output::mask, settings::Session};
@@ -24,7 +25,7 @@ pub(super) async fn default_method(session: &Session) -> Result<Method, Failure>
     Ok(method)
 }
 
-/// The `given` mount. If that is empty, the server's mount of this type.
+/// Returns the `given` mount or, if that is empty, the server's mount of this type.
 pub(super) async fn resolve_mount(api: &VaultApi, kind: &str, given: String) -> Result<String, Failure> {
     if !given.is_empty() {
         return Ok(given);
@@ -39,7 +40,7 @@ pub(super) async fn resolve_mount(api: &VaultApi, kind: &str, given: String) -> 
     }
 }
 
-/// Servers of earlier releases refuse the request, and so list none.
+/// Lists the auth mounts of this type. Servers of earlier releases reject the request, which yields an empty list.
 async fn list_mounts(api: &VaultApi, kind: &str) -> Result<Vec<String>, Failure> {
     let response = api.request("/v1/sys/internal/ui/mounts", None).await?;
     let mounts = response.body["data"]["auth"].as_object().into_iter().flatten();

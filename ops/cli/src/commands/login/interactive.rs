@@ -1,4 +1,4 @@
-//! The logins of people: single sign-on, LDAP and passwords.
+//! Interactive logins: single sign-on, LDAP and passwords.
 
 use std::io::{self, IsTerminal};
 
@@ -102,7 +102,7 @@ async fn extract_token(session: &Session, response: Response) -> Result<LoginRes
     let token = Token::parse(auth["client_token"].as_str().unwrap_or_default()).map_err(|_| {
         Failure::new(Exit::Unexpected, "cannot log in", "the server's response contains no token").hint("check the address")
     })?;
-    // A lookup would use up one of a limited number of uses. The login is valid even if the lookup fails.
+    // Skip the lookup for a use-limited token, because it would consume a use. The login is valid even if the lookup fails.
     let looked_up = match auth["num_uses"].as_u64() {
         Some(1..) => None,
         _ => session.client().await?.with_token(&token)?.tokens().lookup_self(v1::LookupSelfRequest {}).await.ok(),

@@ -1,4 +1,4 @@
-//! How a person logs in: as the flags say, or else as they did last time.
+//! Selects the method of an interactive login, from the flags or else from the last login.
 
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::callback::PORT_DEFAULT;
 use crate::exit::Failure;
 
-/// The flags of logins that are not a person's.
+/// The flags of workload logins, which conflict with those of interactive logins.
 const WORKLOAD_FLAGS: [&str; 3] = ["role_id", "certificate", "issuer"];
 
 /// A login without its credentials. It is saved for the next `holdfast login`. A missing user is asked for, and an empty
@@ -59,7 +59,8 @@ pub(super) struct Options {
 }
 
 impl Options {
-    /// The method that the flags select, completed from the `last` login. None if neither says anything. `--method` ignores the last login.
+    /// Returns the method that the flags select, with defaults from the `last` login, or `None` if neither implies one.
+    /// `--method` ignores the last login.
     pub(super) fn method(&self, last: Option<Method>) -> Result<Option<Method>, Failure> {
         let last = last.filter(|_| self.method.is_none());
         let Some(kind) = self.method.or_else(|| self.implied_kind(last.as_ref())) else { return Ok(None) };

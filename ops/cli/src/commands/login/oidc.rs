@@ -27,7 +27,7 @@ const FAILED: &str = "cannot log in with single sign-on";
 pub(super) struct Flow<'a> {
     api: &'a VaultApi,
     mount: &'a str,
-    /// Without one, the redirect can only be pasted.
+    /// If the port could not be bound, the redirect can only be pasted.
     listener: Result<Listener, Failure>,
     redirect_uri: String,
     nonce: String,
@@ -36,7 +36,7 @@ pub(super) struct Flow<'a> {
 
 /// Whether the server has an OIDC browser login at this mount.
 pub(super) async fn is_offered(api: &VaultApi, mount: &str) -> Result<bool, Failure> {
-    // Without a redirect URI no login starts, and the refusal tells how far the request came.
+    // Without a redirect URI no login starts, and the error reveals whether OIDC is configured.
     Ok(!lacks_oidc(&api.send(mount, "oidc/auth_url", Some(json!({}))).await?))
 }
 
@@ -46,7 +46,7 @@ fn lacks_oidc(response: &Response) -> bool {
 }
 
 impl<'a> Flow<'a> {
-    /// An empty role is the mount's default role.
+    /// Binds the callback port and requests the provider's authorization URL. An empty `role` selects the mount's default role.
     pub(super) async fn start(api: &'a VaultApi, mount: &'a str, role: &str, port: u16) -> Result<Flow<'a>, Failure> {
         let (listener, nonce) = (Listener::bind(port).await, Uuid::new_v4().to_string());
         let redirect_uri = callback::redirect_uri(listener.as_ref().map_or(port, Listener::port));
@@ -76,7 +76,8 @@ impl<'a> Flow<'a> {
         Ok(Flow { api, mount, listener, redirect_uri, nonce, url })
     }
 
-    /// Sends the user to the provider, and returns the server's response to the login. `browser` is the command that opens one.
+    /// Sends the user to the provider, and returns the server's response to the login. `browser` is the shell command that opens
+    /// a browser.
     pub(super) async fn complete(self, browser: Option<String>, out: &Output) -> Result<Response, Failure> {
         let state = callback::parameter(&self.url, "state");
         let redirect = tokio::select! {

@@ -1,4 +1,4 @@
-//! Requests without a token to the cluster's Vault API, which serves the OIDC and LDAP logins.
+//! Unauthenticated requests to the cluster's Vault API, which serves the OIDC and LDAP logins.
 
 use std::{
     sync::atomic::{AtomicU32, Ordering},
@@ -54,7 +54,7 @@ impl VaultApi {
         self.request(&format!("/v1/auth/{}/{path}", mount.join("/")), body).await
     }
 
-    /// Returns any response but that of an unavailable node.
+    /// Returns the first response, successful or not, from a node that is neither unavailable nor overloaded.
     pub(super) async fn request(&self, target: &str, body: Option<Value>) -> Result<Response, Failure> {
         let body = body.map(|body| Bytes::from(body.to_string()));
         let last_failure = Mutex::new("no node answered in time".to_owned());
@@ -86,7 +86,8 @@ impl Response {
         (200..300).contains(&self.status)
     }
 
-    /// The server demands a token for every path that is not a login, whether or not it exists.
+    /// Whether the auth mount does not exist. A "token is missing" error means that too, because the server demands a token for
+    /// every path that is not a login, even a nonexistent one.
     pub(super) fn is_mount_missing(&self) -> bool {
         self.status == 404 || (self.status == 403 && self.errors().contains("the token is missing"))
     }
@@ -98,7 +99,7 @@ impl Response {
         if text.is_empty() { format!("the server answered with HTTP status {}", self.status) } else { text }
     }
 
-    /// The refusal of a login. `advice` is for one that the credentials or the role have caused.
+    /// Converts a rejected login to an error. `advice` is added for client errors other than rate limiting.
     pub(super) fn failure(&self, what: impl Into<String>, advice: impl Into<String>) -> Failure {
         match self.status {
             429 => Failure::new(Exit::OverLimit, what, self.errors()),
@@ -108,7 +109,7 @@ impl Response {
     }
 }
 
-/// Text as one segment of a path, or one value of a query.
+/// Percent-encodes a path segment or query value.
 pub(super) fn percent_encode(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }

@@ -1,4 +1,4 @@
-//! The values that a person knows, their rotation, and sign-offs.
+//! The offboarding checklist: secret values that were exposed to a person, to be rotated or signed off.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ pub(super) const ALL_SECRETS: &str = "secrets";
 #[derive(Default)]
 pub(super) struct Checklist {
     pub(super) list: v1::ListExposuresResponse,
-    /// Why there is no list. A caller without `audit` can still revoke.
+    /// Why the list could not be fetched. This is not fatal: a caller without the `audit` capability can still revoke.
     pub(super) error: Option<String>,
 }
 
@@ -28,7 +28,7 @@ impl Checklist {
             let request = v1::ListExposuresRequest { person: principal.clone(), environment: String::new() };
             let found = match client.exposures().list(request).await.context(|| format!("list what {principal} knows")) {
                 Ok(found) => found,
-                // It has never made a request.
+                // The principal has never made a request.
                 Err(failure) if failure.exit == Exit::NotFound => continue,
                 Err(failure) => return Checklist { list, error: Some(failure.why().to_owned()) },
             };
@@ -49,12 +49,12 @@ impl Checklist {
         self.list.exposures.iter().filter(|entry| ["open", "known", "rotating"].contains(&entry.state.as_str()))
     }
 
-    /// Each environment with open entries, and the login that knows them.
+    /// Returns the distinct (environment, principal) pairs of the open entries.
     pub(super) fn rotation_scopes(&self) -> BTreeSet<(&str, &str)> {
         self.open_entries().map(|entry| (entry.environment.as_str(), exposed_to(entry))).collect()
     }
 
-    /// Whether `--sign-off` can close something with this argument.
+    /// Whether this `--sign-off` argument matches an open secret or an account.
     pub(super) fn can_sign_off(&self, inventory: &v1::OffboardingInventory, selector: &str) -> bool {
         let selectors = &[selector.to_owned()];
         self.open_entries().any(|entry| is_selected(entry, selectors)) || !accounts(inventory, selectors).is_empty()
@@ -96,7 +96,7 @@ impl Checklist {
         steps
     }
 
-    /// One step for each open secret.
+    /// Requests the rotation of the open secrets, and returns a step with the outcome for each.
     pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str) -> Vec<Step> {
         let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed("rotate", "secrets", why)).collect();
         let archived = self.list.coverage.iter().flat_map(|coverage| &coverage.gaps).filter(|gap| gap.kind == "archived");

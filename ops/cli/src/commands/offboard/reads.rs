@@ -9,10 +9,10 @@ use crate::{
     output::display_names::Names,
 };
 
-/// What the audit log says.
+/// A person's reads, according to the audit log.
 #[derive(Default)]
 pub(super) struct Reads {
-    /// Each with the principal that read it.
+    /// Each secret with the principal that read it.
     pub(super) secrets: Vec<(String, v1::SeenSecret)>,
     pub(super) names: Names,
     /// Reads before this time are no longer indexed; 0 if all are.
@@ -39,7 +39,7 @@ impl Reads {
                     queried.extend(std::mem::take(&mut seen.principals));
                     reads.merge(principal, seen);
                 }
-                // It has never made a request.
+                // The principal has never made a request.
                 Err(failure) if failure.exit == Exit::NotFound => {}
                 Err(failure) => return Reads { error: Some(failure.why().to_owned()), ..reads },
             }
@@ -51,7 +51,7 @@ impl Reads {
         self.counted_from_ms = self.counted_from_ms.max(seen.counted_from_ms);
         self.names.extend(seen.display_names);
         match (&mut self.coverage, seen.coverage) {
-            // Only the duplicates differ between logins.
+            // Gaps are the same for all of a person's logins, except those of kind `duplicate`, so only those are merged.
             (Some(all), Some(next)) => {
                 let new: Vec<_> =
                     next.gaps.into_iter().filter(|gap| gap.kind == "duplicate" && !all.gaps.contains(gap)).collect();

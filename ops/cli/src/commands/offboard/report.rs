@@ -16,7 +16,7 @@ use crate::{
 const NOT_COVERED: &str = "not covered: issued certificates, and changes to policies, issuers, alert sinks and audit streams";
 
 pub(super) struct Report {
-    /// As it is after the steps.
+    /// The inventory after the steps were applied.
     pub(super) inventory: v1::OffboardingInventory,
     pub(super) reads: Reads,
     pub(super) checklist: Checklist,

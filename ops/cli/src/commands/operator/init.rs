@@ -1,4 +1,4 @@
-//! `holdfast operator init`.
+//! `holdfast operator init`: generates a new cluster's keys on one node, and sends the seal file to the others.
 
 use std::{
     io::Write,
@@ -17,7 +17,7 @@ use crate::{
     settings::Session,
 };
 
-/// Makes the keys.
+/// The arguments of `holdfast operator init`.
 #[derive(Args)]
 pub(crate) struct Init {
     #[command(flatten)]
@@ -50,7 +50,7 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
     if let Some(file) = key_file {
         file.write(&response.key_file)?;
     }
-    // Shown before anything else can fail: it is in no other place.
+    // Print the shares and the root token before anything else can fail: this is their only copy.
     session.out.show(
         &json!({ "shares": response.shares, "root_token": response.root_token, "initialized": first.address }),
         |out| {
@@ -75,7 +75,7 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
     for node in others {
         let adopted = node.client()?.seal().adopt(request.clone()).await.context(|| format!("send the seal file to {node}"));
         if let Err(failure) = adopted {
-            // Without it the other nodes could not join.
+            // Save the seal file, without which the other nodes could not join.
             let path = format!("holdfast-seal-{}.json", storage_crypto::hex::encode(&response.cluster_id));
             new_private_file(Path::new(&path))?.write_all(&request.seal_file)?;
             let name = node.id.map_or_else(|| node.address.clone(), |id| id.to_string());
@@ -87,7 +87,8 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
     Ok(())
 }
 
-/// Before any key is made: a node that is missing now would miss the seal file.
+/// Fails unless every node is reachable and uninitialized. Runs before any key is generated, because an unreachable node would
+/// not get the seal file.
 fn check_uninitialized(statuses: &[NodeStatus]) -> Result<(), Failure> {
     for (node, result) in statuses {
         let why = match result {

@@ -1,4 +1,4 @@
-//! `holdfast operator recover`: which survivor is furthest, and going on with it after a majority was lost.
+//! `holdfast operator recover`: after quorum loss, finds the most up-to-date surviving node and recovers the cluster from it.
 
 use std::{
     io::{self, Write},
@@ -17,7 +17,7 @@ use crate::{
     settings::Session,
 };
 
-/// Runs on the machine of a survivor, while no node runs.
+/// The arguments of `holdfast operator recover`, which runs on a surviving node's machine while all nodes are stopped.
 #[derive(Args)]
 pub(crate) struct Recover {
     /// Settings file of the node on this machine.
@@ -46,7 +46,8 @@ pub(crate) struct Recover {
     server: Option<PathBuf>,
 }
 
-/// What `holdfastd recover` did, or would do.
+/// What `holdfastd recover` did, or would do. `held` describes this node's data before the recovery, `lost` lists the removed
+/// members, and `later` describes newer records that were not recovered.
 #[derive(Deserialize)]
 struct Report {
     held: Survivor,
@@ -63,7 +64,7 @@ struct Report {
     refusal: Option<String>,
 }
 
-/// What the data of one survivor holds.
+/// The log position and membership in a surviving node's data. `came_apart` explains why its state has diverged, if it has.
 #[derive(Clone, Deserialize)]
 struct Survivor {
     node: u64,
@@ -94,7 +95,8 @@ impl Recover {
             |error: serde_json::Error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string());
         let report: Report = serde_json::from_slice(&stdout).map_err(unreadable)?;
         if self.i_accept_loss {
-            // Scripts parse the server's JSON, with or without `-o json`. They cannot if the notes share its terminal.
+            // Scripts parse the server's JSON even without `-o json`. So the summary replaces it only if both stdout and stderr
+            // are terminals.
             if session.out.is_terminal && io::IsTerminal::is_terminal(&io::stderr()) && session.out.format() == Format::Table {
                 session.out.text(&summary(&report))?;
             } else {

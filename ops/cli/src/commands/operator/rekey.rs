@@ -1,4 +1,4 @@
-//! `holdfast operator rekey`.
+//! `holdfast operator rekey`: creates a new seal, and activates it once its keys are confirmed.
 
 use clap::Args;
 use proto_client::v1;
@@ -34,7 +34,8 @@ impl Rekey {
             self.confirm_removal(session, &status.seals)?;
         }
         let current = if status.seals.len() > 1 {
-            // One of them is a KMS key, so a root token is enough: the shares may be what was lost.
+            // With several seals, at least one is a KMS key, so a root token is enough. The current shares are not required,
+            // because they may be what was lost.
             Vec::new()
         } else {
             seal_input::prompt_current_keys(&status.seal_kind, status.seal_threshold)?

@@ -1,4 +1,4 @@
-//! `holdfast operator root`.
+//! `holdfast operator root`: generates a root token with the unseal keys.
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ use crate::{
     settings::Session,
 };
 
-/// Makes a root token.
+/// The arguments of `holdfast operator root`.
 #[derive(Args)]
 pub(crate) struct Root {
     /// Lifetime of the token.

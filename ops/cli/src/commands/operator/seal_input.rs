@@ -1,4 +1,4 @@
-//! Asking for what opens a seal, and showing what a new one gives, once.
+//! Reads unseal shares, passphrases, keys and setup codes, and writes new key files.
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -19,7 +19,7 @@ use crate::{
 /// Longest share, passphrase or key that is read.
 const BYTES_MAX: u64 = 4096;
 
-/// Asks on the terminal without echo; otherwise takes the next line of standard input.
+/// Prompts on the terminal without echo. Without a terminal, reads the next line of standard input.
 pub(crate) fn prompt_secret(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let failed = |error: &io::Error| Failure::io(format!("cannot ask for the {prompt}"), error);
     let text = if io::stdin().is_terminal() {
@@ -39,25 +39,26 @@ pub(crate) fn prompt_secret(prompt: &str) -> Result<Zeroizing<String>, Failure> 
     Ok(Zeroizing::new(text.to_owned()))
 }
 
-/// One line: what comes after it is for the next question.
+/// Reads only one line, and leaves the rest for the next prompt.
 fn read_line() -> io::Result<String> {
     let mut text = String::new();
     io::stdin().lock().take(BYTES_MAX).read_line(&mut text)?;
     Ok(text)
 }
 
-/// The setup code that nodes without keys ask for: from this file, or the one beside the profile. Empty where there is none.
+/// Reads the setup code that uninitialized nodes require, from `file` or else the file beside the profile. Empty if there is
+/// neither.
 pub(super) fn read_setup_code(session: &Session, file: Option<&Path>) -> Result<Zeroizing<String>, Failure> {
     let Some(path) = file.or(session.setup_code_file.as_deref()) else { return Ok(Zeroizing::default()) };
     Ok(Zeroizing::new(input::read_text_file(path)?.trim().to_owned()))
 }
 
-/// What helps where a node refuses its first keys.
+/// Adds a hint about `--setup-code` to a permission error.
 pub(super) fn with_setup_code_hint(failure: Failure) -> Failure {
     if failure.exit == Exit::Denied { failure.hint("name the kit's file setup-code with --setup-code FILE") } else { failure }
 }
 
-/// A new passphrase, asked for twice.
+/// Prompts twice for a new passphrase.
 pub(super) fn prompt_new_passphrase() -> Result<Zeroizing<String>, Failure> {
     let first = prompt_secret("new passphrase")?;
     if *prompt_secret("new passphrase again")? != *first {
@@ -66,7 +67,7 @@ pub(super) fn prompt_new_passphrase() -> Result<Zeroizing<String>, Failure> {
     Ok(first)
 }
 
-/// What holds the seal now, asked for by its kind.
+/// Prompts for the current shares, passphrase or key, depending on the seal's kind. Returns nothing for other kinds.
 pub(crate) fn prompt_current_keys(kind: &str, threshold: u32) -> Result<Vec<Zeroizing<String>>, Failure> {
     match kind {
         "shamir" => (1..=threshold).map(|number| prompt_secret(&format!("current share {number} of {threshold}"))).collect(),
@@ -76,7 +77,7 @@ pub(crate) fn prompt_current_keys(kind: &str, threshold: u32) -> Result<Vec<Zero
     }
 }
 
-/// Asks for what opens the seal of the node that answers. With `kms`, that is the seal key that a KMS protects.
+/// Prompts for the unseal keys of the responding node. With `kms` or a KMS seal, prompts for the seal key that the KMS protects.
 pub(crate) async fn prompt_unseal_keys(client: &Client, kms: bool) -> Result<Vec<String>, Failure> {
     let status = client.seal().status(v1::SealStatusRequest {}).await.context(|| "get the seal status".to_owned())?;
     let current = match status.kind.as_str() {
@@ -88,7 +89,7 @@ pub(crate) async fn prompt_unseal_keys(client: &Client, kms: bool) -> Result<Vec
     Ok(current.iter().map(|text| String::clone(text)).collect())
 }
 
-/// The place of a new key file, taken before there is a key: the key is shown once, and must not be lost to a wrong path.
+/// A key file that is created before its key is generated: the key is returned only once, and must not be lost to a wrong path.
 pub(super) struct NewKeyFile {
     file: std::fs::File,
     path: std::path::PathBuf,

@@ -15,11 +15,11 @@ use crate::{
     settings::Session,
 };
 
-/// How long a node may take until it serves: the service that keeps its seal answers, and it reads its log.
+/// How long to wait for nodes to finish sealing or unsealing, which includes calling the KMS and reading the log.
 const TRANSITION_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Unseals.
+/// The arguments of `holdfast operator unseal`.
 #[derive(Args)]
 pub(crate) struct Unseal {
     /// Id or address of the only node to unseal.
@@ -39,7 +39,7 @@ pub(crate) struct Unseal {
 impl Unseal {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let nodes = nodes::select(session, self.node.as_ref()).await?;
-        // A node that is still being sealed would be skipped, and stay sealed.
+        // Wait for nodes that are still being sealed: they would otherwise be skipped, and stay sealed.
         let before = wait_until_stable(&nodes, "sealing", &[]).await;
         let sealed = before.iter().filter(|(_, result)| result.as_ref().is_ok_and(|status| status.phase == "sealed"));
         let sealed: Vec<&Node> = sealed.map(|(node, _)| node).collect();
@@ -64,7 +64,8 @@ impl Unseal {
         first_error.map_or_else(|| check_reachable(&before), Err)
     }
 
-    /// What to give, by the kind of the first sealed node: the nodes of a cluster have one seal.
+    /// Builds the request from the flags, or else by the seal kind of the first sealed node: all nodes of a cluster share one
+    /// seal.
     fn build_request(&self, statuses: &[NodeStatus]) -> Result<v1::UnsealRequest, Failure> {
         let empty = v1::UnsealRequest::default();
         let plain = |text: Zeroizing<String>| String::clone(&text);
@@ -85,7 +86,7 @@ impl Unseal {
             "key-file" => {
                 Ok(v1::UnsealRequest { key_file: plain(seal_input::prompt_secret("contents of the key file")?), ..empty })
             }
-            // Nothing can be given: the service that keeps the seal key is asked, now.
+            // No input is needed: the node is to call its KMS now.
             kind if super::is_kms(kind) => Ok(v1::UnsealRequest { service: true, ..empty }),
             other => Err(Failure::usage(
                 "cannot unseal",
@@ -103,7 +104,7 @@ fn check_reachable(statuses: &[NodeStatus]) -> Result<(), Failure> {
         .hint("the other nodes are not affected; unseal each missing node with --node when it is running"))
 }
 
-/// Where the nodes stand once none of them is in the phase `transition`, nor waits for an answer of the service that it was to ask.
+/// Polls until no node is in the phase `transition` or still waits for its KMS, or until the timeout. Returns the last statuses.
 async fn wait_until_stable(nodes: &[Node], transition: &str, awaiting_kms: &[Option<u64>]) -> Vec<NodeStatus> {
     let deadline = Instant::now() + TRANSITION_TIMEOUT;
     loop {

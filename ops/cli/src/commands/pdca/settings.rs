@@ -1,4 +1,4 @@
-//! `holdfast pdca settings` and `set`.
+//! Shows and changes the settings of remediation (PDCA) cycles.
 
 use clap::{Args, ValueEnum};
 use proto_client::v1;
@@ -19,7 +19,7 @@ Examples:
 
 The first scheduled cycle starts at once. Actions: rotate-overdue, rotate-exposed, retry-rotation, revoke-unused-token, save-snapshot.";
 
-/// What to change.
+/// The remediation settings to change.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Set {

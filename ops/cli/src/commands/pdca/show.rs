@@ -1,4 +1,4 @@
-//! Cycles as tables and documents.
+//! Prints remediation (PDCA) cycles as tables and JSON.
 
 use std::collections::BTreeMap;
 

@@ -21,7 +21,7 @@ Examples:
 
 The id of the repository, or of its owner, must be bound. On GitHub, `gh api repos/OWNER/NAME --jq .id` prints it.";
 
-/// A pipeline.
+/// The arguments of `holdfast pipeline put`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Put {
@@ -142,7 +142,8 @@ pub(super) async fn delete(session: &Session, name: String) -> Result<(), Failur
     session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted pipeline {name}"))
 }
 
-/// An empty argument usually comes from an unset variable, and must not grant the whole environment.
+/// Parses a folder argument. An empty one is rejected: it usually comes from an unset variable, and must not grant the whole
+/// environment.
 fn parse_folder(text: &str) -> Result<String, String> {
     match text {
         "" => Err("it is empty: name a folder, or write / for the whole environment".to_owned()),

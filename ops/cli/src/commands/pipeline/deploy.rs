@@ -1,4 +1,4 @@
-//! `holdfast pipeline deploy`.
+//! `holdfast pipeline deploy`: writes secrets in one transaction, runs a verification command, and rolls back if it fails.
 
 use std::ffi::OsString;
 
@@ -31,7 +31,7 @@ Examples:
 The verification gets the run's secrets as variables, with the new values. If it fails, the old values are written back, unless someone
 else has changed one of the secrets meanwhile. The exit code is 1 after a rollback, and 6 if the new values had to stay for that reason.";
 
-/// New values, and their verification.
+/// The arguments of `holdfast pipeline deploy`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Deploy {
@@ -57,7 +57,7 @@ pub(crate) struct Deploy {
 struct Item {
     path: String,
     new: Plain,
-    /// The newest version before, with its value.
+    /// The newest version before the deployment, with its value.
     old: Option<(u64, Plain)>,
 }
 
@@ -169,7 +169,8 @@ async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failur
             Ok(found) => item.old = Some((found.version.unwrap_or_default().version, found.value.into())),
             Err(refusal) => {
                 let failure = exit::item_failure(&format!("deploy {}", item.path), refusal.code, &refusal.message);
-                // Missing or deleted. If there is a live secret all the same, the transaction refuses to replace it.
+                // These errors mean that the secret is missing or deleted. If it exists after all, the transaction's `Absent`
+                // precondition prevents overwriting it.
                 if ![Exit::NotFound, Exit::Conflict].contains(&failure.exit) {
                     return Err(failure);
                 }
@@ -179,7 +180,8 @@ async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failur
     Ok(())
 }
 
-/// All or nothing, so that secrets which belong together never come from different deployments.
+/// Restores the old values in one transaction, so that related secrets never come from different deployments. Returns the failure
+/// to report.
 async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse, why: String) -> Failure {
     let versions = items.iter().zip(&written.versions);
     let changes =
@@ -200,7 +202,7 @@ async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse
     }
 }
 
-/// Without a value, the secret is deleted.
+/// Builds a conditional write, or a conditional delete if `value` is `None`.
 fn transact_item(item: &Item, expected: Kind, value: Option<&Plain>) -> v1::TransactItem {
     let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(value.into()), metadata: None });
     let (expect, change) = (v1::Expectation { kind: Some(expected) }, value.map_or(Change::Delete(true), put));
@@ -211,7 +213,7 @@ async fn transact(run: &OpenRun, items: Vec<v1::TransactItem>) -> Result<v1::Tra
     run.client.secrets().transact(v1::TransactRequest { environment: run.record.environment.clone(), items }).await
 }
 
-/// A result that cannot be recorded must not keep the verification or the rollback from running.
+/// Records the deployment's status. A failure is only a warning, so that the verification or the rollback still runs.
 async fn record_result(run: &OpenRun, record: u64, result: &str) {
     let request = v1::RecordPipelineDeploymentRequest { id: run.record.id, record, result: result.to_owned() };
     if let Err(failure) =

@@ -1,4 +1,4 @@
-//! Hands secrets to the later steps of a GitHub Actions job, after the runner was told to mask them.
+//! Exports secrets to the later steps of a GitHub Actions job, after instructing the runner to mask them.
 
 use std::{
     fmt::Write as _,
@@ -23,7 +23,7 @@ pub(super) struct Files {
 impl Files {
     pub(super) fn find() -> Result<Files, Failure> {
         let path = |name| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
-        // Elsewhere, the commands that mask the values would print them.
+        // Outside GitHub Actions, the commands that mask the values would print them.
         let variables = path("GITHUB_ENV").filter(|_| path("GITHUB_ACTIONS").is_some());
         let not_github = || {
             Failure::usage("cannot export to GitHub Actions", "this is not a step of a GitHub job", "use `holdfast pipeline run`")
@@ -40,7 +40,7 @@ impl Files {
             }
             let text = std::str::from_utf8(value)
                 .map_err(|_| Failure::usage(format!("cannot export {name}"), "its value is not text", next))?;
-            // Random, so that no value can end itself early and set another variable.
+            // A random delimiter, so that no value can close the block early and set another variable.
             let delimiter = format!("holdfast_{}", uuid::Uuid::new_v4().simple());
             let _ = writeln!(assignments, "{name}<<{delimiter}\n{text}\n{delimiter}");
         }

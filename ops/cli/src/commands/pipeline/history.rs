@@ -21,10 +21,10 @@ Examples:
 
 const PAGE_RECORDS: u32 = 1_000;
 const PAGE_RUNS: u32 = 1_000;
-/// Heartbeats, and what a node asks for its own sake.
+/// Operations that are omitted from a run's history: heartbeats, and a node's internal requests.
 const HOUSEKEEPING: [&str; 2] = ["token.renew", "door.catch-up"];
 
-/// Which runs.
+/// Filters for the list of runs.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Runs {

@@ -15,7 +15,7 @@ use crate::{
     output::mask::sanitize,
 };
 
-/// The variable in which GitLab, Jenkins and others hand over the token.
+/// The environment variable in which GitLab, Jenkins and others provide the token.
 pub(super) const VARIABLE: &str = "HOLDFAST_ID_TOKEN";
 const AUDIENCE_DEFAULT: &str = "holdfast";
 const GITHUB_TIMEOUT: Duration = Duration::from_secs(30);
@@ -75,7 +75,7 @@ impl IdentityFlags {
     }
 }
 
-/// The claims of a token, one per line. They are no secret: without its signature, a token is useless.
+/// Formats the claims of a JWT, one per line. They are safe to print: without its signature, the token is useless.
 pub(super) fn describe(token: &str) -> String {
     let line = |(name, value): (String, Value)| {
         sanitize(&format!("{name}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned)))

@@ -43,7 +43,7 @@ Examples:
 
 It succeeds when there is nothing to end, so it can run after every job.";
 
-/// One step with secrets.
+/// The arguments of `holdfast pipeline run`, which runs one step with the pipeline's secrets.
 #[derive(Args)]
 #[command(after_help = RUN_EXAMPLES)]
 pub(crate) struct Run {
@@ -67,7 +67,7 @@ pub(crate) struct Run {
     command: Vec<OsString>,
 }
 
-/// The first of several steps.
+/// The arguments of `holdfast pipeline begin`, which opens a run for several steps.
 #[derive(Args)]
 #[command(after_help = BEGIN_EXAMPLES)]
 pub(crate) struct Begin {
@@ -82,7 +82,7 @@ pub(crate) struct Begin {
     variables: VariableFlags,
 }
 
-/// The last step.
+/// The arguments of `holdfast pipeline end`, which closes a run.
 #[derive(Args)]
 #[command(after_help = END_EXAMPLES)]
 pub(crate) struct End {

@@ -1,4 +1,4 @@
-//! A run whose token this process has.
+//! An open pipeline run (one CI job's access to secrets) for which this process holds the token.
 
 use std::time::Duration;
 
@@ -14,17 +14,17 @@ use crate::{
     settings::Session,
 };
 
-/// A run that one command opens and ends is abandoned this long after its runner died.
+/// The cluster treats a single-step run as abandoned after this long without a heartbeat.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(120);
 const HEARTBEAT_PERIOD: Duration = Duration::from_secs(20);
 
 pub(super) struct OpenRun {
     pub(super) record: SavedRun,
     pub(super) token: Token,
-    /// With the run's token and environment.
+    /// A session with the run's token and environment.
     pub(super) session: Session,
     pub(super) client: Client,
-    /// Whether it ends with this command. Otherwise `pipeline end` ends it.
+    /// Whether the run is closed when this command exits. Otherwise `pipeline end` closes it.
     pub(super) is_single_step: bool,
 }
 
@@ -93,7 +93,7 @@ impl OpenRun {
         }
     }
 
-    /// Tells the cluster that the runner is alive. It never returns.
+    /// Sends heartbeats for a single-step run by renewing its token. Never returns.
     pub(super) async fn keep_alive(&self) -> std::convert::Infallible {
         let mut is_alive = self.is_single_step;
         while is_alive {
@@ -118,7 +118,7 @@ impl OpenRun {
         }
     }
 
-    /// Ends the run, and says what became of its access. The token of a held run stays in its file.
+    /// Ends the run, and returns a message about its remaining access. The token of a run held for debugging stays in its file.
     pub(super) async fn end(mut self, outcome: &str, no_hold: bool) -> Result<String, Failure> {
         let id = self.record.id;
         let run = match end_by_id(&self.client, id, outcome, no_hold).await {

@@ -48,9 +48,10 @@ pub(super) struct Secrets {
 /// Why a program runs.
 #[derive(Clone, Copy)]
 pub(super) enum Purpose {
-    /// It gets the signals of this process, and decides what they mean.
+    /// A normal step: signals are forwarded to the program, which decides how to handle them.
     Step { passes_token: bool, masking: Option<Scope> },
-    /// When the job is cancelled, it is stopped with all its children, so that the rollback has time to finish.
+    /// The verification of a deployment. When the job is cancelled, the program is stopped with all its children, so that the
+    /// rollback has time to finish.
     Verification,
 }
 
@@ -62,7 +63,8 @@ pub(super) struct StepExit {
 }
 
 impl VariableFlags {
-    /// Reads the env files, so that a mistake in them does not use up the identity token.
+    /// Builds the selection and reads the env files. Call it before opening the run, so that a mistake in a file does not consume
+    /// the job's identity token.
     pub(super) fn selection(&self) -> Result<Selection, Failure> {
         let (only, allow) = (self.only.clone(), self.allow.clone());
         let mut selection = Selection { only, allow, keep_case: self.keep_case, ..Selection::default() };
@@ -127,7 +129,7 @@ pub(super) async fn execute(
             signal = signals.next() => {
                 is_cancelled |= is_stop(signal);
                 if is_cancelled && matches!(purpose, Purpose::Verification) {
-                    // Its result comes from the next round of the loop.
+                    // The next iteration of the loop collects the exit status.
                     let _ = child.stop(STOP_TIMEOUT).await;
                 }
                 child.forward(signal);
@@ -135,7 +137,7 @@ pub(super) async fn execute(
             never = &mut heartbeat => match never {},
         }
     };
-    // A signal to the whole process group may end the program before this process has looked at its own.
+    // A signal to the whole process group may terminate the program before this process has handled the same signal.
     is_cancelled |= !status.success() && tokio::time::timeout(Duration::from_millis(20), signals.next_stop()).await.is_ok();
     let stop = async {
         if !is_cancelled {

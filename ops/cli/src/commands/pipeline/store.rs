@@ -13,7 +13,7 @@ use crate::{
     settings::{Connection, state_home},
 };
 
-/// Together they tell one job from all others that share a home folder.
+/// Variables that together distinguish a job from all others that share a home folder.
 const JOB_VARIABLES: [&str; 11] = [
     "HOLDFAST_JOB_ID",
     "GITHUB_RUN_ID",
@@ -27,10 +27,10 @@ const JOB_VARIABLES: [&str; 11] = [
     "CIRCLE_NODE_INDEX",
     "BUILD_TAG",
 ];
-/// The longest run and the longest hold. Older files hold dead tokens, which a killed runner left behind.
+/// The maximum run TTL plus the maximum hold. Older files contain expired tokens, which a killed runner left behind.
 const FILE_AGE_MAX: Duration = Duration::from_secs(48 * 60 * 60);
 
-/// What later steps need to know of a run.
+/// The saved state of a run, for later steps. `is_held` means that the run has failed, and keeps read access for debugging.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SavedRun {
     pub(super) id: u64,
@@ -88,12 +88,12 @@ impl SavedRun {
     }
 }
 
-/// Whether another value of this variable would hide the job's runs.
+/// Whether changing this variable would keep later steps from finding the job's runs.
 pub(super) fn affects_run_lookup(variable: &str) -> bool {
     JOB_VARIABLES.contains(&variable) || ["HOME", "XDG_STATE_HOME"].contains(&variable)
 }
 
-/// Whether any variable tells this job from others.
+/// Whether any variable that identifies the job is set.
 pub(super) fn is_job_known() -> bool {
     JOB_VARIABLES.iter().any(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()))
 }

@@ -14,7 +14,7 @@ use crate::{
     settings::Session,
 };
 
-/// Who signs, and for how long.
+/// The CA, role and TTL arguments that `issue` and `sign` share.
 #[derive(Args)]
 struct Signer {
     /// Name of the CA.

@@ -10,7 +10,7 @@ use crate::{
     settings::Session,
 };
 
-/// Creates the policies whose names are free, and returns those names.
+/// Creates the starter policies that do not exist yet, and returns their names.
 pub(crate) async fn create_missing(client: &Client) -> Result<Vec<&'static str>, Failure> {
     let existing = client.policies().list(v1::ListPoliciesRequest {}).await.context(|| "list the policies".to_owned())?.policies;
     let mut created = Vec::new();

@@ -23,7 +23,7 @@ Examples:
 Proposals drop capabilities that no holder used, and narrow `*` to the environments and top-level folders in use.
 Requires `policies` and `audit`.";
 
-/// What to review.
+/// The arguments of `holdfast policy review`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Review {
@@ -84,7 +84,7 @@ async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) 
         return Err(Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), why).hint(next));
     }
     confirm(session, &format!("This replaces the policy {name} for all its holders."))?;
-    // The question may have been open for long.
+    // The policy may have changed while the prompt was open.
     let current =
         client.policies().get(v1::GetPolicyRequest { name: name.clone() }).await.context(|| format!("get the policy {name}"))?;
     if current.version != proposal.version {

@@ -1,4 +1,4 @@
-//! Rules as people write and read them.
+//! Parses and formats policy rules.
 
 use proto_client::v1;
 use serde::{
@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 
 use crate::{exit::Failure, output::time};
 
-/// Titles of the cells of a rule.
+/// Column headers of a table of rules.
 pub(super) const TITLES: [&str; 5] = ["EFFECT", "ENVIRONMENT", "PATH", "CAPABILITIES", "WHEN"];
 
-/// A rule as it stands in a document.
+/// A rule as it is written in a policy file.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Rule {
@@ -25,7 +25,7 @@ pub(crate) struct Rule {
     when: Conditions,
 }
 
-/// When a rule counts.
+/// The conditions under which a rule applies.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Conditions {
@@ -40,7 +40,8 @@ pub(crate) struct Conditions {
     token_age: Option<String>,
 }
 
-/// A condition that is named says something: the rule would count always, and nobody who names one means that.
+/// Deserializes a condition, and rejects an empty or false one: it would not restrict the rule, which its author cannot have
+/// intended.
 fn non_empty<'de, T: Deserialize<'de> + Default + PartialEq, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     let value = T::deserialize(deserializer)?;
     if value == T::default() {
@@ -54,7 +55,7 @@ fn non_empty_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<S
     non_empty(deserializer).map(Some)
 }
 
-/// What `policy put` reads: the rules of what `policy get` writes.
+/// The file that `policy put` reads. It accepts the output of `policy get`, and ignores the metadata in it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Document {
@@ -90,7 +91,7 @@ impl Rule {
         Rule { when, ..self }
     }
 
-    /// The rule in the words of the contract.
+    /// Converts the rule to its protobuf message.
     pub(crate) fn into_proto(self) -> Result<v1::Rule, Failure> {
         let Rule { environment, path, capabilities, deny, when } = self;
         let conditions = (when != Conditions::default()).then(|| when.into_proto()).transpose()?;
@@ -99,7 +100,7 @@ impl Rule {
 }
 
 impl Conditions {
-    /// Conditions as a command line names them.
+    /// Parses the values of `--when`.
     pub(super) fn parse(parts: &[String]) -> Result<Conditions, Failure> {
         let mut when = Conditions::default();
         let mut in_hours = false;
@@ -140,7 +141,7 @@ impl Conditions {
     }
 }
 
-/// The conditions of a rule in few words.
+/// Formats conditions in the syntax of `--when`.
 fn format_conditions(conditions: &v1::Conditions) -> String {
     let mut parts = Vec::new();
     parts.extend(conditions.mfa.then(|| "mfa".to_owned()));
@@ -150,7 +151,7 @@ fn format_conditions(conditions: &v1::Conditions) -> String {
     parts.join(",")
 }
 
-/// A duration that reads back as it is.
+/// Formats a duration so that it parses back to the same value.
 fn format_age(ms: u64) -> String {
     if ms.is_multiple_of(1000) { format!("{}s", ms / 1000) } else { format!("{ms}ms") }
 }

@@ -1,4 +1,4 @@
-//! `holdfast policy simulate`: what a policy would have made of past requests.
+//! `holdfast policy simulate`: replays past requests against a proposed policy.
 
 use clap::Args;
 use proto_client::v1;
@@ -20,7 +20,7 @@ The newest records of the audit log are evaluated under the current and the prop
 each request. If a token is gone, the next login of its user stands in for it, where that explains the recorded outcome. Other
 such records are only counted. It requires `policies` and `audit`.";
 
-/// The policy as it would be.
+/// The arguments of `holdfast policy simulate`.
 #[derive(Args)]
 pub(crate) struct Simulate {
     /// Name of the policy; it does not have to exist yet.
@@ -60,7 +60,7 @@ pub(super) fn summary(response: &v1::SimulatePolicyResponse) -> String {
     format!("records {from_seq} to {to_seq}: {denied} would be denied, {allowed} would be allowed, {same} stay as they are{rest}")
 }
 
-/// What the simulation does not know.
+/// Returns notes on the limits of the simulation, such as requests that were not evaluated.
 fn caveats(response: &v1::SimulatePolicyResponse) -> Vec<String> {
     let counts = [
         (response.token_gone, "not evaluated: their token has expired or was revoked"),

@@ -1,4 +1,4 @@
-//! `holdfast policy test` and `explain`: what somebody may do, without doing it.
+//! `holdfast policy test` and `explain`: evaluate whether a request would be allowed, without performing it.
 
 use std::io::{self, Write};
 
@@ -33,7 +33,7 @@ Examples:
 
 The environment - stands for the system. Without --principal, --accessor, --policy or --role it is about the token in use.";
 
-/// What is asked.
+/// The hypothetical request that `policy test` and `policy explain` evaluate.
 #[derive(Args)]
 pub(crate) struct AccessQuery {
     /// What would be done, such as read or update.
@@ -70,7 +70,7 @@ pub(crate) struct AccessQuery {
 }
 
 impl AccessQuery {
-    /// A line for each token, and an exit code.
+    /// Prints the decision for each token. Fails unless all of them are allowed.
     pub(super) async fn test(self, session: &Session) -> Result<(), Failure> {
         let response = self.evaluate(session).await?;
         session.out.show(&to_json(&response, false), |out| {
@@ -88,7 +88,7 @@ impl AccessQuery {
         }
     }
 
-    /// Every rule that is about it.
+    /// Prints each decision with the rules that match the request.
     pub(super) async fn explain(self, session: &Session) -> Result<(), Failure> {
         let response = self.evaluate(session).await?;
         session.out.show(&to_json(&response, true), |out| {
@@ -97,7 +97,7 @@ impl AccessQuery {
     }
 
     async fn evaluate(self, session: &Session) -> Result<v1::TestPolicyResponse, Failure> {
-        // Both may come in one argument, as refusals and alerts show them: `production:db/password`.
+        // The environment and the path may come in one argument, as errors and alerts show them: `production:db/password`.
         let (environment, path) = match self.environment.split_once(':') {
             Some((environment, path)) if self.path.is_empty() => (environment.to_owned(), path.to_owned()),
             _ => (self.environment, self.path),
@@ -146,7 +146,7 @@ fn token_label(decision: &v1::Judgement) -> String {
     }
 }
 
-/// The rule that decided, in words.
+/// Describes the reason for a decision, with the deciding rule if known.
 fn format_reason(decision: &v1::Judgement) -> String {
     // A rule of a Vault policy has no version or number.
     let Some(decisive) = decision.decided_by.as_ref().filter(|rule| rule.policy_version > 0) else {

@@ -1,4 +1,5 @@
-//! `holdfast policy check-upgrade` and `confirm-upgrade`.
+//! `holdfast policy check-upgrade` and `confirm-upgrade`: preview and accept the changes from evaluating stored Vault policies as
+//! Vault does.
 
 use proto_client::v1;
 use serde_json::{Value, json};

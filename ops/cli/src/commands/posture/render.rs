@@ -1,4 +1,4 @@
-//! A posture report as a table, a JSON document and a page.
+//! Renders a posture report as a table, as JSON, or as blocks for Markdown and HTML.
 
 use std::io::{self, Write};
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::counts_to_json;
 use crate::output::{mask::sanitize, page::Block, table, time};
 
-/// A server of an older release sends no groups.
+/// Writes the report as a table. Lists single findings if there are no groups, which older servers do not send.
 pub(super) fn table(out: &mut dyn Write, report: &v1::PostureReport, is_grouped: bool) -> io::Result<()> {
     if is_grouped && !report.groups.is_empty() {
         let rows = report

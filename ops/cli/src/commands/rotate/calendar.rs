@@ -1,13 +1,14 @@
-//! What is due as an iCalendar file (RFC 5545).
+//! Exports rotation due dates as an iCalendar file (RFC 5545).
 
 use proto_client::v1;
 
 use crate::output::time;
 
-/// Longer lines go on in the next one.
+/// Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
 
-/// A calendar needs at least one component (RFC 5545, 3.6). This one shows nothing.
+/// A time zone definition that serves as an invisible placeholder, because a calendar needs at least one component (RFC 5545,
+/// 3.6).
 const UTC: [&str; 8] = [
     "BEGIN:VTIMEZONE",
     "TZID:UTC",
@@ -19,7 +20,8 @@ const UTC: [&str; 8] = [
     "END:VTIMEZONE",
 ];
 
-/// A file with an event for each secret that is due at some time. Made again, it moves the events that it has made before.
+/// Renders a calendar with one event for each secret that has a due date. Event UIDs are stable, so importing it again updates
+/// earlier events.
 pub(super) fn render(rotations: &[v1::Rotation], now_ms: u64) -> String {
     let timestamp = time::icalendar(now_ms).unwrap_or_default();
     let begin = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Holdfast//rotate status//EN"].map(str::to_owned);
@@ -31,7 +33,7 @@ pub(super) fn render(rotations: &[v1::Rotation], now_ms: u64) -> String {
     lines.map(|line| fold_line(&line)).collect()
 }
 
-/// None where it is never due.
+/// Returns `None` if the secret has no due date.
 fn event(rotation: &v1::Rotation, timestamp: &str) -> Option<[String; 8]> {
     let due = time::icalendar(rotation.due_at_ms)?;
     let v1::Rotation { environment, path, schedule, connection, .. } = rotation;
@@ -55,7 +57,7 @@ fn escape(text: &str) -> String {
     text.replace('\\', "\\\\").replace(';', "\\;").replace(',', "\\,").replace('\n', "\\n")
 }
 
-/// A line with its end, in pieces where it is too long: each piece but the first begins with a space.
+/// Folds a long line, starting each continuation with a space, and appends CRLF.
 fn fold_line(line: &str) -> String {
     let (mut text, mut length) = (String::with_capacity(line.len() + 2), 0);
     for character in line.chars() {

@@ -30,10 +30,10 @@ pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result
     )
 }
 
-/// Says who still has to approve the emergency, and with which command.
+/// Describes a pending emergency rotation: how many approvals it lacks, and the command that approves it.
 pub(super) fn describe(emergency: &v1::Emergency) -> String {
     let v1::Emergency { id, environment, paths, asked_by: requester, reason, .. } = emergency;
-    // A line break in it could forge a line of its own.
+    // A line break in these could forge a line of output.
     let (reason, requester) = (sanitize(reason), sanitize(&display_names::label(requester, &emergency.display_name)));
     let missing = (emergency.approvals as usize).saturating_sub(emergency.approved_by.len()).max(1);
     let people = if missing == 1 { "another person".to_owned() } else { format!("{missing} other people") };

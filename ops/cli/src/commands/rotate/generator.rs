@@ -1,10 +1,10 @@
-//! How new values are drawn.
+//! The flags that control how a rotation generates new values.
 
 use clap::Args;
 use proto_client::v1;
 use serde_json::{Value, json};
 
-/// What a schedule draws. What is left out is chosen by the type of the secret.
+/// Settings for the values that a schedule generates. Defaults depend on the secret's type.
 #[derive(Args)]
 #[command(next_help_heading = "New values")]
 pub(super) struct GeneratorFlags {
@@ -35,7 +35,7 @@ pub(super) struct GeneratorFlags {
 }
 
 impl GeneratorFlags {
-    /// `ca` is the path of the authority. None where nothing is asked for.
+    /// Returns `None` if no flag is set. `ca` is the resolved path of the CA's secret.
     pub(super) fn into_proto(self, ca: String) -> Option<v1::ValueGenerator> {
         let generator = v1::ValueGenerator {
             kind: self.generate.unwrap_or_default(),

@@ -30,7 +30,7 @@ In an emergency these secrets are rotated first, old values are revoked without 
 If the environment requires approvals for that (`holdfast env update production --emergency-approvals 1`), it waits for another person.
 The exit code is 9 if some secrets cannot be rotated, and 3 or 6 if none can.";
 
-/// Secrets that somebody wants changed.
+/// The arguments of `holdfast rotate now`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Now {
@@ -145,7 +145,7 @@ impl Now {
     }
 }
 
-/// Also says whether an emergency has revoked the old credentials.
+/// Prints the result of an emergency rotation, after waiting briefly to report whether the old credentials were revoked.
 pub(super) async fn report_emergency(
     session: &Session,
     client: &Client,
@@ -158,7 +158,7 @@ pub(super) async fn report_emergency(
     result
 }
 
-/// Says which secrets change now, which do not, and which wait for others.
+/// Prints which secrets are rotated now, which were refused, and which await approval.
 fn print_result(
     session: &Session,
     environment: &str,
@@ -198,7 +198,7 @@ fn print_result(
     Err(Failure::silent(if is_accepted { Exit::Partial } else { Exit::Conflict }))
 }
 
-/// A secret without a schedule exists, so the usual advice to look for it would not help.
+/// Replaces the hint of a missing-schedule error: the secret exists, so the usual advice to look for it would not help.
 fn with_schedule_hint(failure: Failure) -> Failure {
     let path = failure.why().strip_prefix("rotation schedule for ").and_then(|rest| rest.split(' ').next());
     let Some(path) = path.map(str::to_owned) else { return failure };

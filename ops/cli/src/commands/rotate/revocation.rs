@@ -8,11 +8,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::settings::Session;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Each request is an audit record, so the pause doubles.
+/// The first polling interval. It doubles, because each request adds an audit record.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LISTED_PATHS_MAX: usize = 10;
 
-/// What has become of the old credential of one secret.
+/// The revocation status of one secret's old credential.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Revoked,
@@ -20,7 +20,7 @@ pub(super) enum Outcome {
     Unmanaged,
     /// The rotation is running or failing, or its status is not available.
     Pending,
-    /// The rotation has ended without revoking it.
+    /// The rotation has finished without revoking the old credential.
     NotRevoked,
 }
 

@@ -40,14 +40,14 @@ Strategies:
               the old one stops working at once, and only the old version stays readable
   two-users   two users of the rotation target alternate, so that the old one works until its grace period ends";
 
-/// The store chooses the value and what becomes of the old one.
+/// Flags that conflict with `--by-store`, where the store generates the value and handles the old one.
 #[rustfmt::skip]
 const BY_STORE_CONFLICTS: [&str; 21] = [
     "kind", "cron", "before_expiry", "after_read", "time_zone", "window", "strategy", "grace_min", "grace_max", "connection", "user",
     "second_user", "generate", "length", "classes", "start", "alphabet", "ca", "names", "days", "unset",
 ];
 
-/// Which secrets a schedule is about.
+/// Selects the secrets that a schedule applies to.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Selector {
@@ -60,7 +60,7 @@ pub(crate) struct Selector {
 }
 
 impl Selector {
-    /// As the contract names a schedule.
+    /// Resolves the selector to the fields that identify a schedule in the API.
     async fn resolve(self, session: &Session, client: &Client) -> Result<v1::DeleteScheduleRequest, Failure> {
         let Some(target) = self.target else {
             let (environment, kind) = (session.environment()?, self.kind.unwrap_or_default());
@@ -72,7 +72,8 @@ impl Selector {
     }
 }
 
-/// A schedule to be written.
+/// The arguments that create or update a schedule: `about` selects the secrets, `when` is the trigger, and `drawn` configures the
+/// value generator.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Put {
@@ -171,7 +172,7 @@ fn is_manual(schedule: &v1::Schedule) -> bool {
     matches!(&schedule.when, Some(v1::schedule::When::Every(word)) if word == "never")
 }
 
-/// Refuses a schedule that would take secrets away from the connection of their folder's schedule without saying so.
+/// Rejects a schedule that would silently detach secrets from the connection of their folder's schedule.
 fn check_folder_connection(schedule: &v1::Schedule, existing: &[v1::Schedule]) -> Result<(), Failure> {
     let scope = format!("{}{}", schedule.path, schedule.folder);
     let ancestors =
@@ -233,7 +234,7 @@ pub(super) async fn delete(session: &Session, selector: Selector) -> Result<(), 
     session.out.done(&json!({ "schedule": name, "index": response.index }), &format!("deleted the schedule for {name}"))
 }
 
-/// What a schedule is about, as `rotate status` names it, too.
+/// Formats the path, folder or type that a schedule applies to, as `rotate status` does.
 fn format_scope(path: &str, folder: &str, kind: &str) -> String {
     if kind.is_empty() { format!("{path}{folder}") } else { format!("type {kind}") }
 }

@@ -28,7 +28,7 @@ States:
   ending    the old value is being revoked
   paused    its environment is sealed, or its connection waits for `connection check`";
 
-/// Where secrets stand that change by themselves.
+/// The arguments of `holdfast rotate status`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Status {
@@ -93,7 +93,7 @@ impl Status {
     }
 }
 
-/// What somebody may want to know of a rotation, or do about it.
+/// Formats the REMARKS column: details of a rotation, and hints on what to do.
 fn remarks(rotation: &v1::Rotation) -> String {
     let mut remarks = Vec::new();
     let mut add = |applies: bool, text: String| remarks.extend(applies.then_some(text));
@@ -132,7 +132,7 @@ pub(super) async fn cancel(session: &Session, path_arg: &str) -> Result<(), Fail
     session.out.done(&json_with_index(&rotation), &format!("the rotation of {path} is cancelled: v{} stays", rotation.version))
 }
 
-/// A rotation that somebody has changed, with the record of that.
+/// Returns the JSON of a rotation, with the index of the audit record of the change.
 fn json_with_index(rotation: &v1::Rotation) -> Value {
     let mut body = to_json(rotation);
     body["index"] = json!(rotation.index);

@@ -1,4 +1,4 @@
-//! When secrets are due, as people write it.
+//! Parses and formats the timing of a rotation schedule: its trigger and its maintenance window.
 
 use clap::Args;
 use proto_client::v1::{self, schedule::When as Due};
@@ -9,7 +9,7 @@ use crate::output::time;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 const NAMED_INTERVALS: [&str; 4] = ["hourly", "daily", "weekly", "monthly"];
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
-/// Each of these can be changed alone.
+/// Flags that make `--every` optional, because each of them can be changed alone.
 #[rustfmt::skip]
 const OTHER_OPTIONS: [&str; 18] = [
     "cron", "before_expiry", "after_read", "never", "window", "strategy", "grace_min", "grace_max", "connection", "generate",
@@ -38,7 +38,7 @@ pub(super) struct TriggerFlags {
 }
 
 impl TriggerFlags {
-    /// As the contract has it. The command line has seen to it that one of them is given.
+    /// Returns the trigger for the API, if one was given. Clap allows at most one.
     pub(super) fn into_proto(self) -> Option<Due> {
         let never = self.never.then(|| Due::Every("never".to_owned()));
         let trigger = self.every.or(self.cron.map(Due::Cron)).or(self.before_expiry.map(Due::BeforeExpiryDays));
@@ -60,7 +60,7 @@ fn parse_whole_days(text: &str) -> Result<u32, String> {
     days.ok_or_else(|| format!("`{text}` is not a number of whole days: write 30d"))
 }
 
-/// `sat,sun 22:00-04:00`; days alone are whole days, and hours alone are those of every day.
+/// Parses a window such as `sat,sun 22:00-04:00`. Without hours it covers whole days, and without days it applies daily.
 pub(super) fn parse_window(text: &str) -> Result<v1::MaintenanceWindow, String> {
     let invalid = || format!("`{text}` is not a window: write 'sat,sun 22:00-04:00', mon-fri or 22:00-04:00");
     let parts: Vec<&str> = text.split_whitespace().collect();
@@ -81,7 +81,7 @@ pub(super) fn parse_window(text: &str) -> Result<v1::MaintenanceWindow, String> 
     Ok(window)
 }
 
-/// `sat` is one day, `mon-fri` are five.
+/// Expands a day such as `sat`, or a range such as `mon-fri`.
 fn expand_days(text: &str) -> Option<Vec<String>> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let position = |day: &str| DAYS.iter().position(|name| name.eq_ignore_ascii_case(day));
@@ -90,7 +90,7 @@ fn expand_days(text: &str) -> Option<Vec<String>> {
     Some(DAYS.into_iter().cycle().skip(first).take(count).map(str::to_owned).collect())
 }
 
-/// When, for people.
+/// Formats a trigger for display.
 pub(super) fn describe(when: Option<&Due>) -> String {
     match when {
         Some(Due::Every(word)) => word.clone(),
@@ -102,7 +102,7 @@ pub(super) fn describe(when: Option<&Due>) -> String {
     }
 }
 
-/// When, for programs, by the names of the contract.
+/// Returns a trigger as JSON, with the API's field names.
 pub(super) fn to_json(when: Option<&Due>) -> Value {
     match when {
         Some(Due::Every(word)) => json!({ "every": word }),
@@ -114,7 +114,7 @@ pub(super) fn to_json(when: Option<&Due>) -> Value {
     }
 }
 
-/// A window, for people, as it is written.
+/// Formats a window in the syntax of `--window`.
 pub(super) fn format_window(window: &v1::MaintenanceWindow) -> String {
     let days = if window.days.len() == DAYS.len() { String::new() } else { window.days.join(",") };
     let hours = if window.from == window.to { String::new() } else { format!("{}-{}", window.from, window.to) };

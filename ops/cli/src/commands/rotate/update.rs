@@ -1,4 +1,5 @@
-//! Changing a schedule. The API replaces the whole of it, so the options that a command omits are taken from the existing one.
+//! Merges flags into an existing rotation schedule. The API replaces the whole schedule, so omitted options are copied from the
+//! stored one.
 
 use clap::ValueEnum;
 use proto_client::v1;
@@ -60,7 +61,8 @@ pub(super) fn merge(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting
     }
 }
 
-/// Names the options that `merged` has and `given` omits, except the connection and defaults.
+/// Returns a warning that lists the options carried over from the old schedule: those in `merged` but not in `given`, except the
+/// connection and default values.
 pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Option<String> {
     let grace = |schedule: &v1::Schedule| {
         let max = given_or(schedule.grace_ms_max, GRACE_MS_DEFAULT.1.max(schedule.grace_ms_min));
@@ -86,7 +88,7 @@ pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Optio
     })
 }
 
-/// Another kind of value keeps only the options that apply to it.
+/// Merges generator options. If a kind is given, only the old options that apply to it are kept.
 fn merge_generator(given: v1::ValueGenerator, old: v1::ValueGenerator) -> v1::ValueGenerator {
     let applies = |kinds: &[&str]| given.kind.is_empty() || kinds.contains(&given.kind.as_str());
     let (is_password, is_token, is_tls) = (applies(&["password"]), applies(&["token"]), applies(&["tls"]));

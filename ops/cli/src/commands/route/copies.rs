@@ -1,4 +1,5 @@
-//! `holdfast route copies` and `resolve`.
+//! `holdfast route copies` and `resolve`: list the copies of secrets in external stores, and resolve drift (changes that Holdfast
+//! did not make).
 
 use std::io::{self, Write};
 
@@ -22,7 +23,7 @@ Examples:
 
 `holdfast secret history app/db` then shows both values as versions. If the secret was deleted in the store, theirs soft-deletes it here.";
 
-/// Which copies.
+/// Filters for the list of copies.
 #[derive(Args)]
 #[command(
     after_help = "Examples:\n  holdfast route copies -e production\n  holdfast route copies -e production --prefix app/ --state drift"
@@ -48,7 +49,7 @@ impl List {
     }
 }
 
-/// Drift to be settled.
+/// The arguments of `holdfast route resolve`.
 #[derive(Args)]
 #[command(after_help = RESOLVE_EXAMPLES)]
 pub(crate) struct Resolve {
@@ -127,7 +128,7 @@ impl Resolve {
     }
 }
 
-/// The copies whose paths start with `prefix`, page by page.
+/// Fetches all pages of the copies with a path that starts with `prefix`.
 pub(super) async fn fetch_all(
     client: &Client,
     environment: &str,

@@ -1,4 +1,4 @@
-//! `holdfast route put`, `list` and `delete`.
+//! `holdfast route put`, `list` and `delete`. A route syncs secrets to or from a store (an external secrets manager).
 
 use clap::{ArgGroup, Args, builder::NonEmptyStringValueParser};
 use proto_client::{Client, v1};
@@ -22,7 +22,7 @@ Examples:
 
 If several routes select a secret, the one with the longest folder applies, then the one with the most types and tags.";
 
-/// A route.
+/// The arguments of `holdfast route put`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES, group(ArgGroup::new("direction").required(true).args(["to", "from"])))]
 pub(crate) struct Put {
@@ -97,7 +97,7 @@ impl Put {
         };
         if self.dry_run {
             let plan = client.routes().plan(request.clone()).await.context(|| format!("plan route {name}"))?;
-            // This client only previews the write. A node of an older release cannot, and has the plan alone.
+            // In a dry run the client only previews the write. Older nodes do not support that, so only the plan is shown.
             if session.out.is_dry_run()
                 && let Err(error) = client.routes().put(request).await
                 && error.code != tonic::Code::Unimplemented
@@ -118,7 +118,7 @@ impl Put {
     }
 }
 
-/// A route with problems stays, so that they can be resolved.
+/// Waits for one scan, then deletes the route. A route with problems stays, so that they can be resolved.
 async fn migrate(session: &Session, client: &Client, route: &v1::Route, wait: Wait) -> Result<(), Failure> {
     let (environment, name) = (route.environment.clone(), route.name.clone());
     let scanned = status::scan(client, &environment, &name, wait).await?;
@@ -131,7 +131,7 @@ async fn migrate(session: &Session, client: &Client, route: &v1::Route, wait: Wa
     }
     let request = v1::DeleteRouteRequest { environment, name: name.clone(), remove_copies: false };
     let response = client.routes().delete(request).await.context(|| format!("delete route {name}"))?;
-    // The route was only a means.
+    // The route was temporary, so its changes are not reported.
     drop(session.out.edits.as_ref().map(|log| log.take()));
     status::print_warnings(session, &scanned);
     let count = scanned.stores.first().map_or(0, |store| store.synced);

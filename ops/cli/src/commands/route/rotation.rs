@@ -13,7 +13,7 @@ use crate::{
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
-/// Asks for all of them, and then waits until each has its new version.
+/// Requests all rotations first, then waits until each secret has its new version.
 pub(in crate::commands) async fn rotate_now(session: &Session, paths: &[String]) -> Result<(), Failure> {
     let (client, mut requested) = (session.client().await?, Vec::new());
     for text in paths {

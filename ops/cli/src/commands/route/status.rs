@@ -1,4 +1,4 @@
-//! `holdfast route status` and `check`.
+//! `holdfast route status` and `check`: report whether secrets are in sync with their external stores.
 
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use crate::{
     settings::Session,
 };
 
-/// A request makes the leader probe a store whose breaker is open. This is how long that store may take to come back.
+/// How long to wait for a store's open circuit breaker to close. The command's request makes the leader probe the store, which
+/// may have recovered.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn show(session: &Session, name: String) -> Result<(), Failure> {
@@ -38,7 +39,7 @@ pub(super) async fn find(client: &Client, environment: &str, name: &str) -> Resu
     }
 }
 
-/// Requests a scan, and waits until each store that works has been scanned and has nothing pending.
+/// Requests a scan, and waits until every available store has been scanned and has no pending changes.
 pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: Wait) -> Result<v1::RouteStatus, Failure> {
     let request = v1::RouteRequest { environment: environment.to_owned(), name: name.to_owned() };
     let route = client.routes().check(request).await.context(|| format!("check route {name}"))?;
@@ -60,7 +61,8 @@ pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: W
     }
 }
 
-/// The exit code of a check. A pull route is in order while one of its stores is.
+/// Fails, with the exit code for a check, unless the route is in sync. Of a pull route's stores, only the active one must be
+/// available.
 pub(super) fn check_in_sync(status: &v1::RouteStatus) -> Result<(), Failure> {
     let route = status.route.clone().unwrap_or_default();
     let (what, env_flag) = (format!("route {} is not in sync", route.name), format!("-e {}", route.environment));

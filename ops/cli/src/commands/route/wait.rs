@@ -1,4 +1,4 @@
-//! Waiting for the leader, which does the work of a route in the background.
+//! Polls for the result of a route's sync, which the leader runs in the background.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ pub(crate) struct Wait {
     wait: Option<Duration>,
 }
 
-/// Paces a loop that asks again and again.
+/// Backoff and timeout of a polling loop.
 pub(super) struct Poll {
     started: Instant,
     timeout: Duration,
@@ -39,7 +39,7 @@ impl Poll {
         self.started.elapsed()
     }
 
-    /// Pauses, the longer the more time has passed. `what` completes "error: … is not complete".
+    /// Sleeps, longer as more time passes, or fails after the timeout. `what` completes "error: … is not complete".
     pub(super) async fn pause(&self, what: &str) -> Result<(), Failure> {
         if self.elapsed() >= self.timeout {
             let failure = Failure::new(

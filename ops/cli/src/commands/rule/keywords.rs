@@ -1,11 +1,11 @@
-//! Misspelt words of a JSON schema. Validators pass over what they do not know, and the rule would not hold.
+//! Detects misspelled JSON Schema keywords. Validators ignore unknown keywords, so the constraint would not be enforced.
 
 use crate::documents::{
     ParseError, nearest,
     node::{Kind, Node},
 };
 
-/// Words whose value is a schema, or a list of them.
+/// Keywords that take a schema, or a list of schemas.
 const SUBSCHEMA_KEYWORDS: [&str; 15] = [
     "items",
     "additionalItems",
@@ -23,7 +23,7 @@ const SUBSCHEMA_KEYWORDS: [&str; 15] = [
     "anyOf",
     "oneOf",
 ];
-/// Words whose value has names of the writer's own, each with a schema.
+/// Keywords that take a map from user-defined names to schemas.
 const SCHEMA_MAP_KEYWORDS: [&str; 5] = ["properties", "patternProperties", "$defs", "definitions", "dependentSchemas"];
 const OTHER_KEYWORDS: [&str; 41] = [
     "$schema",
@@ -70,7 +70,7 @@ const OTHER_KEYWORDS: [&str; 41] = [
 ];
 
 /// # Errors
-/// When a word is none of a schema's, and nearly one.
+/// If a key is not a keyword, but closely resembles one.
 pub(super) fn check(schema: &Node) -> Result<(), ParseError> {
     match &schema.kind {
         Kind::List(schemas) => schemas.iter().try_for_each(check),

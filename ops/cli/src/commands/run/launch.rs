@@ -89,14 +89,14 @@ impl<'a> Launch<'a> {
     }
 }
 
-/// Refuses a value that no environment variable can hold.
+/// Rejects a value with a NUL byte, which an environment variable cannot contain.
 pub(crate) fn check_no_nul(variables: &Variables) -> Result<(), Failure> {
     let Some((name, _)) = variables.iter().find(|(_, value)| value.contains(&0)) else { return Ok(()) };
     let next = "name the variables it needs with --only; `holdfast get PATH > FILE` writes bytes to a file";
     Err(Failure::usage(format!("cannot set the variable {name}"), "its value contains a zero byte", next))
 }
 
-/// Refuses a variable with which the kernel would start no program.
+/// Rejects a variable that exceeds the kernel's size limit, because `exec` would fail.
 pub(super) fn check_sizes(variables: &Variables) -> Result<(), Failure> {
     for (name, value) in variables.iter() {
         let exceeds = |page_kib: &usize| name.len() + value.len() + "=\0".len() > VARIABLE_PAGES_MAX * page_kib * 1024;
@@ -122,7 +122,8 @@ fn find_program(program: &OsStr) -> Option<PathBuf> {
     std::env::split_paths(&std::env::var_os("PATH")?).map(|folder| folder.join(program)).find(|file| file.is_file())
 }
 
-/// Why the kernel answers "not found" for a file that exists, and what to do.
+/// Returns the cause and a hint when `exec` reports "not found" for an existing file: its interpreter or dynamic loader is
+/// missing.
 fn missing_interpreter(file: &Path) -> (String, &'static str) {
     let mut start = Vec::new();
     let _ = File::open(file).and_then(|file| file.take(SHEBANG_BYTES_MAX).read_to_end(&mut start));
@@ -136,7 +137,7 @@ fn missing_interpreter(file: &Path) -> (String, &'static str) {
     }
 }
 
-/// Says where the program's environment differs from what the shell shows.
+/// Prints notes about variables that are unset because a field is null, or that override an inherited value.
 pub(crate) fn note_overrides(out: &Output, variables: &Variables) {
     let without_value = variables.without_value();
     if !without_value.is_empty() {
@@ -149,7 +150,7 @@ pub(crate) fn note_overrides(out: &Output, variables: &Variables) {
     }
 }
 
-/// What to mask of the secrets that were read. Says which values and fields are too short to mask.
+/// Returns the values to mask, and prints a note about values and fields that are too short to mask.
 pub(crate) fn masked_values(out: &Output, snapshot: &Snapshot, unmasked: &[&[u8]]) -> Vec<Zeroizing<Vec<u8>>> {
     let mut values = Vec::new();
     for (id, entry) in &snapshot.secrets {

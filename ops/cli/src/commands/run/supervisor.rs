@@ -1,7 +1,7 @@
-//! `run --mask` and `run --watch`, where this process stays beside the program.
+//! `run --mask` and `run --watch`, where this process supervises the program as its child.
 //!
-//! The program is running, waiting for its restart, or stopping: see [`State`]. [`Updates`] follows the cluster all the while, so a restart
-//! uses the newest variables, however long the old program took to exit.
+//! The program is running, waiting for its restart, or stopping: see [`State`]. Changes in the cluster are watched in every
+//! state, so a restart uses the newest variables, however long the old program took to exit.
 
 use std::{process::ExitStatus, sync::Arc, time::Duration};
 
@@ -25,7 +25,8 @@ use crate::{
     process::{Child, Intent, Signals, exit_like},
 };
 
-/// A program that still runs this long after an ambiguous signal did not take it as a request to exit.
+/// The minimum time for which restarts are postponed after a signal that may or may not mean "exit". A program that is still
+/// running afterwards is assumed not to be exiting.
 const AMBIGUOUS_SIGNAL_WAIT: Duration = Duration::from_secs(30);
 
 /// What happens to the program when its variables change.
@@ -60,16 +61,17 @@ enum State {
 struct Program {
     child: Child,
     mask: Option<Mask>,
-    /// What is in its environment.
+    /// The variables in its environment.
     started_with: Arc<Update>,
-    /// What it was last restarted or signalled for.
+    /// The update for which it was last started or signalled.
     applied: Arc<Update>,
 }
 
 type UpdateReceiver = watch::Receiver<Arc<Update>>;
 
 impl Supervisor<'_> {
-    /// Returns only if the program could not be started. `reader` has read `selected`.
+    /// Starts and supervises the program, and exits with its status. Returns only on failure. `reader` is the reader that
+    /// produced `selected`.
     pub(super) async fn run(self, selected: SelectedVariables, reader: Reader) -> Result<(), Failure> {
         let Supervisor { access, selection, .. } = self;
         let (mut watcher, has_failed) = (Watcher::default(), reader.is_offline());
@@ -111,7 +113,7 @@ impl Supervisor<'_> {
                 }
                 status = program.child.wait() => {
                     return match self.on_change.filter(|_| state == State::Stopping) {
-                        // A shell exits without passing the signal on to the server below it.
+                        // Also stop the program's descendants: a wrapper shell exits without forwarding the signal to its child.
                         Some(on_change) => program.child.stop(on_change.stop_timeout).await,
                         None => status,
                     }.map_err(|error| wait_failure(&error));

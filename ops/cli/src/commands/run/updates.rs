@@ -31,7 +31,8 @@ impl Update {
         Update { selected, snapshot, token: token.cloned(), masked: OnceLock::new() }
     }
 
-    /// Every value that was read, and the token. The first call names those that cannot be masked.
+    /// Returns the values to mask: every secret that was read, and the token. The first call prints a note about values that are
+    /// too short to mask.
     pub(super) fn masked_values(&self, out: &Output) -> &[Zeroizing<Vec<u8>>] {
         self.masked.get_or_init(|| {
             let token = self.token.as_ref().map(|token| Zeroizing::new(token.expose().as_bytes().to_vec()));
@@ -44,13 +45,13 @@ impl Update {
     }
 }
 
-/// Follows the cluster for one program.
+/// Watches the cluster for changes to one program's variables.
 pub(super) struct UpdatePublisher<'a> {
     pub(super) access: &'a SecretAccess,
     pub(super) selection: &'a Selection,
     pub(super) tokens: TokenSource,
     pub(super) watcher: Watcher,
-    /// What the last read asked for.
+    /// What the last read requested, and so what to watch.
     pub(super) read_set: ReadSet,
     pub(super) has_failed: bool,
 }
@@ -87,7 +88,7 @@ impl UpdatePublisher<'_> {
         }
     }
 
-    /// Waits until it is time to read again. If the token is no longer valid, that read says so.
+    /// Waits until the secrets should be read again. An invalid token is not reported here, but by the next read.
     async fn wait(&mut self) {
         let settings = &self.access.settings;
         let Ok(client) = self.tokens.client(settings).await else { return self.watcher.pause().await };

@@ -1,4 +1,4 @@
-//! `holdfast scan consent`.
+//! `holdfast scan consent`: manages which secrets `scan --own` may look for, besides those that Holdfast generated.
 
 use clap::Args;
 use proto_client::v1;

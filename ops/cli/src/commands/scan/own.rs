@@ -21,7 +21,7 @@ use detector::{IndexDetector, RULE};
 /// The cluster's limit for one request.
 const MATCHES_PER_REQUEST: usize = 100;
 
-/// The index of one environment or folder, for one scan.
+/// The scan index (keyed hashes of stored values) of one environment or folder, exported for one scan.
 pub(super) struct ExportedIndex {
     client: Client,
     environment: String,
@@ -61,7 +61,7 @@ impl ExportedIndex {
         scanner.with_detector(self.detector.clone())
     }
 
-    /// Has the cluster verify the findings, which records them and raises alerts, and describes them by its answers.
+    /// Has the cluster verify the findings, which records them and raises alerts. Updates their descriptions from its verdicts.
     pub(super) async fn confirm(&self, session: &Session, report: &mut Report) {
         let proofs: BTreeSet<String> =
             report.findings.iter().filter(|finding| finding.rule == RULE).map(|finding| finding.description.clone()).collect();
@@ -81,7 +81,7 @@ impl ExportedIndex {
         self.list_omissions(session, report);
     }
 
-    /// Collects the confirmed verdicts of each proof that was answered.
+    /// Sends the matches to the cluster, and collects the confirmed verdicts by proof.
     async fn report_matches(
         &self,
         proofs: &BTreeSet<String>,
@@ -157,7 +157,7 @@ impl ExportedIndex {
         }
     }
 
-    /// These come first, because a table is followed by only some of the omissions.
+    /// Records an omission in the report. It goes first, because table output lists only the first few omissions.
     fn skip(&self, report: &mut Report, reason: String, incomplete: bool) {
         report.complete &= !incomplete;
         report.skipped.insert(0, Skipped { path: format!("{}:{}*", self.environment, self.prefix), reason, incomplete });

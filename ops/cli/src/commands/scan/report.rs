@@ -10,7 +10,7 @@ use crate::{
     settings::Session,
 };
 
-/// Notes about input that was left out on purpose. JSON and SARIF list all of it.
+/// The maximum number of notes about deliberately skipped input. JSON and SARIF list all of it.
 const NOTES_MAX: usize = 20;
 
 pub(super) fn show(session: &Session, report: &Report) -> Result<(), Failure> {

@@ -1,4 +1,4 @@
-//! `holdfast secrets create`, `rotate` and `audit`: forms that name a secret with `--name`.
+//! `holdfast secrets create`, `rotate` and `audit`: aliases of other commands that take the secret as `--name`.
 
 use clap::{Args, FromArgMatches, Subcommand};
 use proto_client::v1;
@@ -136,7 +136,7 @@ impl Audit {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let limit = self.limit.map(|limit| limit.to_string());
         self.path.as_deref().map_or(Ok(()), resolver::check_text)?;
-        // `audit query` resolves a subject with an environment.
+        // A subject of the form `ENVIRONMENT:PATH` is passed unchanged, because `audit query` resolves it.
         let full =
             |text: String| if text.contains(':') { Ok(text) } else { resolver::full_path(session, &text, Purpose::Lookup) };
         let subject = self.path.map(full).transpose()?;
@@ -155,7 +155,7 @@ fn parse_end_time(text: &str) -> Result<String, String> {
     parse_time_arg(&if is_date { format!("{}T23:59:59.999", text.trim()) } else { text.to_owned() })
 }
 
-/// The command that a form stands for, with that command's own defaults and checks.
+/// Parses the command that an alias expands to, with that command's own defaults and checks.
 fn parse<C: Subcommand + FromArgMatches>(args: Vec<String>) -> Result<C, Failure> {
     let matches = C::augment_subcommands(clap::Command::new("holdfast").no_binary_name(true)).try_get_matches_from(args);
     matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| {

@@ -1,4 +1,4 @@
-//! `holdfast secret list` and `history`: what is there, without values.
+//! `holdfast secret list` and `history`: list secrets and versions, without values.
 
 use std::io::{self, Write};
 
@@ -76,10 +76,10 @@ impl List {
     }
 }
 
-/// The secret that was named where a folder was looked for.
+/// Looks up the secret at exactly `path`, for an argument that matched no folder.
 async fn find_exact(client: &Client, environment: &str, path: &str) -> Option<v1::ListEntry> {
     let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
-    // What is wrong with it, if anything, is that it is not there.
+    // Any error is treated as "not found".
     let secret = client.secrets().history(request).await.ok()?.secret.filter(|secret| !secret.deleted)?;
     Some(v1::ListEntry { path: secret.path.clone(), secret: Some(secret) })
 }
@@ -100,7 +100,7 @@ impl Pages {
         Pages { entries: Vec::new(), limit: limit.unwrap_or(usize::MAX), index: 0 }
     }
 
-    /// Keeps a page; gives the cursor of the next where one is wanted.
+    /// Appends a page, and returns the next cursor if more entries are needed.
     fn push(&mut self, page: v1::ListResponse) -> Option<String> {
         self.entries.extend(page.entries);
         self.index = page.index;
@@ -149,7 +149,7 @@ impl History {
         let request = |path: &str| v1::HistoryRequest { environment: environment.clone(), path: path.to_owned() };
         let mut response = client.secrets().history(request(&path)).await;
         let is_missing = response.as_ref().is_err_and(|error| error.code == Code::NotFound);
-        // The journal names a version so; a path may end so, too, and comes first.
+        // The audit log writes versions as `PATH@vN`. A secret with that literal path takes precedence.
         if let Some((path, _)) = split_version(&path).filter(|_| is_missing) {
             response = client.secrets().history(request(path)).await;
         }

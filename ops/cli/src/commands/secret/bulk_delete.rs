@@ -1,4 +1,4 @@
-//! Deleting several secrets, or a folder, as one operation; and bringing them back.
+//! Soft-deletes and undeletes several secrets, or whole folders.
 
 use futures::{StreamExt, stream};
 use proto_client::{
@@ -21,28 +21,29 @@ use crate::{
     settings::Session,
 };
 
-/// Most changes that one transaction takes.
+/// The maximum number of changes in one transaction.
 const BATCH_SIZE_MAX: usize = 128;
-/// Most paths that are shown before somebody is asked.
+/// The maximum number of paths in the confirmation prompt and in the undelete hint.
 const LISTED_PATHS_MAX: usize = 20;
 
 /// How secrets are deleted.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DeleteMode {
-    /// Not at all: only what would be deleted is shown.
+    /// Only list what would be deleted.
     DryRun,
-    /// When somebody has said yes.
+    /// Delete after the user confirms.
     Confirm,
     Force,
 }
 
-/// One secret that is meant, and its newest version.
+/// A selected secret and its newest version.
 struct Target {
     path: String,
     version: u64,
 }
 
-/// The environment, and each secret that is meant once, by path. `deleted` chooses between those that are there and those that are not.
+/// Returns the environment and the selected secrets, sorted by path and deduplicated. `deleted` selects soft-deleted secrets
+/// instead of live ones.
 async fn find_targets(
     session: &Session,
     client: &Client,
@@ -68,7 +69,7 @@ async fn find_targets(
         let is_folder = !below.is_empty();
         let mut found: Vec<_> = below.into_iter().filter(|secret| secret.deleted == deleted).collect();
         if found.is_empty() {
-            // What was a folder a moment ago is none of a secret's name now.
+            // A folder without matches must not fall back to a secret of the same name.
             let path = if is_folder { folder(&path) } else { path };
             found.push(find_exact(client, &path_env, &path, deleted).await?);
         }
@@ -78,7 +79,7 @@ async fn find_targets(
     Ok((environment.unwrap_or_default(), targets))
 }
 
-/// The secret at this very path.
+/// Looks up the secret at exactly this path.
 async fn find_exact(client: &Client, environment: &str, path: &str, deleted: bool) -> Result<v1::SecretSummary, Failure> {
     let not_found = |why: &str| Failure::new(Exit::NotFound, format!("nothing matches {path}"), why);
     if path.is_empty() || path.ends_with('/') {
@@ -146,7 +147,7 @@ pub(super) async fn delete(
     session.out.done(&document, &format!("deleted {} of {environment} (record {index}); {undo_hint}", count_secrets(paths.len())))
 }
 
-/// Hides the version that was shown, and no other that came meanwhile.
+/// Soft-deletes the listed version. Check-and-set rejects it if a newer one was written meanwhile.
 fn delete_item(target: &Target) -> v1::TransactItem {
     let expect = v1::Expectation { kind: Some(v1::expectation::Kind::Version(target.version)) };
     v1::TransactItem { path: target.path.clone(), expect: Some(expect), change: Some(v1::transact_item::Change::Delete(true)) }
@@ -181,7 +182,7 @@ pub(super) async fn undelete(
         let request = v1::VersionsRequest { environment, path: path.clone(), ..Default::default() };
         async move { client.secrets().undelete(request).await.context(|| format!("undelete {path}")) }
     });
-    // Futures are made first: a closure over borrowed targets would have to hold for every lifetime.
+    // Collect the futures first: otherwise the closure over borrowed targets would have to be valid for every lifetime.
     let calls: Vec<_> = calls.collect();
     let results: Vec<_> = stream::iter(calls).buffered(CALLS_IN_FLIGHT).collect().await;
     let failed: Vec<_> = results.into_iter().filter_map(Result::err).collect();

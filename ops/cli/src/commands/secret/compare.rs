@@ -53,7 +53,7 @@ enum Verdict {
     OnlyInFrom,
     OnlyInTo,
     Differs(Vec<Change>),
-    /// With the reason.
+    /// Not compared, for this reason.
     Unknown(String),
 }
 
@@ -168,7 +168,7 @@ impl Compare {
         Ok(Comparison { from: from.to_string(), to: to.to_string(), verdicts })
     }
 
-    /// Without a folder, it takes the one that `import` would write to.
+    /// Compares a file with a folder, by default the one that `import` would write to.
     async fn compare_file(
         &self,
         session: &Session,
@@ -236,7 +236,8 @@ async fn compare_versions(
     Ok(Comparison { from: name(&from, old), to: name(&to, new), verdicts })
 }
 
-/// The names that the other side's listing lacks. One is called missing only if the caller could have seen it there.
+/// Returns verdicts for the names that the other listing lacks. A name is reported as missing only if the caller may list it
+/// there.
 async fn find_missing<T>(
     client: &Client,
     listing: &BTreeMap<String, T>,

@@ -200,14 +200,15 @@ fn check_usage(request: &v1::TransferRequest) -> Result<(), Failure> {
     Ok(())
 }
 
-/// As for other edits, a terminal is asked about risks, and a script is warned.
+/// Sends the transfer. As with other edits, risks need confirmation on a terminal, and are warnings in a script.
 async fn send(
     session: &Session,
     client: &Client,
     log: &EditLog,
     mut request: v1::TransferRequest,
 ) -> Result<v1::TransferResponse, Failure> {
-    // `--timeout` is chosen for one secret. For a folder it limits the search for a node, not the work.
+    // `--timeout` is sized for a single secret. For a folder it limits only the search for a node, and the transfer itself gets a
+    // longer timeout.
     let call_client = if request.is_of_folder() { client.with_attempt_timeout(LONG_TIMEOUT) } else { client.clone() };
     let (mut options, verb) = (log.options(), if request.is_move { "move" } else { "copy" });
     loop {

@@ -18,7 +18,7 @@ use crate::{
     settings::Session,
 };
 
-/// Which versions of one secret.
+/// Selects versions of one secret.
 #[derive(Args)]
 struct Versions {
     /// The versions, separated by commas (default: the newest).
@@ -85,7 +85,7 @@ pub(super) struct PathSelection {
 }
 
 impl PathSelection {
-    /// The one path that is meant, unless several secrets are.
+    /// Returns the path if a single secret is selected, or `None` for several paths or `--recursive`.
     fn single_path(&self, versions: &Versions) -> Result<Option<&str>, Failure> {
         match self.paths.as_slice() {
             [path] if !self.recursive && path.ends_with('/') => {
@@ -102,7 +102,7 @@ impl PathSelection {
     }
 }
 
-/// Hides versions.
+/// Soft-deletes versions.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast rm db/password
@@ -150,7 +150,7 @@ impl Delete {
     }
 }
 
-/// Brings versions back.
+/// Restores soft-deleted versions.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast secret undelete db/password --all
@@ -180,7 +180,7 @@ impl Undelete {
     }
 }
 
-/// Removes versions for good.
+/// Permanently destroys versions.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast secret destroy db/password --versions 1

@@ -56,7 +56,8 @@ pub(super) async fn destroy_folder(session: &Session, client: &Client, text: &st
     session.out.done(&document, &format!("destroyed {} in {location}", count_secrets(paths.len())))
 }
 
-/// Leaves out the secrets that are destroyed already. A listing shows those as deleted, like the ones that can be restored.
+/// Returns the listed paths, except secrets that are already destroyed. That needs their history, because a listing shows
+/// destroyed and soft-deleted secrets alike.
 pub(crate) async fn paths_with_values(
     client: &Client,
     environment: &str,
@@ -76,7 +77,8 @@ async fn path_with_value(client: &Client, environment: &str, secret: v1::SecretS
     Ok(history.versions.iter().any(|version| version.state() != v1::VersionState::Destroyed).then_some(secret.path))
 }
 
-/// Destroys nothing unless the caller's policies allow all of it. Without `lists_copies`, remaining copies are only counted.
+/// Destroys all versions of `paths`, or nothing if the caller lacks permission for any of them. Warns about copies that remain
+/// outside the environment: individually with `lists_copies`, otherwise as a count.
 pub(crate) async fn destroy_all(
     session: &Session,
     client: &Client,

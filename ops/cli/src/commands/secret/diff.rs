@@ -68,7 +68,7 @@ pub(super) async fn read_version(
     Ok((response.version.unwrap_or_default().version, Plain::from(response.value)))
 }
 
-/// One field, or the whole value, that is not the same.
+/// A difference in one field, or in the whole value.
 #[derive(Clone)]
 pub(super) struct Change {
     /// None for the whole value.

@@ -121,7 +121,8 @@ impl Edit {
     }
 }
 
-/// An editor would hide the warning, so a terminal asks. The user may only want to look.
+/// Warns that changes cannot be saved. On a terminal it also asks whether to continue, because the editor would hide the warning,
+/// and the user may only want to view the secrets.
 fn confirm_read_only(session: &Session, location: &Location) -> Result<(), Failure> {
     session.out.warn(&format!("{location} is read-only for you: you have no permission to save changes"));
     if session.yes || !io::stdin().is_terminal() || is_confirmed("Open it anyway?")? {
@@ -130,7 +131,8 @@ fn confirm_read_only(session: &Session, location: &Location) -> Result<(), Failu
     Err(Failure::silent(Exit::Denied))
 }
 
-/// A soft delete keeps the version number, so the expectation of a write does not detect it.
+/// Fails if a secret was deleted or moved during the edit. Check-and-set does not detect a soft delete, which keeps the version
+/// number.
 async fn check_not_deleted(client: &Client, location: &Location, names: Vec<&String>) -> Result<(), Failure> {
     if names.is_empty() {
         return Ok(());
@@ -191,7 +193,7 @@ async fn save(
     ))
 }
 
-/// An edit only writes and deletes.
+/// Converts a transaction item to a change request item. Edits produce only puts and deletes.
 fn to_proposed_item(item: v1::TransactItem) -> v1::ProposedItem {
     let action = match item.change {
         Some(v1::transact_item::Change::Put(put)) => v1::proposed_item::Change::Put(put),
@@ -200,7 +202,8 @@ fn to_proposed_item(item: v1::TransactItem) -> v1::ProposedItem {
     change::item(&item.path, item.expect, action)
 }
 
-/// Asks what to do with an edit that was not saved. Overwriting covers only the secrets and versions that the question is about.
+/// Asks what to do with an edit that was not saved. Choosing to overwrite updates `versions` only for the conflicts shown in the
+/// prompt, so later changes are still detected.
 async fn prompt_choice(
     location: &Location,
     draft: &Draft,

@@ -36,7 +36,7 @@ Examples:
 
 `holdfast run` starts a program with its secrets as variables, and no file holds them.";
 
-/// Reads secrets. Every read is in the journal before it is answered.
+/// Reads secrets. Each read is recorded in the audit log before the value is returned.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Get {
@@ -147,7 +147,7 @@ impl Get {
             v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version: self.version.unwrap_or(0) };
         let response = client.secrets().get(request).await.context(|| format!("read {path} in {environment}"));
         match (response, split_version(path).filter(|_| self.version.is_none())) {
-            // The journal names a version so; a path may end so, too, and comes first.
+            // The audit log writes versions as `PATH@vN`. A secret with that literal path takes precedence.
             (Err(failure), Some((path, version))) if failure.exit == Exit::NotFound => {
                 let request = v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version };
                 let response =
@@ -173,7 +173,8 @@ impl Get {
         }
         let (environment, paths) = resolve_paths(session, client, &self.paths).await?;
         let results = read_many(client, &environment, &paths, self.version.unwrap_or(0)).await?;
-        // The items of a batch carry no cause. Documents for programs keep the error of each.
+        // Errors of batch items carry no cause, so check for a missing environment here. Machine-readable output keeps each
+        // item's error.
         if matches!(format, Format::Table | Format::Raw)
             && results.iter().all(Result::is_err)
             && let Some(next) = environments::advice_if_missing(session, &environment).await
@@ -193,7 +194,7 @@ impl Get {
     }
 }
 
-/// Several paths in one environment: one call reads them.
+/// Resolves paths, which must all be in one environment so that they can be read as a batch.
 async fn resolve_paths(session: &Session, client: &Client, arguments: &[String]) -> Result<(String, Vec<String>), Failure> {
     let (mut environment, mut paths) = (None, Vec::with_capacity(arguments.len()));
     for text in arguments {
@@ -210,7 +211,7 @@ async fn resolve_paths(session: &Session, client: &Client, arguments: &[String])
     Ok((environment.unwrap_or_default(), paths))
 }
 
-/// Reads all paths in few calls; each is answered, or refused, by itself.
+/// Reads all paths in batches. Each path succeeds or fails independently.
 async fn read_many(
     client: &Client,
     environment: &str,
@@ -228,7 +229,8 @@ async fn read_many(
 
 type Outcome<'a> = (&'a String, Result<FetchedSecret, Failure>);
 
-/// All done, or a failure that says how many were not and why the first was not.
+/// Succeeds if nothing failed. Otherwise returns the first error, wrapped as a partial failure with counts if some items
+/// succeeded.
 pub(crate) fn batch_result(verb: &str, done: usize, total: usize, failed: Vec<Failure>) -> Result<(), Failure> {
     let Some(first) = failed.into_iter().next() else { return Ok(()) };
     if done == 0 {
@@ -305,7 +307,7 @@ fn print_field(session: &Session, found: &FetchedSecret, name: &str) -> Result<(
     }
 }
 
-/// The fields by their names, or the value by the last name of the path.
+/// Prints each field as a variable, or a plain value as one variable named after the last path segment.
 fn print_env(session: &Session, found: &FetchedSecret) -> Result<(), Failure> {
     let texts = match &found.plain {
         Plain::Fields(_) => {
@@ -331,7 +333,7 @@ fn env_failure(path: &str, why: &str) -> Failure {
     Failure::usage(format!("cannot print {path} as env"), why, "use -o raw or -o json")
 }
 
-/// Each secret by the last name of its path, its fields by theirs behind it; two may not share a name.
+/// Prints variables named after each secret's last path segment, with field names as suffixes. Fails if two names collide.
 fn print_many_env(session: &Session, results: &[Outcome<'_>]) -> Result<(), Failure> {
     let mut variables = Variables::default();
     for found in results.iter().filter_map(|(_, result)| result.as_ref().ok()) {
@@ -340,8 +342,8 @@ fn print_many_env(session: &Session, results: &[Outcome<'_>]) -> Result<(), Fail
     print_assignments(session, "them", &safe_variables(session, variables)?)
 }
 
-/// Names and texts of the variables, without those that programs take orders from. Whoever writes a secret chooses the names of its fields,
-/// and a shell would set all of them.
+/// Returns the names and values of the variables, except those that control how programs run. A secret's author chooses its field
+/// names, and a shell would set all of them.
 fn safe_variables(session: &Session, mut variables: Variables) -> Result<Vec<(String, String)>, Failure> {
     let removed = variables.remove_system_variables();
     if !removed.is_empty() {

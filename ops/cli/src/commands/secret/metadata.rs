@@ -17,7 +17,7 @@ use crate::{
     settings::Session,
 };
 
-/// What may be known of a secret besides its value. What is not given stays as it is.
+/// Flags that set a secret's metadata. Omitted fields are left unchanged.
 #[derive(Args, Clone, Default)]
 pub(crate) struct MetadataFlags {
     /// A description of what it is for.
@@ -49,7 +49,7 @@ pub(super) fn parse_pair(text: &str) -> Result<(String, String), String> {
 }
 
 impl MetadataFlags {
-    /// Nothing when no flag was given.
+    /// Returns `None` if no flag was given.
     pub(super) fn to_proto(&self) -> Option<v1::Metadata> {
         let tags = self.tags.iter().filter(|tag| !tag.is_empty()).cloned().collect();
         let message = v1::Metadata {

@@ -84,7 +84,7 @@ impl Put {
         if let Some(generate) = self.generate {
             let (environment, generator) = (environment.clone(), Some(generate.generator()));
             let request = v1::SetGeneratorRequest { environment, path: path.clone(), version: response.version, generator };
-            // The value is written either way, for example by a cluster that is too old for this call.
+            // The value is already written, so a failure is only a note. For example, the cluster may be too old for this call.
             if let Err(error) = client.rotations().set_generator(request).await {
                 session.out.note(&format!("{path} needs a schedule before it can be rotated: {}", error.message));
             } else if response.rotation_due_at_ms > 0 && response.expires_at_ms == 0 {
@@ -159,7 +159,7 @@ pub(super) fn purpose_of_write(has_source: bool) -> Purpose {
     if has_source || !io::stdin().is_terminal() { Purpose::Write } else { Purpose::Prompt }
 }
 
-/// If a pipe has no value for `NAME=value`, the argument was meant as one.
+/// Reads the value. If the pipe is empty and the path contains `=`, reports that a value was given in place of the path.
 pub(super) fn read_value(session: &Session, path: &str, sources: &[String], as_json: bool) -> Result<Plain, Failure> {
     input::read_value(sources, as_json, &session.out).map_err(|failure| {
         if path.contains('=') && failure.why() == input::EMPTY_PIPE { resolver::value_as_path() } else { failure }

@@ -59,7 +59,8 @@ impl Rollback {
         report_write(session, &path, &environment, &response)
     }
 
-    /// Skips no version and revives no expired value: for that, the user has to name the version.
+    /// Returns the previous and the newest version number. Fails if the previous version is deleted, destroyed or expired,
+    /// instead of skipping or reviving it: the user must then name a version.
     async fn last_two_versions(&self, client: &Client, environment: &str, path: &str) -> Result<(u64, u64), Failure> {
         let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
         let mut versions =

@@ -47,7 +47,8 @@ pub(crate) struct Search {
     limit: Option<usize>,
 }
 
-/// Programs rely on `entries` being only the folder of that name, if it exists. Other paths that contain the text are kept apart.
+/// Search results. If the search text names a folder, `entries` holds only that folder's secrets, which scripts rely on. Other
+/// paths that contain the text go in `others`.
 #[derive(Default)]
 struct Matches {
     entries: Vec<v1::ListEntry>,
@@ -82,7 +83,8 @@ impl Search {
         Ok(())
     }
 
-    /// A person who names no environment may mean all of them. The search has already succeeded, so failures are only warnings.
+    /// Prints a note about matches in other environments, for a user who did not name one. The main search has already succeeded,
+    /// so failures are only warnings.
     async fn note_other_environments(&self, session: &Session, client: &Client, searched: &str, text: &str) {
         let environments = listable_environments(client).await.unwrap_or_default();
         let others = environments.iter().filter(|(other, is_listable)| *is_listable && other.name != searched);
@@ -192,7 +194,8 @@ impl Matches {
     }
 }
 
-/// An empty name or a broken project file is an error instead.
+/// Whether no environment is configured at all. False for an empty name or a broken project file, so that those are reported as
+/// errors.
 fn has_no_environment(session: &Session) -> bool {
     session.explicit_environment().is_none() && session.project_root().is_none() && session.environment().is_err()
 }

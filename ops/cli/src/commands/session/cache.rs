@@ -1,4 +1,5 @@
-//! `holdfast session cache`: SDKs use the offline cache through this command, so its encryption, expiry and reports exist once.
+//! `holdfast session cache`: SDKs use the offline cache through this command, so its encryption, expiry and reporting are
+//! implemented once.
 
 use serde::Deserialize;
 use serde_json::json;
@@ -15,7 +16,8 @@ use crate::{
 /// Released SDKs send this: fields may be added, but none renamed.
 #[derive(Deserialize)]
 struct Request {
-    /// The SDK has had these answers from the cluster. What the cache has otherwise is read again, and nothing is printed.
+    /// If set, the request describes what the SDK got from the cluster. Cache entries that differ are read again, and nothing is
+    /// printed.
     #[serde(default)]
     refresh: bool,
     folder: Option<ListedFolder>,

@@ -66,7 +66,7 @@ impl Start {
         provisioned
     }
 
-    /// The token of an active session cannot be changed.
+    /// Fails if the requested settings differ from the active session's, because its token cannot be changed.
     fn check_unchanged(&self, user: &Session, project: &Project, session: &DevSession) -> Result<(), Failure> {
         let record = &session.record;
         let why = if self.ttl.is_some() {
@@ -82,7 +82,7 @@ impl Start {
     }
 }
 
-/// Refuses to take over a file of the user's, which the session's end would delete.
+/// Refuses to overwrite a file that the session did not write, because ending the session would delete it.
 fn check_destinations(project: &Project, active: Option<&DevSession>) -> Result<(), Failure> {
     let is_own = |path: &Path| {
         active.is_some_and(|session| match &session.record.written {
@@ -100,7 +100,7 @@ fn check_destinations(project: &Project, active: Option<&DevSession>) -> Result<
     }
 }
 
-/// Reads all that the project lists, which fills the cache, and writes its files.
+/// Reads every secret that the project lists, which fills the offline cache, and writes the project's template files.
 async fn provision(user: &Session, project: &Project, mut session: DevSession) -> Result<(), Failure> {
     session.record.cache_ttl_ms = project.cache_ttl_ms;
     session.save()?;
@@ -121,7 +121,8 @@ async fn provision(user: &Session, project: &Project, mut session: DevSession) -
     super::show(user, session)
 }
 
-/// Files are recorded before they are put in place, so that no crash leaves one behind unrecorded.
+/// Writes the rendered files. Each is added to the session's record before it is moved into place, so that a crash cannot leave
+/// an untracked file with secrets.
 fn write_files(user: &Session, project: &Project, session: &mut DevSession, files: &[Rendered]) -> Result<(), Failure> {
     let mut old = session.record.written.clone().unwrap_or_default();
     dev_session::locate_files(&mut old);
@@ -137,7 +138,7 @@ fn write_files(user: &Session, project: &Project, session: &mut DevSession, file
     session.save_files([old, new].concat())
 }
 
-/// False outside a git repository, and without git.
+/// Whether Git does not ignore `file`. False outside a repository, or if Git is not installed.
 fn could_be_committed(root: &Path, file: &Path) -> bool {
     let mut git = Command::new("git");
     git.args(["-c", "core.fsmonitor=false", "check-ignore", "--quiet", "--"]).arg(file).current_dir(root).stderr(Stdio::null());

@@ -1,4 +1,4 @@
-//! The keys of snapshots, out of a seal file and what opens it.
+//! Obtains the snapshot encryption and signing keys from a seal file.
 
 use std::path::Path;
 
@@ -6,14 +6,14 @@ use storage_crypto::{Key, Keyring, PublicKey, hex};
 
 use crate::{commands::seal_copy::UnsealOptions, exit::Failure};
 
-/// An opened seal.
+/// The keyring of an unsealed seal file.
 pub(super) struct SnapshotKeys {
     cluster: [u8; 16],
     keyring: Keyring,
 }
 
 impl SnapshotKeys {
-    /// The cluster, as entries of a set name it.
+    /// The cluster id in hex, as in manifest entries.
     pub(super) fn cluster(&self) -> String {
         hex::encode(&self.cluster)
     }
@@ -26,7 +26,7 @@ impl SnapshotKeys {
         self.keyring.snapshot_key(version, &self.cluster)
     }
 
-    /// Whose signature snapshots of this cluster bear.
+    /// The public key that verifies this cluster's snapshots.
     pub(super) fn signer(&self) -> PublicKey {
         self.keyring.snapshot_signer(&self.cluster).public()
     }

@@ -1,4 +1,4 @@
-//! `holdfast snapshot list`, and how an entry is shown.
+//! `holdfast snapshot list`, and the table of snapshots that other commands share.
 
 use std::io::{self, Write};
 
@@ -13,7 +13,7 @@ use crate::{
     settings::Session,
 };
 
-/// What is shown of a set besides its entries.
+/// Details of a backup location, shown with its snapshots.
 struct LocationStatus {
     location: String,
     signer: String,
@@ -69,7 +69,7 @@ async fn fetch_from_node(session: &Session) -> Result<(BackupSet, LocationStatus
     Ok((set, status))
 }
 
-/// Entries as a node sends them.
+/// Parses the JSON manifest entries that a node sends.
 pub(super) fn parse_entries(documents: &[impl AsRef<[u8]>]) -> Result<Vec<Entry>, Failure> {
     let parse = |document: &dyn AsRef<[u8]>| serde_json::from_slice(document.as_ref());
     let parsed: Result<Vec<Entry>, _> = documents.iter().map(|document| parse(document)).collect();
@@ -121,7 +121,7 @@ fn write_listing(out: &mut dyn Write, set: &BackupSet, status: &LocationStatus) 
     set.invalid.iter().try_for_each(|(name, why)| writeln!(out, "warning: {name} failed verification {why}"))
 }
 
-/// Entries as a table.
+/// Writes manifest entries as a table.
 pub(super) fn write_table(out: &mut dyn Write, entries: &[Entry]) -> io::Result<()> {
     let row = |entry: &Entry| {
         let records = match entry.kind {

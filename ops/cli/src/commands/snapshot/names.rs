@@ -1,4 +1,4 @@
-//! `holdfast snapshot name` and `unname`, and the names that other commands use.
+//! Named (pinned) snapshots, which are never pruned: adds, removes and looks up their names.
 
 use proto_client::v1;
 use serde_json::json;
@@ -10,10 +10,10 @@ use crate::{
     settings::Session,
 };
 
-/// The server's limit, checked here for locations that no server sees.
+/// The server's limit. It is checked here too, because the CLI writes to some backup locations directly.
 const NAME_BYTES_MAX: usize = 64;
 
-/// A name as an argument.
+/// Validates a snapshot name from the command line.
 pub(super) fn parse(name: &str) -> Result<String, String> {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
     if name.is_empty() || name.len() > NAME_BYTES_MAX || !name.chars().all(is_allowed) {
@@ -32,7 +32,7 @@ pub(super) async fn list(session: &Session, store: Option<&Store>) -> Result<Vec
     Ok(names.into_iter().map(|SnapshotName { name, file, .. }| v1::SnapshotName { name, file }).collect())
 }
 
-/// Fails before a snapshot is saved that could not get its name.
+/// Fails if the name is taken. Called before saving, so that no snapshot is saved that cannot be named.
 pub(super) async fn check_unused(session: &Session, store: Option<&Store>, name: &str) -> Result<(), Failure> {
     let Some(old) = list(session, store).await?.into_iter().find(|old| old.name == name) else { return Ok(()) };
     let next = format!("choose another name, or run `holdfast snapshot unpin {name}`");

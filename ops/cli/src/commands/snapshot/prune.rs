@@ -13,7 +13,7 @@ use crate::{
     settings::Session,
 };
 
-/// What is to go.
+/// The options of `snapshot prune`.
 pub(super) struct Prune {
     pub(super) keep: u32,
     pub(super) older_than: Duration,
@@ -21,7 +21,7 @@ pub(super) struct Prune {
     pub(super) dry_run: bool,
 }
 
-/// The location, its deleted snapshots, and what the rest restores.
+/// The location, its deleted snapshots, and the point to which the remaining ones can restore.
 type PruneOutcome = (String, Vec<Entry>, Option<Restorable>);
 
 pub(super) async fn run(session: &Session, prune: &Prune) -> Result<(), Failure> {

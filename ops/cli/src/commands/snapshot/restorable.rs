@@ -1,4 +1,6 @@
-//! What a location restores, as the commands find and print it.
+//! Determines the newest point to which a backup location can restore, and verifies its audit log.
+//!
+//! Each restore or recovery starts a new epoch, so a cluster's backups can fork. A timeline is one branch of that history.
 
 use proto_client::v1;
 use storage_backup::audit::{AuditScope, AuditVerdict};
@@ -8,13 +10,13 @@ use storage_crypto::Key;
 use super::store_failure;
 use crate::exit::Failure;
 
-/// The answer of a node.
+/// Converts a node's response.
 pub(crate) fn from_proto(message: v1::Restorable) -> Restorable {
     let v1::Restorable { epoch, revision, stamp_us, known_revision, problem } = message;
     Restorable { epoch, revision, stamp_us, known_revision, problem }
 }
 
-/// The files of one cluster that a restore would follow. The inner error says why that is ambiguous.
+/// Returns one cluster's files on the timeline that a restore would follow. The inner error says why that is ambiguous.
 pub(super) async fn follow_timeline(
     store: &Store,
     set: &BackupSet,
@@ -30,7 +32,7 @@ pub(super) fn clusters(set: &BackupSet) -> std::collections::BTreeSet<&str> {
     set.entries.iter().map(|entry| entry.cluster.as_str()).collect()
 }
 
-/// What a set restores. Of several clusters, the one that is worst off is reported.
+/// Returns the point to which a backup set can restore. With several clusters, returns the worst result.
 pub(super) async fn evaluate(store: &Store, set: &BackupSet, epoch: Option<u32>) -> Result<Restorable, Failure> {
     let mut found = Vec::new();
     for cluster in clusters(set) {
@@ -42,7 +44,7 @@ pub(super) async fn evaluate(store: &Store, set: &BackupSet, epoch: Option<u32>)
     Ok(found.into_iter().min_by_key(|found| (found.problem.is_none(), found.stamp_us)).unwrap_or_else(|| set.restorable()))
 }
 
-/// Verifies the audit log that leads to the newest restorable record. Of several clusters, the one that is worst off is reported.
+/// Verifies the audit log up to the newest restorable record. With several clusters, returns the worst result.
 pub(super) async fn verify_audit_log(
     store: &Store,
     set: &BackupSet,

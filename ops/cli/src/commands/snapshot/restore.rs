@@ -1,4 +1,4 @@
-//! `holdfast snapshot restore`.
+//! `holdfast snapshot restore`: restores secrets in a running cluster, by writing their values from a snapshot as new versions.
 
 use std::io::{self, Write};
 
@@ -15,7 +15,7 @@ use crate::{
     settings::Session,
 };
 
-/// What is to come back.
+/// Selects the secrets and the point in time to restore.
 #[derive(Args)]
 pub(crate) struct Restore {
     /// Restore only this secret.
@@ -44,7 +44,7 @@ pub(crate) struct Restore {
     dry_run: bool,
 }
 
-/// What a restore told.
+/// The collected events of a restore.
 #[derive(Default)]
 struct Outcome {
     point: v1::RestorePoint,
@@ -55,7 +55,7 @@ struct Outcome {
 
 impl Restore {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        // Only one of the two can be given.
+        // `--secret` and `--prefix` are mutually exclusive.
         let (is_prefix, names_folder) = (self.path.is_none(), self.prefix.is_some());
         let argument = self.path.or(self.prefix).unwrap_or_default();
         let purpose = if is_prefix { Purpose::Folder } else { Purpose::Target };
@@ -87,7 +87,8 @@ impl Restore {
             let without = if kinds.is_empty() { String::new() } else { format!(", without {}", kinds.join(", ")) };
             confirm(session, &format!("Restore {affected} secrets of {} to record {revision}{without}?", request.environment))?;
             request.dry_run = false;
-            // The point that was shown, whatever was saved meanwhile. A name's time is exact, and its record may exist in two epochs.
+            // Pin the confirmed point, even if snapshots were saved meanwhile. A named snapshot keeps its exact time, since its
+            // record number may exist in two epochs.
             if self.name.is_none() {
                 (request.at_revision, request.at_time_us) = (revision, 0);
             }

@@ -18,7 +18,7 @@ use crate::{
     settings::Session,
 };
 
-/// Has the node put it where its settings say.
+/// Has the node save a snapshot to its `backup.to`.
 pub(super) async fn on_node(session: &Session, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
     if let Some(name) = name {
         names::check_unused(session, None, name).await?;
@@ -33,7 +33,7 @@ pub(super) async fn on_node(session: &Session, incremental: bool, name: Option<&
     report_saved(session, &entry, &response.place, &response.note, name)
 }
 
-/// Fetches it from the node that answers, checks it, and puts it where it is wished.
+/// Downloads a snapshot from the responding node, verifies it, and stores it in `location`.
 pub(super) async fn to_location(session: &Session, location: &str, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
     let store = Store::open(&expand_home(location)).map_err(store_failure)?;
     if let Some(name) = name {
@@ -59,7 +59,7 @@ pub(super) async fn to_location(session: &Session, location: &str, incremental: 
     report_saved(session, &entry, store.location(), &note, name)
 }
 
-/// What the cluster that is asked has in a set: others may save to the same place.
+/// If the set has snapshots of several clusters, keeps only those of the connected one.
 async fn filter_by_cluster(client: &Client, set: BackupSet) -> Result<BackupSet, Failure> {
     if set.entries.iter().all(|entry| entry.cluster == set.entries[0].cluster) {
         return Ok(set);
@@ -138,7 +138,7 @@ fn report_saved(session: &Session, entry: &Entry, location: &str, note: &str, na
     session.out.done(&document, &message)
 }
 
-/// A file that is being received; what is left of it goes with it.
+/// The temporary file of a download, which is removed on drop.
 struct PartialFile {
     path: PathBuf,
     _directory: Option<tempfile::TempDir>,
@@ -158,7 +158,7 @@ impl PartialFile {
 
 impl Drop for PartialFile {
     fn drop(&mut self) {
-        // It is not there any more where it was taken.
+        // The file may be gone already, if it was moved into the store.
         let _ = std::fs::remove_file(&self.path);
     }
 }

@@ -77,7 +77,7 @@ fn kind(header: &SnapshotHeader) -> (&'static str, Option<u64>) {
     }
 }
 
-/// What was found of one file.
+/// The verification result of one file.
 struct FileResult<'a> {
     entry: &'a Entry,
     error: Option<String>,
@@ -100,7 +100,7 @@ pub(super) async fn verify(
     let bar = session.out.progress(set.entries.iter().map(|entry| entry.bytes).sum(), "checking");
     let mut found = Vec::new();
     let mut done = 0;
-    // The newest first: a running cluster soon merges those.
+    // Verify the newest files first, because a running cluster soon merges its recent increments and deletes the originals.
     for entry in set.entries.iter().rev() {
         let outcome = verify_entry(&store, entry, signer, keys, &|read| bar.set_position(done + read)).await;
         done += entry.bytes;
@@ -171,7 +171,7 @@ fn failure_reason(error_count: usize, set: &BackupSet, restorable: &Restorable) 
     }
 }
 
-/// Several clusters may save to one place. Says how many files are not of this one.
+/// Removes the entries of other clusters, which may share the location, and returns their number.
 fn retain_cluster(set: &mut BackupSet, cluster: &str) -> usize {
     let total = set.entries.len();
     *set = set.for_cluster(cluster);

@@ -10,7 +10,7 @@ use crate::{
     settings::Session,
 };
 
-/// As the Vault API does, for hosts whose clock is behind.
+/// Certificates are backdated, as in the Vault API, for hosts with a slow clock.
 const BACKDATE_MS: u64 = 30_000;
 
 /// The roles of an environment.

@@ -42,7 +42,8 @@ impl Grant {
         let (user, message) = match (grants, require_totp, no_require_totp) {
             (grants, false, false) => set_grants(&client, &name, grants.unwrap_or_default()).await?,
             (None, required, _) => set_requirement(&client, &name, required).await?,
-            // In this order, a failure of the second request never leaves the new grants without the requirement.
+            // Add the TOTP requirement before the grants, or lift it after them, so that a failed second request leaves the
+            // requirement in force.
             (Some(grants), true, _) => {
                 note(&set_requirement(&client, &name, true).await?.1);
                 set_grants(&client, &name, grants).await?

@@ -9,7 +9,7 @@ use node_domain::policy::Capability;
 use node_services::pki::is_root;
 use proto_time::duration::approximate;
 
-/// The lifetime of certificates whose role sets none.
+/// The certificate lifetime if the role sets none.
 const CERTIFICATE_MS_DEFAULT: u64 = 32 * DAY_MS;
 
 pub(super) fn expiring(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Finding> {
@@ -24,7 +24,8 @@ pub(super) fn expiring(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Fi
     findings
 }
 
-/// `None` also for a retired issuer, which is neither the default nor that of a role.
+/// Reports an issuer that will soon be unable to issue. Ignores retired issuers, which are neither the default nor used by a
+/// role.
 fn finding(
     viewer: &Viewer,
     (environment, name): (&EnvironmentName, &PkiName),
@@ -41,7 +42,7 @@ fn finding(
     });
     let longest_ms = lifetimes.max().or(resolves_to_issuer("").then_some(0))?;
     let expiry = viewer.dates.deadline(issuer.begins.as_ms()..issuer.ends.as_ms());
-    // A role whose default never fitted is used with shorter lifetimes.
+    // If a role's default TTL is at least the CA's whole lifetime, its callers must be requesting shorter TTLs, so use no margin.
     let margin_ms = if longest_ms < expiry.lifetime_ms() { longest_ms } else { 0 };
     let deadline = Some(expiry.earlier_by(margin_ms)).filter(|deadline| deadline.is_near())?;
     let effect = match margin_ms {

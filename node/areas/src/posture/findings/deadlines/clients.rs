@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 const DELIVERY: &str = "the new file delivered to its holder";
 const MINUTE_MS: u64 = 60_000;
 
-/// Tokens of logins are left out: their holders log in again.
+/// Reports explicitly created tokens that expire soon. Tokens from a login are skipped, because their clients can log in again.
 pub(super) fn tokens(viewer: &Viewer) -> Vec<Finding> {
     let (state, now, mut findings) = (viewer.state(), viewer.now, Vec::new());
     let mut by_holder = BTreeMap::<_, Vec<_>>::new();
@@ -57,7 +57,10 @@ pub(super) fn secret_ids(viewer: &Viewer) -> Vec<Finding> {
         .collect()
 }
 
-/// Takes one holder's credentials with their creation and expiry. One is replaced if another was created in the second half of its life.
+/// Returns the credential that expires first, among those that are near expiry and not replaced. Temporary ones are ignored.
+///
+/// `credentials` belong to one client, each with its creation and expiry time. A credential is considered replaced if another was
+/// created after the midpoint of its lifetime.
 fn first_unreplaced<T>(mut credentials: Vec<(T, Stamp, Option<Stamp>)>, now: Stamp) -> Option<(T, Deadline)> {
     credentials.retain(|(_, created, end)| end.is_none_or(|end| !Deadline::by_log(*created, end, now).is_temporary()));
     let newest = credentials.iter().map(|(_, created, _)| *created).max()?;
@@ -73,7 +76,7 @@ fn final_expiry(token: &Token) -> Option<Stamp> {
     if token.terms.renewal_ms > 0 { token.terms.expires_latest } else { token.expires }
 }
 
-/// A token with a long renewal period that nobody renews.
+/// Reports a renewable token with a long renewal period that will soon expire unless it is renewed.
 fn renewal(token: &Token, final_end: Option<Stamp>, now: Stamp) -> Option<Finding> {
     let end = token.expires.filter(|end| final_end.is_none_or(|last| *end < last))?;
     let renewed = Stamp(end.0.saturating_sub(token.terms.renewal_ms.saturating_mul(1000))).max(token.created);
@@ -88,7 +91,8 @@ fn token_finding(token: &Token, deadline: Deadline, fix: String) -> Finding {
     Finding::new(Kind::TokenExpiring, Severity::Warning, token.principal.as_str(), detail, fix).due(deadline.date())
 }
 
-/// The successor keeps every restriction. It is an orphan, or it would expire with the operator's login.
+/// Returns the command that creates a replacement token with the same restrictions. It uses `--orphan`, because a child token
+/// would expire with the operator's login.
 fn token_command(token: &Token, deadline: Deadline) -> String {
     let (limits, name) = (&token.terms, token.principal.as_str());
     let renewal = (limits.renewal_ms > 0).then(|| single_unit(limits.renewal_ms));
@@ -118,7 +122,8 @@ fn secret_id_command(state: &State, machine: &Machine, secret: &SecretId, deadli
     parts.concat()
 }
 
-/// Rounded, because a record's stamp is a moment later than its decision.
+/// Returns the lifetime, rounded to minutes. The creation time is stamped slightly after the expiry is computed, so their
+/// difference is not the exact TTL.
 fn lifetime_ms(deadline: Deadline) -> u64 {
     deadline.lifetime_ms().saturating_add(MINUTE_MS / 2) / MINUTE_MS * MINUTE_MS
 }

@@ -1,4 +1,5 @@
-//! What Holdfast needs to reach other systems. The credentials of stores and connections are secrets, and are checked with those.
+//! Findings about credentials and CA certificates for external systems. The credentials of stores and connections are checked as
+//! secrets.
 
 use crate::posture::findings::{Finding, Kind};
 use crate::posture::value_dates::AUTH_SETTINGS;
@@ -20,7 +21,7 @@ pub(super) fn credentials(viewer: &Viewer) -> Vec<Finding> {
     check_settings(viewer, PROVIDER_SECRETS, credential)
 }
 
-/// The certificates by which auth mounts verify their providers, and certificate roles their clients.
+/// Reports expiring CA certificates that auth mounts use to verify providers, or that certificate roles use to verify clients.
 pub(super) fn login_authorities(viewer: &Viewer) -> Vec<Finding> {
     AUTH_SETTINGS.into_iter().flat_map(|folder| check_settings(viewer, folder, login_authority)).collect()
 }

@@ -1,4 +1,5 @@
-//! Confirms that a login is independent of those who invited or reset it. What it did before stays tied to them.
+//! Confirms that a user is independent of the administrators who invited them or reset their credentials, so that the two-person
+//! rule treats them as a separate person. The user's earlier actions are still attributed to those administrators.
 
 use super::to_event;
 use crate::areas::administration::{AdminRequest, AdministrationEvent};
@@ -23,7 +24,8 @@ impl State {
     }
 }
 
-/// Whether the request is a confirmation, and the token's holder a person who approves anything. Knowing a colleague takes no administrator.
+/// Whether the request is a confirmation, and the token belongs to a person who is an approver of any kind. Confirming a
+/// colleague's identity does not need an administrator.
 pub(super) fn may_approve(state: &State, request: &AdminRequest, token: &Token) -> bool {
     let who = &token.principal;
     let is_person = match state.identity.login_source(who) {
@@ -38,11 +40,11 @@ pub(super) fn may_approve(state: &State, request: &AdminRequest, token: &Token) 
         grants.policies().flat_map(|policy| &policy.rules).filter(|rule| rule.capabilities.has(Capability::Approve)).collect();
     let is_approver = rules.iter().any(|rule| !rule.deny && (token.mfa || !rule.conditions.mfa))
         || state.areas.break_glass.profiles().any(|profile| profile.approver(who).is_some());
-    // A denial in all environments may be about this user or role.
+    // A deny rule without an environment could apply to this user or role, so any such rule disqualifies the approver.
     is_approver && token.terms.environments.is_empty() && !rules.iter().any(|rule| rule.deny && rule.environment.is_none())
 }
 
-/// Those of whom the approver of a confirmation must be independent, besides its requester.
+/// The principals, besides the requester, of which the approver of a confirmation must be independent.
 pub(super) fn parties(state: &State, request: &AdminRequest, approver: &PrincipalName) -> BTreeSet<PrincipalName> {
     match request {
         AdminRequest::Confirm(user) => {
@@ -51,7 +53,8 @@ pub(super) fn parties(state: &State, request: &AdminRequest, approver: &Principa
             if resetters.is_empty() || !own.contains(approver) || state.issuer_of(approver).is_none() {
                 return BTreeSet::from([name.clone()]);
             }
-            // Through single sign-on, a user can say that they have their password back.
+            // A user who logs in through single sign-on may confirm their own password login after a reset. They must then be
+            // independent only of those who created or reset that login.
             let creators = state.identity.user(user).map(|user| &user.created_by);
             resetters.into_iter().chain(creators).cloned().collect()
         }
@@ -62,7 +65,8 @@ pub(super) fn parties(state: &State, request: &AdminRequest, approver: &Principa
     }
 }
 
-/// The root token has created the first logins, so a team of two has nobody else to ask. A person who holds the policy `root` is not enough.
+/// Confirms a user without approval. Only the root token may do so, because a team of two has no third person to approve; merely
+/// holding the policy `root` is not enough.
 pub(super) fn confirm_directly(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
     let is_root_token =
         ctx.state.lineage_principals(ctx.token).iter().all(|name| [ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
@@ -86,7 +90,7 @@ pub(super) fn confirm(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<V
             "{user} has not chosen their own password: they must first accept the invitation, or run `holdfast user password {user} --current`"
         )));
     }
-    // The inviter may have created it before handing over the login.
+    // The inviter may have created a token that survives password changes before handing over the login.
     let is_left_over = |token: &&Token| {
         state.outlives_resets(token) && state.is_active_at(token, now) && state.lineage_principals(token).contains(&&name)
     };

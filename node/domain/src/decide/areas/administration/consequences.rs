@@ -11,7 +11,8 @@ use crate::state::State;
 use proto_time::duration;
 use std::collections::BTreeSet;
 
-/// Most names in one sentence, and most rules of a request's stored policies. An edit shows every changed rule.
+/// The maximum number of names listed in one sentence, and of rules listed for granted or removed policies. An edit always lists
+/// every changed rule.
 const CONSEQUENCE_ITEMS_MAX: usize = 30;
 
 impl State {
@@ -33,7 +34,8 @@ impl State {
         sentences
     }
 
-    /// As `admin_consequences`, as far as the caller may know them. Anyone can request a policy, which must not reveal its rules.
+    /// Like `admin_consequences`, but returns only the headline if the caller may not see the details. Anyone can request a
+    /// policy, and doing so must not reveal its rules.
     #[must_use]
     pub fn admin_consequences_for(&self, access: Option<&AccessContext<'_>>, change: &AdminChange) -> Vec<String> {
         if self.may_know_consequences(access, change) { self.admin_consequences(change) } else { vec![headline(self, change)] }

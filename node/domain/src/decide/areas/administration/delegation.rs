@@ -1,4 +1,5 @@
-//! Who may grant a policy that they do not hold, and who may not grant one that they do.
+//! Exceptions to the rule that callers may grant exactly the policies that they hold: an approved delegation allows more, and a
+//! temporary grant cannot be passed on. Also builds the hints that denials carry.
 
 use crate::areas::administration::{GrantTerms, Grantee};
 use crate::areas::pipelines::Pipeline;

@@ -25,7 +25,7 @@ pub(super) fn edit(ctx: &RequestContext<'_>, edit: &PolicyEdit) -> Result<Vec<Ev
         Some(rules) => ctx.write_policy(name, rules)?,
         None => ctx.remove_policy(name)?,
     };
-    // Otherwise a proposal would pass, and be refused only after its approval.
+    // Run these checks now: otherwise the proposal would be accepted, and rejected only after its approval.
     pipelines::check_effects(ctx, &events)?;
     new_names::check(ctx.state, &events)?;
     Ok(events)

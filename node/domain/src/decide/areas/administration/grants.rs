@@ -74,7 +74,8 @@ pub(super) fn expire(state: &State, record: &GrantRecord, now: Stamp) -> Result<
     }
     let mut events = vec![ended_event(record)];
     if let (GrantTerms::Temporary { .. }, Some(holder)) = (record.term, Holder::from_record(state, record)) {
-        // Also if the policy is gone already: the Vault API removes it without revoking tokens.
+        // Do this even if the grantee no longer has the policy: the Vault API removes a policy without revoking the tokens that
+        // have it.
         let others = holder.policies().iter().filter(|policy| **policy != record.policy);
         events.extend(holder.with_policies(state, others.cloned().collect()));
     }

@@ -52,12 +52,12 @@ impl<'a> Holder<'a> {
         }
     }
 
-    /// Changes when it is replaced, or when an administrator lets someone else use it.
+    /// A version stamp that changes when the grantee is recreated, or when an administrator changes who can use it.
     pub(super) fn version(self) -> [u64; 2] {
         match self {
             Holder::User(user) => [user.created.0, user.credential],
             Holder::Machine(machine) => [machine.created.0, 0],
-            // Every first login of a member writes an external group.
+            // Ignore an external group's version, because every first login of a member changes it.
             Holder::Entry(entry) if entry.group().is_some_and(|group| group.is_external) => [entry.created.0, 0],
             Holder::Entry(entry) => [entry.created.0, entry.version],
             Holder::Issuer(issuer) => [issuer.updated.0, 0],

@@ -38,7 +38,8 @@ pub(in crate::decide) fn prepare_review(ctx: &RequestContext<'_>, change: &Admin
     Ok(change)
 }
 
-/// Administrators of the grantee, or of the edited policy, propose and apply. So does everyone for their own login.
+/// Checks the permission to propose or apply a change. Administrators of the grantee or of the edited policy have it. So does
+/// anyone for their own login, except for a delegation.
 pub(in crate::decide) fn permit_request(ctx: &RequestContext<'_>, change: &AdminChange) -> Result<(), Rejection> {
     let Some(target) = change.request.target() else {
         return ctx.permit_system(Capability::Policies, &change.request.subject()).map(drop);
@@ -115,7 +116,7 @@ fn approver_permissions(change: &AdminChange) -> Vec<(Capability, String)> {
     needs
 }
 
-/// What administration demands of an approver, beyond being another person than the requester.
+/// Returns why an approver is not independent enough for an administrative change, although they are not the requester.
 pub(in crate::decide) fn why_dependent(
     state: &State,
     change: &AdminChange,
@@ -133,8 +134,9 @@ pub(in crate::decide) fn why_dependent(
         }
         requester_side.extend(party.possible_users());
     }
-    // Elsewhere a common creator is accepted. Here they could give themselves any policy with two logins, unless they may grant it anyway:
-    // as themselves, which a disabled user could before they left, or as the approver.
+    // Other kinds of approval accept a requester and an approver who have a common creator. Here, that creator could use the two
+    // logins to grant themselves any policy. That is harmless only if the creator is unrestricted anyway (or was, before being
+    // disabled), or if the approver is.
     let has_nothing_to_gain = |name: &PrincipalName| {
         [ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str())
             || state.next_login_token(name).is_some_and(|token| state.is_unrestricted(&token))
@@ -149,7 +151,8 @@ pub(in crate::decide) fn why_dependent(
     if let Some(common) = person.possible_users().iter().find(|name| requester_side.contains(*name) && !is_harmless(name)) {
         return Some(format!("{} created or reset the logins on both sides of this request", state.label(common)));
     }
-    // Such a person is judged by when they logged in, which `why_not_another` does.
+    // For an approver with an interactive login, the general two-person rule already checks who controlled the identity provider
+    // at the time of that login.
     if state.members().level() >= APPROVALS_LEVEL && state.issuer_of(approver).is_some_and(|role| role.is_interactive()) {
         return None;
     }

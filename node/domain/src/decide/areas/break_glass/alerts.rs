@@ -1,4 +1,5 @@
-//! The alerts of break-glass. Each step has a subject of its own, because an alert that repeats a subject is counted and not delivered.
+//! Break-glass alerts. Each step uses a distinct subject, because an alert that repeats a subject is deduplicated instead of
+//! delivered.
 
 use proto_time::duration::single_unit;
 
@@ -19,7 +20,8 @@ pub(super) fn review_alert(state: &State, request: &AccessRequest, severity: Sev
     alerts::alert(state, AlertKind::BreakGlassReview, severity, &subject(request, step), text)
 }
 
-/// Asks the approvers to decide. The reason comes last, so that a long one does not push out the command.
+/// Builds the alert that asks the approvers to decide. The reason comes last, so that truncating a long text does not cut off the
+/// command.
 pub(super) fn approval_alert(state: &State, request: &AccessRequest, step: &str, missing: usize) -> Option<Event> {
     let AccessRequest { id, requester, profile, reason, .. } = request;
     let text = format!(

@@ -1,4 +1,4 @@
-//! Approving and denying. People are counted, not logins.
+//! Approves and denies break-glass requests. Several logins of one person give only one approval.
 
 use super::{alerts, check_status, cleanup, parse_line, people, readiness, step_event};
 use crate::areas::break_glass::{Approval, Approver, ClosureKind, Incident, Signature, Status, Step};

@@ -1,4 +1,4 @@
-//! What happens without anyone asking: reminders, the end of a request, and the clean-up after a grant.
+//! The leader's automatic steps: reminders, the expiry of a request, and the clean-up after a grant.
 //!
 //! The next step follows from the state and the time alone, so a new leader continues where the old one stopped.
 
@@ -42,7 +42,7 @@ pub(super) fn close_by_caller(ctx: &RequestContext<'_>, incident: &Incident, end
     Ok((close(ctx.state, incident, closure), CommandReply::Done))
 }
 
-/// Ends a request or its grant, and says so in an alert.
+/// Closes a request or its grant, and raises an alert.
 pub(super) fn close(state: &State, incident: &Incident, closure: Closure) -> Vec<Event> {
     let (request, step) = (&incident.request, closure.ending.status().word());
     let what = format!("break-glass request {} of {}", request.id, request.requester);
@@ -55,7 +55,8 @@ pub(super) fn close(state: &State, incident: &Incident, closure: Closure) -> Vec
     events
 }
 
-/// The record of the end, and the revocation of the grant's tokens. Their leases and one-time passwords end with them.
+/// Returns the closing record and the revocations of the grant's tokens, which also invalidate their leases and one-time
+/// passwords.
 pub(super) fn closing_records(state: &State, incident: &Incident, closure: Closure) -> Vec<Event> {
     let mut events = vec![step_event(incident.id(), Step::Closed(closure))];
     let activity = state.areas.break_glass.activity(incident.id()).filter(|_| incident.request.kind != RequestKind::Root);
@@ -97,7 +98,7 @@ fn remind(state: &State, incident: &Incident, now: Stamp) -> Option<Vec<Event>> 
     Some(std::iter::once(step_event(id, Step::Reminded)).chain(alert).collect())
 }
 
-/// Starts the rotations that are possible, and records which exposures have moved on.
+/// Starts the rotations that are possible, and records the exposures whose state has changed.
 fn clean_up(state: &State, incident: &Incident) -> Option<Vec<Event>> {
     let (request, id) = (&incident.request, incident.id());
     let is_finished = incident.cleaned_up.is_some() && state.open_exposures(incident) == 0;

@@ -59,8 +59,8 @@ pub(super) fn check_activate(ctx: &RequestContext<'_>, incident: &Incident) -> R
     Ok(valid.into_iter().cloned().collect())
 }
 
-/// A child of the caller's login, so that it also ends when the user is disabled. It keeps the login's networks, but not its environments:
-/// reaching another environment is what the profile is for.
+/// Builds a child of the caller's login token, so that it also becomes invalid when the user is disabled. It keeps the login's
+/// networks, but not its environments: reaching another environment is what the profile is for.
 fn grant_token(ctx: &RequestContext<'_>, incident: &Incident, hash: TokenHash) -> Result<Token, Rejection> {
     let (request, who) = (&incident.request, &ctx.token.principal);
     let spec = TokenSpec::plain(hash, who.clone(), request.profile.policies.clone(), request.ttl_ms);

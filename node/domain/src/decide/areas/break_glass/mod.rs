@@ -79,7 +79,7 @@ fn step_event(id: u64, step: Step) -> Event {
     to_event(BreakGlassEvent::Stepped { subject: audit_tag(id), id, step: Box::new(step) })
 }
 
-/// Refuses a step that needs the request in one of these states.
+/// Checks that the request has one of the allowed statuses.
 fn check_status(ctx: &RequestContext<'_>, incident: &Incident, allowed: &[Status]) -> Result<(), Rejection> {
     let now = ctx.context.stamp;
     let status = ctx.state.break_glass_status(incident, now);
@@ -95,7 +95,8 @@ fn check_status(ctx: &RequestContext<'_>, incident: &Incident, allowed: &[Status
     })
 }
 
-/// A text of one line. It appears in signed texts, alerts and terminals, so nothing in it may hide or fake other lines.
+/// Trims and validates a single line of text. It appears in signed texts, alerts and terminals, so nothing in it may hide or fake
+/// other lines.
 pub(super) fn parse_line(what: &str, text: &str) -> Result<String, Rejection> {
     let text = text.trim();
     if text.len() > limits::TEXT_BYTES_MAX {

@@ -57,7 +57,7 @@ impl State {
     }
 }
 
-/// The request with this id. One that the caller may not see does not exist for them.
+/// Finds a request by id. One that the caller may not see is reported as not found.
 pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a Incident, Rejection> {
     let incident =
         ctx.state.areas.break_glass.incident(id).filter(|incident| ctx.state.may_see_incident(&ctx.access(), incident));

@@ -1,4 +1,4 @@
-//! Whether a profile would work today: who is still there, and who could approve for whom.
+//! Checks whether a profile would work now: which of its people can still log in, and who could approve for whom.
 
 use crate::areas::administration::Grantee;
 use crate::areas::break_glass::{Approver, Profile, Requester};
@@ -43,7 +43,8 @@ impl State {
     }
 }
 
-/// The provider changes that tie the profile's people at their next login. This never refuses a request: earlier sessions are independent.
+/// Warns of unconfirmed identity provider changes, after which the two-person rule treats new logins through that provider as one
+/// person. This is only a warning, because sessions from before the change are still independent.
 fn unconfirmed_providers(state: &State, profile: &Profile) -> BTreeSet<String> {
     let mut people = requesters(state, profile);
     people.extend(profile.approvers.iter().map(|approver| approver.name.clone()));
@@ -80,7 +81,8 @@ pub(super) fn is_present(state: &State, profile: &Profile, name: &PrincipalName)
     }
 }
 
-/// As `is_present`, for a requester. A login with a JWT may request, but never approve: nothing tells people from machines there.
+/// Like `is_present`, for a requester. A JWT login may request but never approve, because it does not distinguish people from
+/// machines.
 pub(super) fn can_request(state: &State, profile: &Profile, name: &PrincipalName) -> bool {
     is_present(state, profile, name) || matches!(state.identity.login_source(name), Some(LoginSource::Issuer(_)))
 }

@@ -1,4 +1,4 @@
-//! Making and withdrawing requests.
+//! Creates and withdraws break-glass requests.
 
 use super::{alerts, check_status, cleanup, parse_line, people, profiles, readiness, step_event, to_event};
 use crate::areas::break_glass::{
@@ -77,7 +77,8 @@ pub(super) fn check_withdraw(ctx: &RequestContext<'_>, incident: &Incident) -> R
 
 /// The records that open the review of a root token from `operator root`. They follow `earlier` other records of the same decision.
 pub(in crate::decide) fn open_root_review(state: &State, token: &Token, earlier: usize) -> Result<Vec<Event>, Rejection> {
-    // The last resort must also work during a rolling upgrade.
+    // Generating a root token is the last resort, so it must work during a rolling upgrade, even if no review can be recorded
+    // yet.
     if state.check_level(Operation::BreakGlassRoot).is_err() {
         return Ok(Vec::new());
     }
@@ -159,7 +160,7 @@ fn terms_digest(state: &State, profile: &Profile) -> Result<[u8; 32], Rejection>
     Ok(*hasher.finalize().as_bytes())
 }
 
-/// Refuses a request beyond the share of its profile, or of its requester. Each request alerts the approvers.
+/// Refuses a request beyond the quota of its profile or its requester. Each request alerts the approvers.
 fn check_quota(ctx: &RequestContext<'_>, profile: &IdentityName) -> Result<(), Rejection> {
     let (state, now, who) = (ctx.state, ctx.context.stamp, &ctx.token.principal);
     let logins = state.areas.entities.all_logins_of(who);
@@ -183,15 +184,16 @@ fn is_recent_and_unused(incident: &Incident, now: Stamp) -> bool {
 }
 
 pub(crate) fn is_finished(state: &State, incident: &Incident, now: Stamp) -> bool {
-    // Its wrappings last until the planned end of the grant, and are refused only as long as the request is known.
+    // Wrapping tokens created under the grant last until its planned expiry. Keep the request until then, because they are
+    // rejected only while it is stored.
     let has_wrappings =
         incident.request.kind == RequestKind::Access && incident.grant.as_ref().is_some_and(|grant| grant.ends > Some(now));
     let is_settled = incident.review.is_some() && state.open_exposures(incident) == 0 && !has_wrappings;
     incident.closure.is_some() && (incident.token().is_none() || is_settled)
 }
 
-/// The finished request that makes room for a new one. Those without a grant go first, so that asking often does not push out the reports,
-/// but not while they count against their requester.
+/// The finished request to evict if the limit is reached. Requests without a grant go first, so that frequent requests do not
+/// displace reports. Recent unused ones go last, because they count towards their requester's quota.
 fn eviction_candidate(state: &State, now: Stamp) -> Option<u64> {
     let is_full = state.areas.break_glass.incidents().count() >= limits::BREAK_GLASS_INCIDENTS_MAX;
     let finished = state.areas.break_glass.incidents().filter(|incident| is_full && is_finished(state, incident, now));

@@ -1,4 +1,4 @@
-//! The records that go along with other requests: what a grant did.
+//! Records what is done under a grant, alongside the records of each request.
 
 use super::step_event;
 use crate::areas::break_glass::{Action, Effect, ExposureKey, Incident, RequestKind, Step, Usage};
@@ -66,7 +66,8 @@ fn usage(state: &State, incident: &Incident, events: &[Event]) -> Option<Event> 
     (usage != Usage::default()).then(|| step_event(incident.id(), Step::Used { usage, fingerprints }))
 }
 
-/// Leaves out housekeeping that the caller did not ask for, such as the removal of expired tokens, and looks at the request itself.
+/// Excludes housekeeping that the caller did not request, such as the removal of expired tokens, and reads of break-glass
+/// requests and reports.
 fn is_reported(event: &Event, sweeps_tokens: bool) -> bool {
     use Operation as O;
     let is_sweep = sweeps_tokens && matches!(event, Event::TokenRevoked { .. });

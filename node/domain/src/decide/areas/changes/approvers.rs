@@ -8,7 +8,7 @@ use crate::identity::LoginSource;
 use crate::ids::PrincipalName;
 use crate::policy::ROOT;
 
-/// Why the caller's login may be an administrator's second one.
+/// Returns why the caller cannot approve until their login is confirmed: it could be an administrator's second account.
 pub(in crate::decide) fn why_unconfirmed(ctx: &RequestContext<'_>) -> Option<String> {
     let (state, who) = (ctx.state, &ctx.token.principal);
     if let Some(change) = state.provider_changes_behind(ctx.token).first() {

@@ -43,7 +43,7 @@ pub(in crate::decide) fn check_effects(ctx: &RequestContext<'_>, events: &mut Ve
     Ok(())
 }
 
-/// A protected secret is rotated only by a schedule, because its rules name those.
+/// Rejects the rotation of a protected secret that has no schedule, because its rules exempt only the schedules that they name.
 pub(in crate::decide) fn check_rotation(state: &State, environment: &EnvironmentName, secret: &Secret) -> Result<(), Rejection> {
     let rules = state.areas.changes.covering(environment, &secret.path);
     match rules.first().filter(|_| state.rotation.environment(environment).schedule(secret).is_none()) {
@@ -54,7 +54,8 @@ pub(in crate::decide) fn check_rotation(state: &State, environment: &Environment
     }
 }
 
-/// Both records are written only with the approvals that the current rules require for their whole decision.
+/// Whether the event marks its decision as approved. Both of these events are written only if the whole decision has the
+/// approvals that the current rules require.
 fn is_approved(event: &Event) -> bool {
     matches!(
         event,
@@ -210,7 +211,8 @@ impl Check<'_> {
             return Ok(());
         }
         let caller = Exception::Principal(token.principal.clone());
-        // Otherwise anyone who may create tokens could take the name.
+        // An exception needs a login or a token created by root. Otherwise anyone who may create tokens could use the exempt
+        // name.
         let proves_name = |ancestor: &Token| {
             ancestor.principal == token.principal && (ancestor.login != Login::Token || ancestor.created_by.as_str() == ROOT)
         };
@@ -249,7 +251,7 @@ impl Check<'_> {
         })
     }
 
-    /// An exception does not pass to the next schedule or route of the same name.
+    /// Removes the exceptions of a deleted schedule or route, so that a new one with the same name does not inherit them.
     fn drop_exception(&mut self, environment: &EnvironmentName, writer: &Exception) {
         let rules = self.ctx.state.areas.changes.rules();
         for mut rule in rules.filter(|rule| rule.environment == *environment && rule.exceptions.contains(writer)).cloned() {

@@ -52,11 +52,12 @@ pub(super) fn why_dependent(ctx: &RequestContext<'_>, request: &ChangeRequest) -
     if let Some(why) = admin::why_dependent(ctx.state, change, request, &ctx.token.principal, ctx.context.stamp) {
         return Some(format!("{why}: ask another administrator"));
     }
-    // A confirmation adds an approver of protected changes.
+    // Except for grants, the approver must be confirmed too: confirming a user, for example, adds an approver of protected
+    // changes.
     approvers::why_unconfirmed(ctx).filter(|_| change.request.grant().is_none())
 }
 
-/// Whether a principal has that permission, by a token or by its next login.
+/// Whether a principal has the permission to approve the request, with an existing token or at its next login.
 pub(super) fn could_approve(state: &State, request: &ChangeRequest, who: &PrincipalName, now: Stamp) -> bool {
     match &request.change {
         Change::Secrets { environment, items } => {

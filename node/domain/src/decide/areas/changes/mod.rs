@@ -1,7 +1,7 @@
 //! The rules of protected folders and change requests.
 //!
-//! `enforcement` refuses unapproved changes. `requests` is the life cycle that all requests share, and `kinds` leads from there to what
-//! differs between them.
+//! `enforcement` rejects unapproved changes. `requests` implements the life cycle that all requests share, and `kinds` dispatches
+//! to the logic specific to each kind of change.
 
 pub(in crate::decide) mod approvers;
 #[deny(clippy::wildcard_enum_match_arm)]

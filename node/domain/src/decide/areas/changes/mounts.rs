@@ -1,4 +1,4 @@
-//! Keeps the Vault API's mounts in place while they lead to a protected folder.
+//! Prevents moving, replacing or disabling a Vault API mount that serves a protected folder.
 //!
 //! Replacing a mount changes no secret, but its clients would read other values at the same path.
 

@@ -41,7 +41,7 @@ pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, p
 pub(super) fn approve(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<Vec<Event>, Rejection> {
     let ChangeRequest { id, requested_by, makers: creators, created, approved_by, .. } = request;
     let (who, creators) = (&ctx.token.principal, creators.as_slice());
-    // No permission would help the requester, so they are not told to ask for one.
+    // No permission lets requesters approve their own request, so their error must not suggest one.
     if who != requested_by {
         kinds::permit_approval(ctx, request)?;
     }
@@ -113,7 +113,7 @@ pub(super) fn check_applicable(ctx: &RequestContext<'_>, request: &ChangeRequest
     )
 }
 
-/// A request exists only for its requester, for auditors, and for those who may approve or apply it.
+/// Looks up a request. It is visible only to its requester, to auditors, and to those who may approve or apply it.
 pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
     let missing = || Rejection::not_found("change request", id);
     let request = ctx.state.areas.changes.request(id).ok_or_else(missing)?;
@@ -129,7 +129,7 @@ pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a 
     }
 }
 
-/// As `visible`, if it is still open.
+/// Like `find_visible`, but fails if the request is closed.
 pub(super) fn find_open<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
     let request = find_visible(ctx, id)?;
     match request.closed_as(ctx.context.stamp) {

@@ -15,7 +15,7 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
 
-/// A weaker rule is refused by `enforcement`, like any other unapproved change.
+/// Sets a folder's rule. If that weakens it, `enforcement` rejects the result like any other unapproved change.
 pub(super) fn set(ctx: &RequestContext<'_>, rule: &ChangeRule) -> Result<Vec<Event>, Rejection> {
     permit_setting(ctx, rule)?;
     let changes = &ctx.state.areas.changes;
@@ -63,7 +63,8 @@ pub(super) fn check_fresh(state: &State, before: &ChangeRule) -> Result<(), Reje
     Err(Rejection::Conflict { path, found: "changed".into(), expected: "as it was reviewed: propose the change again".into() })
 }
 
-/// The way out for a team that has lost its approvers. They were notified, and any of them could have rejected the request.
+/// Whether root may apply a rule change without approvals, after a delay. This lets a team that has lost its approvers recover.
+/// They were notified, and any of them could have rejected the request.
 pub(super) fn may_override(ctx: &RequestContext<'_>, request: &ChangeRequest) -> bool {
     matches!(request.change, Change::Rule { .. })
         && ctx.holds_root()
@@ -87,12 +88,13 @@ pub(super) fn could_approve(state: &State, rule: &ChangeRule, who: &PrincipalNam
     state.could_approve(who, (&rule.environment, [any_path(rule).as_str()].as_slice()), now)
 }
 
-/// Stands for the whole folder: no secret has this name, so only a wildcard matches it.
+/// A path that represents the whole folder: no secret has this name, so only a wildcard matches it.
 pub(super) fn any_path(rule: &ChangeRule) -> String {
     format!("{}*", rule.folder)
 }
 
-/// Validates a rule, and names the schedules and pull routes that already write to its folder: protecting it must not stop them.
+/// Validates a rule, and adds exceptions for the schedules and pull routes that already write to its folder, so that they keep
+/// working.
 fn with_exceptions(state: &State, rule: &ChangeRule) -> Result<ChangeRule, Rejection> {
     if !(1..=limits::APPROVALS_MAX).contains(&rule.approvals) {
         return Err(Rejection::invalid(format!("a rule must require 1 to {} approvals", limits::APPROVALS_MAX)));

@@ -1,4 +1,5 @@
-//! Requests that change secrets. Each item is decided as the ordinary command that it stands for, once to propose it and once to apply it.
+//! Requests that change secrets. Each item is decided as the equivalent ordinary command, once to propose it and once to apply
+//! it.
 
 use super::reveal;
 use crate::areas::AreaEvent;
@@ -21,7 +22,7 @@ use crate::secret::MetadataPatch;
 use crate::state::State;
 use std::collections::BTreeSet;
 
-/// Refuses what could not be applied, so that nobody reviews it in vain.
+/// Builds the change to review. Rejects a proposal that could not be applied.
 pub(super) fn prepare_change(
     ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
@@ -46,7 +47,8 @@ pub(super) fn prepare_change(
     let mut items = items.to_vec();
     for item in &mut items {
         let Some(difference) = item.difference.as_mut().filter(|diff| diff.kind != DifferenceKind::New) else { continue };
-        // A comparison tells something about the current value. It is a read, and without that permission it would let a writer guess.
+        // A diff reveals something about the current value, so it is recorded as a read. Without read permission it is hidden, or
+        // a writer could use it to test guesses.
         match ctx.gate().admit(environment, &item.path) {
             Ok(admitted) => events.push(admitted.record(admitted.secret.newest)),
             Err(_) => *difference = Difference { kind: DifferenceKind::Changed, ..Difference::default() },
@@ -121,7 +123,8 @@ pub(super) fn check_fresh(state: &State, environment: &EnvironmentName, items: &
     Ok(())
 }
 
-/// `promote` already lets its holder ask for a value at a path, so it also lets them propose a put. It never lets them apply one.
+/// Whether the caller may propose a put although they may not write the path. `promote` allows that, because it already lets them
+/// request a value there. It never lets them apply the put.
 fn may_only_propose(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> bool {
     ctx.state.members().level() >= APPROVALS_LEVEL
         && ctx.permit_write(environment, path.clone()).is_err()

@@ -113,7 +113,7 @@ impl State {
 }
 
 impl Approvers<'_> {
-    /// Whose approval of a request would succeed: at most `LISTED_APPROVERS_MAX`.
+    /// The principals who can approve a request: at most `LISTED_APPROVERS_MAX`.
     #[must_use]
     pub fn of_change(&self, request: &ChangeRequest) -> Vec<&PrincipalName> {
         if !request.is_open(self.now) || kinds::check_fresh(self.state, &request.change).is_err() {
@@ -141,7 +141,7 @@ impl Approvers<'_> {
         self.passing(is_relevant, check, limits::LISTED_APPROVERS_MAX)
     }
 
-    /// How many different people those are.
+    /// Counts the different people who can approve changes under a rule.
     #[must_use]
     pub fn headcount(&self, rule: &ChangeRule) -> Headcount {
         let (approvals, path) = (rule.approvals as usize, rules::any_path(rule));

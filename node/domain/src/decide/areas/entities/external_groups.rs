@@ -1,6 +1,7 @@
-//! The members of external groups: each login brings them in line with the groups that the identity provider reports.
+//! Syncs the members of external groups at each login, from the groups that the identity provider reports.
 //!
-//! No permission is checked at a login. The author of a group alias had to hold the group's policies, and so had the author of the issuer.
+//! No permission is checked at a login, because the authors of both the group alias and the issuer had to hold the group's
+//! policies.
 
 use super::logins::link_login;
 use super::{apply_changes, changed_result};
@@ -43,8 +44,8 @@ impl State {
         Ok(changes)
     }
 
-    /// Makes a principal's entity a member of exactly the `reported` groups of its provider. `is_stated` says that the provider has listed
-    /// its groups at all.
+    /// Makes a principal's entity a member of exactly the `reported` groups of its provider. `lists_groups` is whether the
+    /// provider sent a group list at all.
     pub(super) fn plan_memberships(
         &self,
         after: &Entities,
@@ -81,7 +82,8 @@ impl State {
         let name = sync.alias_name.as_deref().filter(|name| needs_entity || entities.alias_at(false, &mount, name).is_some());
         match name.map(link) {
             Some(Ok(changes)) => Ok(changes),
-            // A group may deny something. So a user whose name is taken gets an entity of their own instead of none.
+            // If the name is taken, link the user under the fallback name. Without an entity, they would escape their groups'
+            // deny rules.
             _ if needs_entity && entities.alias_for(principal).is_none() => link(&fallback),
             _ => Ok(Vec::new()),
         }

@@ -1,7 +1,9 @@
-//! Idle CI identities lapse. CI systems have a subject for each branch or job, which would fill groups and the table of entities.
+//! Removes idle CI identities. CI systems have a subject for each branch or job, which would fill groups and the table of
+//! entities.
 //!
-//! The next login restores a membership, so those lapse freely. It does not restore an entity's id, which policies and other systems may
-//! use, so entities are deleted only when room is needed. People, and whatever an administrator has set, never lapse.
+//! The next login restores a membership, so those are removed freely. It does not restore an entity's id, which policies and
+//! other systems may use, so entities are deleted only once the table is half full. People, and anything an administrator has
+//! set, are never removed.
 
 use super::external_groups::with_members;
 use super::{ALL, apply_changes, changed_result};
@@ -80,7 +82,8 @@ pub(super) fn delete(state: &State, context: &Context, entities: &[EntityId]) ->
 
 fn idle_members(state: &State, entry: &Entry, now: Stamp) -> Vec<EntityId> {
     let Some(group) = entry.group().filter(|group| group.is_external) else { return Vec::new() };
-    // A login by a role without a groups claim would not bring a deny rule back.
+    // Keep the members of a group with deny rules: a login through a role without a groups claim would not restore the
+    // membership.
     if state.areas.entities.policies_of(entry.id).iter().any(|name| state.has_denials(name)) {
         return Vec::new();
     }

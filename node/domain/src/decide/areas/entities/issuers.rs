@@ -1,10 +1,10 @@
-//! Whose people have names at a mount of Vault.
+//! Restricts the aliases of an auth mount to users of that mount's issuer.
 //!
-//! An alias is about whoever has its name at a mount. The same name by other keys is somebody else, so this holds for every alias: **whoever comes by
-//! an issuer has a name of a mount only if the issuer has the keys that the settings of the mount name.** It is checked where an alias gets
-//! somebody, and where an issuer gets keys. To give an issuer other keys takes `identities` on all entities.
+//! The same name verified with other keys is a different user. Invariant: **a principal that logs in through an issuer has an
+//! alias at a mount only if the issuer's keys match the mount's configuration.** This is checked when an alias gains a principal,
+//! and when an issuer's keys are set. Setting keys that do not match needs `identities` on all entities.
 //!
-//! A name in the journal, such as `jwt/idp/ana`, is no name of a mount. It is that of whoever comes by this issuer, whatever keys it has.
+//! An alias named after the principal itself, such as `jwt/idp/ana`, is exempt: it follows the issuer, whatever its keys.
 
 use super::ALL;
 use crate::areas::entities::{Alias, Entry};
@@ -17,10 +17,10 @@ use crate::state::State;
 use std::collections::BTreeSet;
 
 impl Issuer {
-    /// Setting of a mount: whose tokens it takes, as [`Issuer::source_of`] says it.
+    /// The key of the mount setting that identifies its token issuer. The value is computed by [`Issuer::source_of`].
     pub const SOURCE: &str = "issuer";
 
-    /// Whose tokens are taken, as a digest of the issuer's name and of its keys or their address.
+    /// Identifies a token issuer by a digest of its URL and its keys (or their URL).
     #[must_use]
     pub fn source_of(url: &str, keys: &str) -> String {
         blake3::hash(format!("{} {url} {keys}", url.len()).as_bytes()).to_hex().to_string()
@@ -33,21 +33,22 @@ impl Issuer {
 }
 
 impl State {
-    /// Whether an issuer has the keys that the settings of a mount name. `mount` is the accessor by which aliases name it.
+    /// Whether an issuer matches the configuration of the auth mount with the accessor `mount`.
     #[must_use]
     pub fn is_issuer_of(&self, mount: &str, issuer: &Issuer) -> bool {
-        // Settings that an earlier release has kept do not tell.
+        // Settings written by an earlier release lack the digest.
         self.auth_mount_config(mount)
             .is_some_and(|config| config.get(Issuer::SOURCE).is_none_or(|source| *source == issuer.source()))
     }
 
-    /// Whether somebody is known by the name of this alias, but comes by other keys than those of its mount.
+    /// Whether `who` logs in through an issuer that does not match the alias's mount. Aliases named after the principal are
+    /// exempt.
     fn is_foreign(&self, alias: &Alias, who: &PrincipalName) -> bool {
         let Some(LoginSource::Issuer(issuer)) = self.identity.login_source(who) else { return false };
         alias.name != who.as_str() && !self.is_issuer_of(&alias.mount, issuer)
     }
 
-    /// Whether an alias gets such a stranger once it is written so.
+    /// Whether writing this alias would newly bind a principal whose issuer does not match the mount.
     pub(super) fn adds_foreign_login(&self, entry: &Entry) -> bool {
         let Some(alias) = entry.alias() else { return false };
         let before = self.areas.entities.alias(entry.id).map(|(_, before)| before);
@@ -57,7 +58,8 @@ impl State {
 }
 
 impl RequestContext<'_> {
-    /// Refuses to give an issuer other keys than those of the mounts where its people have names, unless the caller has `identities` on all entities.
+    /// Rejects issuer keys that do not match the mounts where its users have aliases, unless the caller has `identities` on all
+    /// entities.
     pub(in crate::decide) fn check_source(&self, issuer: &Issuer) -> Result<(), Rejection> {
         if self.state.identity.issuer(&issuer.name).is_some_and(|before| before.source() == issuer.source()) {
             return Ok(());

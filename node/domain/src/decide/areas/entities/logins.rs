@@ -1,4 +1,4 @@
-//! Which entity a login belongs to: the one with an alias of this name at this mount, or a new one.
+//! Links a login to its entity: the one with an alias of this name at this mount, or a new one.
 
 use data_encoding::HEXLOWER;
 
@@ -24,9 +24,9 @@ pub(super) fn system_command(state: &State, context: &Context, login: &AliasLogi
     changed_result(Operation::EntityMet, login.principal.as_str(), changes)
 }
 
-/// The changes that follow from a login: the alias of this name gets the principal. If there is no such alias, there is a new entity.
+/// Returns the changes that add the principal to the alias of this name. If neither has an entity yet, one is created.
 ///
-/// A principal that has an entity keeps it, unless an alias of another entity has its new name. A login never takes a denial away.
+/// A principal keeps its entity, unless an alias of another entity has its new name. A login never removes a deny rule.
 pub(super) fn link_login(state: &State, login: &AliasLogin) -> Result<Vec<Change>, Rejection> {
     let entities = &state.areas.entities;
     let AliasLogin { principal, mount, name, .. } = login;
@@ -48,7 +48,7 @@ fn put(entry: &Entry, alias: Alias) -> Change {
     Change::Put(Arc::new(entry.next_version(EntryBody::Alias(alias))))
 }
 
-/// Refuses a change of entity by which somebody would lose a denial, or leave an entity that is disabled.
+/// Rejects a switch of entity that would drop a deny rule or escape a disabled entity.
 fn check_entity_switch(state: &State, own: EntityId, wanted: EntityId) -> Result<(), Rejection> {
     let entities = &state.areas.entities;
     let kept = entities.policies_of(wanted);
@@ -62,20 +62,19 @@ fn check_entity_switch(state: &State, own: EntityId, wanted: EntityId) -> Result
     Ok(())
 }
 
-/// The alias without this principal.
 fn remove_principal((entry, alias): EntryAndBody<'_, Alias>, principal: &PrincipalName) -> Change {
     let mut alias = alias.clone();
     alias.principals.retain(|other| other != principal);
     put(entry, alias)
 }
 
-/// The alias with this principal.
+/// Adds the principal to an alias.
 ///
-/// An alias that gives policies is only for principals whom an issuer or a certificate authority vouches for: whoever set that up had to hold
-/// these policies himself. A machine, in contrast, can be given any role id.
+/// An alias that grants policies accepts only principals authenticated by an issuer or a CA, because configuring those required
+/// holding the policies. A machine, in contrast, can be given any role id.
 fn add_principal(state: &State, (entry, alias): EntryAndBody<'_, Alias>, login: &AliasLogin) -> Result<Change, Rejection> {
     let (entities, identity, principal) = (&state.areas.entities, &state.identity, &login.principal);
-    // An alias is found in any case, and issuers tell `Main` from `main`.
+    // Alias lookup ignores case, but issuers distinguish `Main` from `main`.
     let is_other_case = |other: &PrincipalName| alias.name != login.name && subject_of(principal) != subject_of(other);
     let is_another = |other: &PrincipalName| {
         principal_exists(identity, other) && (is_other_case(other) || !may_be_same_user(identity, principal, other))
@@ -92,16 +91,17 @@ fn add_principal(state: &State, (entry, alias): EntryAndBody<'_, Alias>, login: 
         )));
     }
     let mut alias = alias.clone();
-    // The principals that logged in longest ago make room. Their next login brings them back.
+    // Evicts the oldest principals. Their next login adds them again.
     let surplus = (alias.principals.len() + 1).saturating_sub(limits::ALIAS_PRINCIPALS_MAX);
     alias.principals.drain(..surplus);
     alias.principals.push(principal.clone());
     Ok(put(entry, alias))
 }
 
-/// Whether an alias of this name, which differs from his in case at most, is about whoever logs in: also where nobody is known by it yet.
+/// Whether an alias name, which differs from the login's at most in case, refers to this user, even if the alias has no principal
+/// yet.
 ///
-/// Case counts in what an issuer or an authority calls him by, and not in other claims, such as a mail address.
+/// Case is significant in JWT subjects and in the paths of certificate URIs, but not in other claims, such as an email address.
 fn matches_alias(AliasLogin { principal, name, .. }: &AliasLogin, alias_name: &str) -> bool {
     let mut parts = principal.as_str().split('/');
     match parts.next() {
@@ -116,24 +116,23 @@ fn matches_alias(AliasLogin { principal, name, .. }: &AliasLogin, alias_name: &s
     }
 }
 
-/// Whether two principals that have one name at a mount may be one person.
+/// Whether two principals with the same alias name at a mount may be the same user.
 ///
-/// The same name of two issuers, or in certificates of two authorities, is two people. The roles of one mount have one issuer, with the same
-/// keys.
+/// The same name from two issuers or two CAs means two users. All roles of a mount share one issuer and its keys.
 fn may_be_same_user(identity: &IdentityState, one: &PrincipalName, other: &PrincipalName) -> bool {
     match (identity.login_source(one), identity.login_source(other)) {
         (Some(LoginSource::Issuer(one)), Some(LoginSource::Issuer(other))) => (&one.url, &one.keys) == (&other.url, &other.keys),
         (Some(LoginSource::CertRole(one)), Some(LoginSource::CertRole(other))) => {
             let (one, other) = (authorities_of(one), authorities_of(other));
-            // A role that names no authority accepts certificates of each.
+            // A role that names no CA accepts certificates from any trusted CA.
             one.is_empty() || other.is_empty() || one == other
         }
         _ => one == other,
     }
 }
 
-/// What an issuer or an authority calls somebody, as it tells people apart: case counts in subjects, and in the paths of URIs. `None` for users
-/// and machines.
+/// The JWT or certificate subject, normalized for comparison: JWT subjects and URI paths keep their case. `None` for users and
+/// machines.
 fn subject_of(principal: &PrincipalName) -> Option<String> {
     let (kind, rest) = principal.as_str().split_once('/')?;
     let (_, subject) = rest.split_once('/')?;
@@ -144,12 +143,12 @@ fn subject_of(principal: &PrincipalName) -> Option<String> {
     }
 }
 
-/// The authorities whose certificates a role accepts; empty where it names none.
+/// The CAs that a role is restricted to; empty if it names none.
 fn authorities_of(role: &CertRole) -> Vec<String> {
     role.names().map(ToString::to_string).filter(|name| name.starts_with(SIGNED_BY)).collect()
 }
 
-/// The alias of a principal under its new name, for example after a change of the role id or the mail address.
+/// Renames a principal's alias, for example after its role id or email address has changed.
 fn rename_alias(entities: &Entities, (entry, alias): EntryAndBody<'_, Alias>, login: &AliasLogin) -> Result<Change, Rejection> {
     let AliasLogin { mount, name, .. } = login;
     let mut others = entities.aliases_of(alias.of).filter(|(other, _)| other.id != entry.id);

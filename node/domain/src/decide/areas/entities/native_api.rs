@@ -39,7 +39,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &NamedCommand) -> Decide
         Action::PutGroup(settings) => put_group(ctx, found, command, settings)?,
         Action::DeleteGroup => entities.plan_group_deletion(found.ok_or_else(missing)?.id),
     };
-    // The journal has one spelling of each name.
+    // Use the stored name, so that the journal always spells it the same way.
     let subject = found.map_or(subject, |entry| super::subject_of(entities, &[], entry));
     decide_changes(ctx, command.operation(), &subject, &changes)
 }
@@ -78,7 +78,7 @@ fn link(ctx: &RequestContext<'_>, entity: &Entry, principal: &PrincipalName, id:
     let mut changes = Vec::new();
     let (found, alias) = match entities.aliases_of(entity.id).filter(is_other).find(|(_, other)| other.mount == alias.mount) {
         None => (found, alias),
-        // A person whose provider has given them a new subject.
+        // The person's OIDC provider has given them a new subject, so add it to their existing alias.
         Some((entry, own)) if state.issuer_of(principal).is_some_and(Issuer::is_oidc_only) => {
             changes.extend(found.map(|found| Change::Drop(found.id)));
             (Some(entry), Alias { principals: [own.principals.clone(), alias.principals].concat(), ..own.clone() })

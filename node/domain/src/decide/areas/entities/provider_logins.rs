@@ -40,7 +40,8 @@ impl AuthenticatedUser<'_> {
         }
         let (link, linked) = match apply_changes(entities, &planned, context) {
             Ok(linked) => (planned, linked),
-            // A full table locks out only those whose groups could deny them something.
+            // If the entity limit is reached, let the user log in without an entity, unless they are in groups whose deny rules
+            // would then not apply.
             Err(Rejection::Limit(_)) if reported.is_empty() => (Vec::new(), entities.clone()),
             Err(rejection) => return Err(rejection),
         };
@@ -98,7 +99,7 @@ impl AuthenticatedUser<'_> {
             let login = AliasLogin { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids };
             link_login(state, &login).and_then(|changes| state.check_link(principal, changes))
         };
-        // Jobs and services come and go, so they get an entity here only if a group needs it.
+        // CI jobs and services are short-lived, so they get an entity here only if they belong to a group.
         let needs_entity = has_groups || state.identifies_people(self.issuer);
         let named = self.named_alias(state).map(|(_, alias)| alias);
         let name = self.statement.alias_name.as_deref().filter(|_| self.may_use_name(state, named));
@@ -140,9 +141,9 @@ impl AuthenticatedUser<'_> {
 
     /// Whether the stated name may create an alias, or select this one.
     ///
-    /// An address that the provider calls unverified does neither. If the provider does not say, the role's author has vouched for it, but it
-    /// joins no two subjects. In a browser, another subject of the same provider is another person, unless the role has moved to a new
-    /// provider since that one last logged in.
+    /// An address that the provider marks as unverified does neither. If the provider does not say, the address is trusted
+    /// because the role's author chose it, but it never links two subjects. For OIDC logins, another subject of the same provider
+    /// is another person, unless the role has moved to a new provider since that subject last logged in.
     fn may_use_name(&self, state: &State, named: Option<&Alias>) -> bool {
         let (by_email, verified) = (state.names_by_email(self.issuer), self.statement.attributes.email_verified);
         let may_share = |login: &PrincipalName| {
@@ -159,7 +160,7 @@ impl AuthenticatedUser<'_> {
         !(by_email && verified == Some(false)) && named.into_iter().flat_map(|alias| &alias.principals).all(may_share)
     }
 
-    /// Roles with different user claims would rename a shared alias in turns.
+    /// Whether this login may rename the alias. Roles with different user claims would otherwise keep renaming a shared one.
     fn may_rename(&self, state: &State, alias: &Alias) -> bool {
         let claim = state.user_claim(self.issuer);
         let roles = alias.principals.iter().filter_map(|login| state.issuer_of(login));

@@ -1,4 +1,4 @@
-//! Revoking, pausing and transferring the items of a person. `restrictions` keeps a leaver from coming back.
+//! Revokes, pauses and transfers the items of a person who is leaving. `restrictions` prevents them from regaining access.
 
 mod restrictions;
 
@@ -82,7 +82,7 @@ fn revoke(ctx: &RequestContext<'_>, person: &Leaver, item: &Item) -> Events {
         ItemKind::Wrapping => identity(IdentityCommand::RevokeWrapped { accessor: Accessor::parse(name)? }),
         ItemKind::SecretId => {
             let machine = IdentityName::parse(&item.subject)?;
-            // A token does not say which secret id it came from.
+            // Revoke all of the machine's logins, because a token does not record which secret id it came from.
             let logins = to_event(OffboardingEvent::LoginsRevoked { principal: machine_principal(&machine) });
             let revoked = identity(IdentityCommand::RevokeSecretId { machine, accessor: Accessor::parse(name)? })?;
             Ok(revoked.into_iter().chain([logins]).collect())

@@ -30,7 +30,8 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// Deleting, unlinking or merging would enable an entity's logins too, or hide that a disabled user is the caller.
+    /// Rejects entity changes by which a disabled caller could enable themselves. Deleting, unlinking or merging an entity can
+    /// enable its logins, or hide the link between the caller and a disabled user.
     pub(in crate::decide) fn check_entities_keep_caller_disabled(&self, after: &Entities) -> Result<(), Rejection> {
         let before = &self.state.areas.entities;
         let is_freed = |name: &PrincipalName| {
@@ -40,7 +41,8 @@ impl RequestContext<'_> {
         self.possible_callers().into_iter().find(is_freed).map_or(Ok(()), |name| Err(self.self_enabling_denied(&name)))
     }
 
-    /// If this name still has the alias of a deleted user, and the caller may remove it: the record that does, and the state without it.
+    /// If this name still has a deleted user's alias and the caller may remove it, returns the event that removes it and the
+    /// resulting state.
     pub(in crate::decide) fn without_stale_alias(&self, user: &PrincipalName) -> Option<(Event, State)> {
         let areas = &self.state.areas;
         let (alias, _) = areas.entities.alias_for(user).filter(|(alias, _)| areas.offboarding.is_alias_stale(alias.id))?;
@@ -54,8 +56,8 @@ impl RequestContext<'_> {
         ))
     }
 
-    /// Who may be using the caller's token. A user's own login does not count as its creator here: otherwise nobody could enable the
-    /// administrator who created all accounts.
+    /// The principals who may be using the caller's token. For a password login, that excludes the user's creator: otherwise no
+    /// user could enable the administrator who created all accounts.
     fn possible_callers(&self) -> BTreeSet<PrincipalName> {
         match self.token.login {
             Login::Password => self.state.areas.entities.all_logins_of(&self.token.principal),

@@ -44,7 +44,8 @@ fn mark_distinct(ctx: &RequestContext<'_>, names: &[String; 2]) -> Result<Event,
     }
     check_impartial(ctx, [&one, &other], &subject)?;
     let is_new = state.areas.people.distinct_since(&one, &other).is_none();
-    // Otherwise two logins could be separated in advance, and made alike later.
+    // Only likely duplicates can be marked. Otherwise two logins could be declared distinct in advance, and given matching
+    // attributes later.
     if is_new && state.duplicate_reason(&one, &other).is_none() {
         return Err(Rejection::invalid(format!("{subject} count as different people already")));
     }
@@ -59,7 +60,7 @@ fn any_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
     state.person_named(name)?.principals.pop_first().ok_or_else(|| Rejection::not_found("a login of", name))
 }
 
-/// Nobody decides that their own second login is another person.
+/// Rejects a caller who may own either login, so that they cannot declare their own second login to be another person.
 fn check_impartial(ctx: &RequestContext<'_>, logins: [&PrincipalName; 2], subject: &str) -> Result<(), Rejection> {
     let state = ctx.state;
     let callers = state.controllers(ctx.token);

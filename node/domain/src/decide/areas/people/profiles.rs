@@ -35,7 +35,7 @@ pub(in crate::decide) fn profile_records(
     forgotten.into_iter().chain([PeopleEvent::ProfileSet(Arc::new(profile))]).map(to_event).collect()
 }
 
-/// Tells the operator why a login was refused. The client is not told.
+/// Records for the operator why a login was refused. The client does not get the cause.
 pub(in crate::decide) fn refusal_record(subject: &str, cause: &str) -> Event {
     let [subject, cause] = [subject, cause].map(|text| printable(text, limits::REFUSAL_TEXT_BYTES_MAX));
     to_event(PeopleEvent::LoginRefused { subject, cause })
@@ -49,14 +49,15 @@ fn former_names(stored: &LoginProfile, current: &Attributes) -> Vec<String> {
             names.push(name.clone());
         }
     }
-    // Changing a name again and again does not push out the first ones.
+    // Remove from the middle, so that repeated renaming cannot evict the earliest names.
     while names.len() > limits::PROFILE_FORMER_NAMES_MAX {
         names.remove(limits::PROFILE_FORMER_NAMES_MAX / 2);
     }
     names
 }
 
-/// A migration of the directory changes only the id, and a marriage only the names.
+/// Whether both the directory entry's id and its name or email changed. Either alone is the same person, for example after a
+/// directory migration or a marriage.
 fn is_another_person(before: &Attributes, after: &Attributes) -> bool {
     let has_other_id = !before.entry_id.is_empty() && before.entry_id != after.entry_id;
     has_other_id && (&before.name, &before.email) != (&after.name, &after.email)

@@ -1,4 +1,7 @@
-//! Records who changes the provider of a login role, until a second person confirms that. `two_person/provider.rs` draws the consequences.
+//! Records who changes the identity provider of a login role, until a second person confirms the change.
+//!
+//! The author of such a change could impersonate the role's users. So later sessions are *tied* to the author: the two-person
+//! rule treats them as the author's own.
 
 use super::to_event;
 use crate::areas::administration::Grantee;
@@ -30,7 +33,7 @@ pub(in crate::decide) fn provider_records(state: &State, token: &Token, event: &
             && state.provider_fingerprint(&change.role).is_none()
             && !has_tied_tokens(state, change, now)
     };
-    // A deletion leaves at most one record and removes two old ones, so they do not pile up.
+    // Deleting a role adds at most one row, so removing two obsolete rows for each deletion keeps them from accumulating.
     let deletions = writes.iter().filter(|(_, after)| after.is_none()).count();
     let obsolete = state.areas.people.provider_changes().filter(is_obsolete).take(2 * deletions).map(cleared_event);
     let is_for_people = match event {
@@ -110,7 +113,7 @@ fn record_of(state: &State, token: &Token, (role, after): RoleWrite, is_for_peop
     let mut authors = state.person(&token.principal).with_ancestors(state.lineage_principals(token)).possible_users();
     authors.extend(state.provider_authors(token).into_iter().cloned());
     authors.retain(|name| ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
-    // As with a user's password, what the root token writes is tied to nobody.
+    // Changes by the root token are trusted, as its password resets are.
     if authors.is_empty() {
         return stored.map(cleared_event);
     }
@@ -134,7 +137,8 @@ fn record_of(state: &State, token: &Token, (role, after): RoleWrite, is_for_peop
     Some(to_event(PeopleEvent::ProviderChanged(Arc::new(change))))
 }
 
-/// Nothing requires approval yet, and at most the author has tried the role or, if it is for people, any such role.
+/// Whether the cluster is still being set up: nothing requires approval yet, and only the author has logged in through this role
+/// or, if it is for people, through any interactive role.
 fn is_initial_setup(state: &State, role: &Grantee, is_for_people: bool, author: &PrincipalName) -> bool {
     let logins = state.areas.people.profiles().map(|profile| &profile.principal);
     let mut relevant = logins.filter(|login| {
@@ -161,7 +165,7 @@ fn roles_for_people(state: &State) -> impl Iterator<Item = &Issuer> {
     state.identity.issuers().filter(|issuer| issuer.is_interactive() && has_logins(issuer))
 }
 
-/// The roles of a directory's groups and users only add policies.
+/// Whether users log in through this role. The roles of LDAP groups and users only add policies.
 fn has_logins(issuer: &Issuer) -> bool {
     !issuer.is_ldap() || issuer.bound_claims.is_empty()
 }

@@ -44,7 +44,8 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, request: &Begin
             run.id
         )));
     }
-    // A run is forgotten only after this time, whatever the clock of the node that checked the token says.
+    // Check the expiry again by the cluster's clock, whatever the receiving node's said. A run can be evicted once its identity
+    // token expires, after which a replay would go undetected.
     if identity.expires <= context.clock {
         return Err(Rejection::NotLoggedIn("the identity token has expired".to_owned()));
     }
@@ -70,7 +71,7 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, request: &Begin
     Ok((std::iter::once(began).chain(admit(state, context, token)?).collect(), CommandReply::Done))
 }
 
-/// The run to forget, if there is no room for another. It must be over, and its identity token must have expired.
+/// The run to evict if the table is full. Its access must be revoked, and its identity token must have expired.
 fn run_to_evict(state: &State, pipeline: &Pipeline, context: &Context) -> Result<Option<u64>, Rejection> {
     let (pipelines, name) = (&state.areas.pipelines, &pipeline.name);
     let max = limits::PIPELINE_OPEN_RUNS_MAX;

@@ -1,4 +1,5 @@
-//! Deployments, the end of a run, and its hold. Access ends with the run's token, so it never waits for the leader's task.
+//! Records a run's deployments and completion, and holds a failed run (keeps its read access for a while). A run's access expires
+//! with its token, without waiting for the leader's background task.
 
 use super::step_event;
 use crate::areas::pipelines::{Deployment, DeploymentResult, Outcome, PipelinesSystemCommand, Run, RunStep};
@@ -32,7 +33,8 @@ pub(in crate::decide::areas) fn system_command(
     ))
 }
 
-/// Ending a run that has ended changes nothing: a job's clean-up step does not know whether an earlier step did it.
+/// Finishes a run. Repeating this is not an error, because a job's clean-up step does not know whether an earlier step did it.
+/// With `may_hold` false, a repeat releases a held run.
 pub(super) fn end(ctx: &RequestContext<'_>, run: &Run, outcome: Outcome, may_hold: bool) -> Result<Vec<Event>, Rejection> {
     let (state, now) = (ctx.state, ctx.context.stamp);
     if outcome == Outcome::Abandoned {
@@ -76,7 +78,7 @@ pub(super) fn record_deployment(ctx: &RequestContext<'_>, run: &Run, deployment:
     }
 }
 
-/// The last step of a run, and the revocation of its token. Its leases end with the token.
+/// The last step of a run, and the revocation of its token. Its leases are revoked with the token.
 pub(super) fn revoke(state: &State, run: &Run, step: RunStep) -> Vec<Event> {
     let token = state.token_by_accessor(&run.token);
     let revoked = token.map(|token| Event::TokenRevoked { accessor: token.accessor, principal: token.principal.clone() });

@@ -1,4 +1,4 @@
-//! Whether a certificate that a node has signed may be handed over.
+//! Validates and records a certificate that a node has signed, before it is returned to the caller.
 
 use super::{check_der, find_issuer};
 use crate::areas::AreaEvent;
@@ -10,13 +10,13 @@ use crate::limits;
 use crate::rejection::Rejection;
 use std::sync::Arc;
 
-/// What is made once: the answer names its record. Whoever asks again under the same request id is not answered so, and the node tells by
-/// that.
+/// Replies with the record number of a creation. A retry with the same request id gets a different reply, which lets the node
+/// detect it.
 pub(super) fn reply_with_record(event: PkiEvent, record: Revision) -> DecideResult {
     Ok((vec![Event::Area(AreaEvent::Pki(event))], CommandReply::Versions(vec![record.0])))
 }
 
-/// The node has held the certificate against the role that it knew. It is held against the newest one here, by the same rules.
+/// The node validated the certificate against a possibly stale role. This repeats the validation against the current one.
 pub(super) fn issue(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, issuance: &Issuance) -> DecideResult {
     let skew_us = issuance.now.0.abs_diff(ctx.context.clock.0);
     if issuance.now > ctx.context.stamp || skew_us > limits::PKI_ISSUE_MS_MAX * 1000 {

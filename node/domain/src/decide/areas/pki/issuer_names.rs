@@ -1,6 +1,6 @@
-//! Names of the certificates by which an authority signs.
+//! Permission checks on the names of issuers and keys.
 //!
-//! Rules and roles know a certificate by its name. So whoever gives or takes a name must not be denied anything under it.
+//! Policy rules and roles refer to an issuer by name, so assigning or removing a name must not bypass a deny rule on it.
 
 use super::permit_signing;
 use crate::areas::pki::{Authority, FOLDER, Issuer, PkiTarget, SignMode};
@@ -8,7 +8,7 @@ use crate::decide::RequestContext;
 use crate::policy::{Capability, Verdict};
 use crate::rejection::Rejection;
 
-/// Refuses the caller if a rule denies him this operation on the certificate of this name, or on any path below it, such as signing.
+/// Fails if a rule denies this operation on the named issuer, or on any path below it, such as its signing paths.
 pub(super) fn check_not_denied(ctx: &RequestContext<'_>, target: &PkiTarget, name: &str) -> Result<(), Rejection> {
     let Some(capability) = target.operation.capability() else { return Ok(()) };
     let (grants, circumstances) = (ctx.state.grants_of(ctx.token), ctx.access().condition_context());
@@ -27,8 +27,8 @@ pub(super) fn check_not_denied(ctx: &RequestContext<'_>, target: &PkiTarget, nam
     }
 }
 
-/// Refuses to have just anything signed by a certificate if a rule denies the caller that under its name. His request need not name it: the default
-/// certificate signs then.
+/// Fails if a rule denies signing without a role under the issuer's name. This also covers requests that use the default issuer
+/// without naming it.
 pub(super) fn check_signer(
     ctx: &RequestContext<'_>,
     target: &PkiTarget,
@@ -44,10 +44,10 @@ pub(super) fn check_signer(
     ctx.permit(Capability::Update, &target.environment, named.subject).map(drop)
 }
 
-/// Refuses a name that the caller may not give to a certificate.
+/// Checks that the caller may give an issuer this name.
 ///
-/// A role can name a certificate that does not exist yet. Whoever gives that name decides who signs for the role, so he needs the right to have
-/// anything signed there.
+/// A role can name an issuer that does not exist yet. Assigning that name selects the role's signer, so it needs sign-verbatim
+/// permission.
 pub(super) fn permit_name(ctx: &RequestContext<'_>, target: &PkiTarget, ca: &Authority, name: &str) -> Result<(), Rejection> {
     if name.is_empty() {
         return Ok(());
@@ -57,7 +57,7 @@ pub(super) fn permit_name(ctx: &RequestContext<'_>, target: &PkiTarget, ca: &Aut
     if is_referenced { permit_signing(ctx, target, ca, name) } else { Ok(()) }
 }
 
-/// Refuses another name for a certificate if a rule denies the caller something under the old one: that rule would be without effect.
+/// Rejects renaming an issuer if a deny rule on its old name applies to the caller, because the rule would stop matching.
 pub(super) fn permit_renaming(
     ctx: &RequestContext<'_>,
     target: &PkiTarget,
@@ -71,7 +71,7 @@ pub(super) fn permit_renaming(
     permit_name(ctx, target, ca, name)
 }
 
-/// Refuses to rename the key at `on` if a rule denies the caller something under its old name or its new one.
+/// Rejects renaming a key if a rule denies the caller `read`, `update` or `destroy` under its old or new name.
 pub(super) fn permit_renaming_key(ctx: &RequestContext<'_>, key: &PkiTarget, name: &str) -> Result<(), Rejection> {
     let renamed = PkiTarget::new(&key.environment, &key.authority, (key.operation, format!("key/{name}"))).ok();
     for subject in renamed.iter().chain([key]).map(|target| &target.subject) {

@@ -47,7 +47,8 @@ pub(super) fn advance(state: &State, context: &Context, caller: Option<&Principa
     Ok((std::iter::once(first).chain(effects).collect(), reply))
 }
 
-/// Whether the scheduled cycle that is due takes actions. A new leader must not start it a second time.
+/// Checks that a scheduled cycle is due, so that a new leader does not start it twice. Returns whether it takes actions rather
+/// than being a dry run.
 fn check_due(state: &State, now: Stamp) -> Result<bool, Rejection> {
     let posture = &state.areas.posture;
     if posture.next_cycle_at(now) == Some(now) { Ok(posture.pdca().apply) } else { Err(Rejection::invalid("no cycle is due")) }
@@ -144,7 +145,8 @@ fn act(state: &State, mut cycle: Cycle) -> (Cycle, Vec<Event>) {
     (cycle, events)
 }
 
-/// What a person has to look at. A caller who ran a dry run has seen the result already.
+/// The severity and text of the alert for what needs an operator's attention, if anything. A manual dry run has none, because its
+/// caller has seen the result.
 fn escalation(cycle: &Cycle) -> Option<(Severity, String)> {
     let after = cycle.after.as_ref().filter(|_| !cycle.is_dry_run || cycle.started_by.is_none())?;
     let count = |state| cycle.tasks_in(state).count() as u64;

@@ -1,5 +1,5 @@
-//! What happens when a secret nears its type's date. A schedule takes precedence; without one, a generated value is rotated, and the owner
-//! of any other is notified once per version and stage.
+//! Handles secrets that near the rotation due date for their type. A schedule takes precedence. Without one, a generated value is
+//! rotated, and the owner of any other value is notified once per version and stage.
 
 use super::to_event;
 use crate::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NOTICE_SECRETS_MAX};
@@ -30,7 +30,7 @@ impl State {
     pub fn expiry_step(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<ExpiryStep> {
         let (posture, rotation) = (&self.areas.posture, self.rotation.environment(environment));
         let (stage, _) = posture.expiry().stage_of(secret, now)?;
-        // The entry that switches automatic rotation off is still to come.
+        // During an upgrade, wait for the log entry that switches automatic rotation off (see `upgrade`).
         if self.members.is_level_rising() {
             return None;
         }
@@ -60,7 +60,7 @@ impl State {
         (is_unscheduled && self.may_replace(Trigger::Expiry, environment, secret)).then_some(start)
     }
 
-    /// Whether a notice has to wait, because it would only count up an earlier alert and reach no sink.
+    /// Whether a notice must wait, because it would only increment an earlier alert's count and reach no sink.
     #[must_use]
     pub fn is_notice_too_soon(&self, environment: &EnvironmentName, (owner, stage): (&str, Stage), now: Stamp) -> bool {
         self.guard.outbox.find_duplicate(AlertKind::Expiry, &notice_subject(environment, owner, stage), now).is_some()
@@ -108,7 +108,7 @@ pub(super) fn notify(
     Ok((std::iter::once(notified).chain(raised).collect(), CommandReply::Done))
 }
 
-/// The leader has planned on an older state.
+/// Returns the secrets that are still due. The leader planned on an older state.
 fn still_due<'a>(
     state: &'a State,
     context: &Context,
@@ -126,7 +126,7 @@ fn notice_subject(environment: &EnvironmentName, owner: &str, stage: Stage) -> S
     format!("{} in {environment}: {}", stage.word(), owner_label(owner))
 }
 
-/// Cleaned as an alert would clean it, so that the subject finds the earlier alert.
+/// Sanitizes the owner as alerts sanitize their subjects, so that the lookup of an earlier alert matches.
 fn owner_label(owner: &str) -> String {
     if owner.is_empty() {
         return "no owner".to_owned();

@@ -45,7 +45,7 @@ pub(super) fn cancel(ctx: &RequestContext<'_>, id: u64) -> DecideResult {
 fn records(ctx: &RequestContext<'_>, (verb, which): (&str, &str), window: MaintenanceWindow, replaces: Vec<u64>) -> Vec<Event> {
     let (id, who) = (window.id, &ctx.token.principal);
     let text = format!("{who} {verb} maintenance {which}: {}", window.text);
-    // Sinks skip notes by default.
+    // Use `Warning`, because sinks skip the severity `Note` by default.
     let raised = alert(ctx.state, AlertKind::Maintenance, Severity::Warning, &format!("maintenance {id} {verb}"), text);
     std::iter::once(to_event(PostureEvent::MaintenanceSet { subject: maintenance_path(id), window, replaces }))
         .chain(raised)

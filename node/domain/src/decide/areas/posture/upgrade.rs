@@ -21,7 +21,8 @@ pub(in crate::decide) fn next_level(state: &State, common: u32) -> u32 {
     if (1..needed).contains(&state.members.level()) { common.min(needed) } else { common }
 }
 
-/// The setting, for an entry that raises the level all the way. A new cluster gets there from level 0, with its initialization or right after it.
+/// Returns the event that switches automatic rotation off, if an existing cluster reaches the level of expiry in this entry. A
+/// new cluster, which rises from level 0 at or soon after its initialization, keeps it on.
 pub(in crate::decide) fn on_level_raised(state: &State, now: Stamp, level: u32) -> Option<Event> {
     let (before, needed) = (state.members.level(), Operation::ExpirySet.level());
     let initialized = state.policies.get(ROOT)?.updated;
@@ -29,19 +30,20 @@ pub(in crate::decide) fn on_level_raised(state: &State, now: Stamp, level: u32) 
     (before < needed && level >= needed && is_existing).then(|| switch_off(state)).flatten()
 }
 
-/// The setting, if the level is rising. Every entry that changes the members must carry it, because the rise cannot be recognized afterwards.
+/// Returns the event that switches automatic rotation off, if the level is rising. Every entry that changes the members must
+/// include it, because the rising state cannot be detected afterwards.
 pub(in crate::decide) fn pending_upgrade(state: &State) -> Option<Event> {
     state.members.is_level_rising().then(|| switch_off(state)).flatten()
 }
 
-/// The records with which a new cluster or timeline starts at `level` or above. It has no older members to wait for.
+/// The events that start a new or restored cluster at `level` or above. It has no older members to wait for.
 #[must_use]
 pub fn start_at_level(state: &State, level: u32) -> Vec<Event> {
     let raised = (state.members.level() < level).then_some(Event::Members(MembersEvent::LevelRaised { level }));
     raised.into_iter().chain(pending_upgrade(state).or_else(|| on_level_raised(state, state.stamp(), level))).collect()
 }
 
-/// Keeps what an operator has set between the two entries.
+/// Returns the event that switches automatic rotation off, unless an operator has already set it explicitly.
 fn switch_off(state: &State) -> Option<Event> {
     let settings = state.areas.posture.expiry();
     let switched = || Arc::new(ExpirySettings { automatic: Some(false), ..settings.clone() });

@@ -5,7 +5,7 @@
 //! | `settings` | changes of rules, silences and canaries |
 //! | `response` | the alert and the measures that a finding leads to |
 //! | `reads` | what is decided with each read: rate limits, the limit on distinct secrets, canaries |
-//! | `upkeep` | what the leader does by itself: reports, escalations, rotations, the end of a measure |
+//! | `system_command` | the leader's own commands: reports, escalations, rotations, the expiry of a measure |
 
 mod reads;
 mod response;

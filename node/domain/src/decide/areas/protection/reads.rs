@@ -48,7 +48,8 @@ impl<'a> ReadBudget<'a> {
     pub(in crate::decide) fn charge(&mut self, event: &Event) -> Result<(), Rejection> {
         let Some((environment, path, secret, _)) = event.disclosed() else { return Ok(()) };
         let (protection, who) = (&self.state.areas.protection, self.token.principal.as_str());
-        // A route would go on exporting the rest of its folder after its author has been stopped.
+        // Deny forwarding a canary outright: a route would keep exporting the rest of its folder even after a measure has stopped
+        // its author.
         if matches!(event, Event::SecretForwarded { .. })
             && trips_canary(self.state, who, (secret, (environment.as_str(), path.as_str())), self.now)
             && !protection.rule(RuleKind::Canary).actions.is_empty()
@@ -91,7 +92,7 @@ impl<'a> ReadBudget<'a> {
         Ok(())
     }
 
-    /// The records of what was taken.
+    /// The records of the reads that were charged.
     pub(in crate::decide) fn records(self) -> impl Iterator<Item = Event> {
         let rate = self.rate.filter(|(measure, begins, reads)| *reads > 0 && measure.minute != (*begins, *reads));
         let reads = rate.map(|(measure, begins, reads)| ProtectionEvent::ReadsCounted {

@@ -14,9 +14,9 @@ use crate::state::State;
 use std::sync::Arc;
 
 const MANUAL: &str = "operate/detection.md#respond-to-an-alert";
-/// The explanation is cut to this, so that the alert has room for its measures.
+/// The explanation is truncated to this length, so that the measures fit in the alert.
 const EXPLANATION_BYTES_MAX: usize = 400;
-/// A measure with less time left is not relied on: a finding that recurs at its end imposes the next one.
+/// An existing measure with less time left than this does not prevent a new one, so that a recurring finding leaves no gap.
 const OVERLAP_MS: u64 = 60 * 1000;
 
 /// The records for a finding. `first` is the number that the first of them will have.
@@ -32,7 +32,7 @@ pub(super) fn finding_records(state: &State, now: Stamp, first: u64, finding: Fi
     let kind = if finding.rule == RuleKind::Canary { AlertKind::Canary } else { AlertKind::Anomaly };
     let is_critical = !plan.measures.is_empty() || finding.rule.is_decided_with_read();
     let severity = if is_critical { Severity::Critical } else { Severity::Warning };
-    // An alert that repeats a subject is only counted, so each one with measures has its own.
+    // Alerts with the same subject are deduplicated, so an alert that imposes measures gets a unique subject.
     let suffix = plan.measures.first().map(|measure| format!(" (measure {})", measure.id)).unwrap_or_default();
     let topic =
         limits::truncate(format!("{}: {}", finding.rule.word(), finding.subject), limits::ALERT_SUBJECT_BYTES_MAX - suffix.len());
@@ -72,7 +72,7 @@ pub(super) fn summary(measure: &Measure) -> String {
 struct Plan {
     measures: Vec<Measure>,
     withheld: Vec<String>,
-    /// The record after the measures.
+    /// The id of the alert, whose record follows those of the measures.
     alert: u64,
 }
 
@@ -141,7 +141,8 @@ fn measure(state: &State, now: Stamp, finding: &Finding, action: Action) -> Resu
         text: finding.text.clone(),
         alert: 0,
         begins: now,
-        // A rotation ends as soon as it has been started. It must not run out before that.
+        // A rotate measure is closed once its rotations have started. Give it a fixed duration, so that it does not expire before
+        // that.
         ends: now.plus_ms(if action == Action::Rotate { limits::LATE_MS } else { rule.duration_ms }),
         reads_per_minute: if action == Action::RateLimit { rule.reads_per_minute } else { 0 },
         minute: (Stamp(0), 0),

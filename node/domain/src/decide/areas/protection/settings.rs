@@ -67,7 +67,8 @@ pub(super) fn silence(
     Ok(std::iter::once(silenced).chain(raised).collect())
 }
 
-/// A silence for all principals switches its rule off. The subject has the id, so that a narrow silence cannot hide a later, wider one.
+/// Raises an alert for a silence of all principals, which effectively disables its rule. The subject includes the id, so that a
+/// later, wider silence is not deduplicated against this one.
 fn silence_alert(ctx: &RequestContext<'_>, silence: &Silence) -> Option<Event> {
     if !silence.principal.trim_matches('*').is_empty() {
         return None;

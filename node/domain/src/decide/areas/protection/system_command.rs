@@ -1,4 +1,4 @@
-//! What the leader does by itself. Each step follows from the state, so a new leader continues where the old one stopped.
+//! The leader's own protection commands. Each step follows from the state, so a new leader continues where the old one stopped.
 
 use super::{response, to_event};
 use crate::areas::protection::{
@@ -48,7 +48,8 @@ impl State {
         (found.newest == version && !is_rotating && !self.areas.protection.is_canary(secret)).then_some(&**found)
     }
 
-    /// Whether a measure can start a rotation of this secret. Nobody attends it, so a value that a person chose to keep stays.
+    /// Whether a measure can start a rotation of this secret. The rotation is unattended, so it does not replace a value that a
+    /// person chose to keep.
     #[must_use]
     pub fn can_start_rotation(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
         self.keys.check_unsealed(environment).is_ok()

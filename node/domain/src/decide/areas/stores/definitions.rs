@@ -25,14 +25,15 @@ pub(super) fn put_store(ctx: &RequestContext<'_>, environment: &EnvironmentName,
     // The credential will go to an address that the caller chose.
     let read = store.credential.clone().map(|path| ctx.read_one(environment.clone(), path, None, 0)).transpose();
     let read = read.map_err(|rejection| match rejection {
-        // What was given may be the credential itself, and a refusal is recorded for good.
+        // Do not echo the name: the caller may have passed the credential itself by mistake, and rejections are recorded
+        // permanently.
         Rejection::NotFound { what, name } if what == "secret" && !name.starts_with(STORES_FOLDER) => {
             Rejection::not_found("the secret with the credential of store", &store.name)
         }
         other => other,
     })?;
     permit_redirect(ctx, environment, &store.name)?;
-    // A credential is never routed.
+    // A store's credential is never routed, so making a secret the credential removes it from the routes that cover it.
     let is_new = |path: &&SecretPath| env.stores.values().all(|other| other.credential.as_ref() != Some(*path));
     if let Some(path) = store.credential.as_ref().filter(is_new) {
         env.routes
@@ -79,7 +80,8 @@ pub(super) fn check_store(
     if !store.is_paused || passed != Some(store.version) {
         return Ok(Vec::new());
     }
-    // The store's newer values look like drift, so such a route would replace them with the restored ones.
+    // After a restore, the store's newer values look like drift. A route that overwrites drift would replace them with the older,
+    // restored ones.
     let env = ctx.state.areas.stores.of(environment);
     let mut pushes = env.routes_of(name).filter(|route| route.direction == Direction::Push);
     if let Some(route) = pushes.find(|route| route.on_drift == OnDrift::Overwrite) {

@@ -5,7 +5,7 @@
 //! | `definitions` | who may write stores and routes |
 //! | `requests` | requests to resolve drift, and to rotate by the store |
 //! | `restrictions` | what routes forbid for ordinary reads and writes |
-//! | `upkeep` | circuit breakers, failover and scans |
+//! | `system_command` | circuit breakers, failover and scans |
 //! | `updates` | what the leader has done for single secrets |
 
 mod definitions;

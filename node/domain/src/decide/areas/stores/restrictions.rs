@@ -63,7 +63,8 @@ pub(in crate::decide) fn check_fresh(
     Err(Rejection::NotReadable { path: path.to_string(), version, state: "stale".to_owned(), hint })
 }
 
-/// A new value at a path: the path must not belong to a store, and a new credential could lead to someone else's account.
+/// Checks a write of a new value. The path must not be pulled from a store. Changing a store's credential needs extra
+/// permissions, because it could redirect the store's routes to another account.
 fn check_new_value(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
     let env = ctx.state.areas.stores.of(environment);
     check_not_pulled(ctx.state, environment, path)?;

@@ -110,7 +110,7 @@ fn set_breaker(
     Ok(events.into_iter().chain(alerts).collect())
 }
 
-/// The record of a failover or a return, with its alert. A backup that fails too is no return.
+/// The record of a failover or failback, and its alert. There are none if the newly active store is down too.
 fn failover_records(
     state: &State,
     environment: &EnvironmentName,

@@ -25,7 +25,7 @@ use crate::state::{Environment, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// One decision while it is being made.
+/// Accumulates the events of one batch of updates.
 struct Batch<'a> {
     state: &'a State,
     now: Stamp,
@@ -105,7 +105,8 @@ impl Batch<'_> {
         UpdateResult::Done
     }
 
-    /// What has happened in the store is always recorded. What is about to happen, or changes the secret, must still be wanted.
+    /// Whether an update is still valid. A report of what already happened in the store is recorded regardless of later changes.
+    /// A step that is yet to happen, or that changes the secret, must still match the current route and secret.
     fn still_applies(&self, update: &CopyUpdate, route: &Route, old: Option<&StoreCopy>, secret: Option<&Secret>) -> bool {
         let is_same_secret = secret.map_or(0, |secret| secret.newest) == update.newest;
         let is_active = is_same_secret && !route.status.is_paused;
@@ -146,7 +147,7 @@ impl Batch<'_> {
             secret.map_or_else(SecretMetadata::default, |secret| SecretMetadata::clone(&secret.about)),
             store_principal(&self.store.name),
         );
-        // Our own value wins again: rules have seen it before, and it lasts no longer for it.
+        // If Holdfast's own value is restored, it has already passed the value rules, and keeps its expiry.
         let restored = secret.and_then(Secret::live).filter(|live| live.seal.value_id == winner.seal.value_id);
         let expires = restored.map_or_else(|| metadata.expiry(self.now), |live| live.expires.get());
         if restored.is_none() {
@@ -181,7 +182,7 @@ impl Batch<'_> {
     }
 
     fn record(&mut self, step: CopyStep, route: &Route, old: Option<&StoreCopy>, mut copy: StoreCopy) {
-        // From here on the route's scans no longer vouch for the value, so the row keeps the time until which they did.
+        // The route's scans no longer confirm the value from now on, so the row keeps the time of the last confirmation.
         if route.direction == Direction::Pull && copy.has_problem() {
             let last = old.map_or(Stamp(0), |old| old.synced);
             copy.synced = if old.is_some_and(StoreCopy::has_problem) { last } else { last.max(route.status.confirmed) };
@@ -195,7 +196,7 @@ impl Batch<'_> {
         self.events.push(copy_event(self.name, step, copy));
     }
 
-    /// What someone should be told about a step: a topic, the severity and the message.
+    /// The topic, severity and message of the alert for a step, if it needs one.
     fn alert_for(
         &self,
         (step, route): (CopyStep, &Route),

@@ -1,4 +1,4 @@
-//! Keys that somebody brings from elsewhere, and their versions.
+//! Imports external transit keys and key versions (BYOK).
 
 use super::{authorize, check_next_version, check_version, create, done, find_key, permit_external_key};
 use crate::areas::AreaEvent;
@@ -10,7 +10,7 @@ use crate::operation::ENTITIES_LEVEL;
 use crate::rejection::Rejection;
 use std::sync::Arc;
 
-/// That the caller may bring a key, or a version of one, from elsewhere.
+/// Authorizes the import of a key or key version.
 pub(super) fn permit(
     ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
@@ -32,7 +32,7 @@ pub(super) fn import(
 ) -> DecideResult {
     check_public(version, !details.public_only.is_empty())?;
     let (mut events, reply) = create(ctx.state, target.clone(), CreationMode::Asked, settings, std::slice::from_ref(version))?;
-    // The second record names the same version, and says that it comes from elsewhere.
+    // The second record marks the same version as imported.
     events.push(Event::Area(AreaEvent::Transit(imported_event(target, version, details.clone()))));
     Ok((events, reply))
 }

@@ -1,4 +1,4 @@
-//! `auth/approle/`: roles are machines, and their logins those of machines.
+//! `auth/approle/`: the AppRole auth method. Each role is a Holdfast machine.
 
 mod role_ids;
 mod secret_ids;
@@ -32,14 +32,14 @@ use tonic::Code;
 /// The [spellings](network_spelling) of `secret_id_bound_cidrs`.
 const LOGIN_NETWORK_SPELLING: &str = "login_network_spelling";
 
-/// The kinds of entries for settings of a role that its machine does not have (`vault_settings::MACHINES` in the domain), and for role
-/// ids that somebody chose.
+/// The settings store entry kind for role settings that a machine lacks (`vault_settings::MACHINES` in the domain). `ROLE_IDS` is
+/// the one for custom role ids.
 pub(super) const ROLES: &str = "approles";
 const ROLE_IDS: &str = "role-ids";
 
-/// Says of a role that it was made by this API.
+/// Marks a role that was created through this API.
 const CREATED_BY_VAULT_API: &str = "made_here";
-/// Says of a role that its tokens have no time of their own: they last as long as they may.
+/// Marks a role whose `token_ttl` is not set.
 const NO_TTL: &str = AuthMount::NO_TTL;
 
 /// Set on a role with `local_secret_ids`. It changes nothing, because secret ids never leave the cluster.
@@ -48,20 +48,21 @@ const LOCAL: &str = "local_secret_ids";
 /// The period of a role, in milliseconds: its tokens have to be renewed that often.
 const PERIOD: &str = AuthMount::PERIOD_MS;
 
-/// Older names of settings, each with the current one. A role that was written by an older name is shown with both.
+/// Deprecated setting names, each with its current name. A role written with a deprecated name is read back with both.
 const OLD_NAMES: [(&str, &str); 2] = [("period", "token_period"), ("policies", "token_policies")];
 
-/// The secret id of every role that takes none. Holdfast wants one at each login, so this API shows one that is no secret.
+/// The well-known secret id of roles with `bind_secret_id=false`. Holdfast requires a secret id for every login, so this API
+/// supplies this one.
 const PUBLIC_SECRET_ID: &str = "bind_secret_id=false";
 
 const INVALID: &str = "invalid role or secret ID";
 
-/// One role.
+/// The role that a request addresses.
 struct Role<'a> {
     vault: &'a Vault,
     call: &'a Call,
     name: &'a str,
-    /// Its name in Holdfast.
+    /// The name of its machine.
     machine: String,
 }
 
@@ -71,7 +72,7 @@ impl Role<'_> {
         self.vault.services.view().state.identity().machine(&name).cloned()
     }
 
-    /// The machine, as the service shows it to the caller.
+    /// Fetches the machine from the service, with the caller's permissions.
     async fn fetch_machine(&self) -> Result<v1::Machine, Refusal> {
         list_machines(self.call).await?.into_iter().find(|machine| machine.name == self.machine).ok_or_else(Refusal::not_found)
     }
@@ -84,7 +85,7 @@ impl Role<'_> {
         Refusal::new(StatusCode::NOT_FOUND, vec![format!("role {:?} does not exist", self.name)]).recorded()
     }
 
-    /// Refuses a caller who may not change the role, in the same words whether it exists or not. Other callers are refused if it does not.
+    /// Checks that the caller may change the role and that it exists. A denial does not reveal whether it exists.
     async fn check_exists(&self) -> Result<(), Refusal> {
         match list_secret_ids(self).await {
             Err(refusal) if refusal.code == StatusCode::NOT_FOUND => Err(self.not_found()),
@@ -109,7 +110,8 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &
     let (resource, name, part, action) = (next(), next(), next(), next());
     let role = Role { vault, call, name, machine: mount.identity(&mount.stored_name(name)) };
     if resource == "role" && !name.is_empty() {
-        // The first call of a service is often a read, and its denial would not say what the client wanted.
+        // Authorize first. Handlers often start with a read, and the record of a denied read would not show the operation that
+        // the client requested.
         vault.authorize_any(call, "", &[("identities", role.machine.as_str())]).await?;
         mount.check_ownership(vault, &role.machine)?;
     }
@@ -139,17 +141,18 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &
         }
         ("role", "secret-id" | "secret-id-accessor", "lookup", Verb::Write) => lookup(&role, part).await,
         ("role", "secret-id" | "secret-id-accessor", "destroy", Verb::Write | Verb::Delete) => destroy(&role, part).await,
-        // A Vault policy decides on the path, so a setting must not have a second one.
+        // Vault policies match on the path, so an alternative spelling of a setting's path could bypass them.
         ("role", ..) if call.acl().is_some() && (part.contains('_') || !action.is_empty()) => Err(Refusal::unsupported_path()),
         ("role", ..) => serve_setting(&role, part).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
-/// The machine with this role id: its own, or else the one that somebody chose. So nobody takes the own role id of another machine.
+/// Finds the machine for a role id. Generated ids take precedence over custom ones, so that a custom id cannot hijack another
+/// machine's.
 ///
-/// The entry of the role has to name the same role id. Otherwise whoever may write one entry for a role id could make it log in
-/// as any machine, and some machines need no secret id.
+/// For a custom id, the role's entry must name the same id. Otherwise permission to write one role id entry would allow logging
+/// in as any machine, and some machines need no secret id.
 pub(super) fn find_machine(vault: &Vault, role_id: &str) -> Option<Machine> {
     let custom = vault.entry(ROLE_IDS, role_id).and_then(|entry| entry.get(MACHINE).cloned());
     let custom = custom.and_then(|name| IdentityName::parse(&name).ok());
@@ -160,12 +163,12 @@ pub(super) fn find_machine(vault: &Vault, role_id: &str) -> Option<Machine> {
         settings.is_some_and(|settings| settings.get("role_id").is_some_and(|lookup| lookup == role_id))
     };
     let by_custom_id = custom.and_then(|name| identity.machine(&name).filter(confirms_id).cloned());
-    // Others write it with dashes.
+    // Also accept the UUID form, with dashes.
     let lookup = || identity.machine_by_role_id(&hex::decode(&role_id.replace('-', "")).ok()?.try_into().ok()?).cloned();
     lookup().or(by_custom_id)
 }
 
-/// The machine that an alias with this role id is about. Case makes no difference there, and in a login it does.
+/// Finds the machine for an alias that names a role id. Unlike a login, this ignores case.
 pub(super) fn machine_for_alias(vault: &Vault, role_id: &str) -> Option<Machine> {
     find_machine(vault, role_id).or_else(|| {
         let all = vault.entries(ROLE_IDS).into_iter().map(|(custom, _)| custom);
@@ -173,8 +176,8 @@ pub(super) fn machine_for_alias(vault: &Vault, role_id: &str) -> Option<Machine>
     })
 }
 
-/// The role id by which a machine is known. The one in its entry counts only if it leads to this machine. Otherwise the machine would get the
-/// entity of another.
+/// Returns a machine's role id. A custom id is used only if it resolves to this machine, which would otherwise get another's
+/// entity.
 fn effective_role_id(vault: &Vault, machine: &Machine) -> String {
     let custom = vault.entry(ROLES, machine.name.as_str()).and_then(|mut settings| settings.remove("role_id"));
     let resolves_here = |custom: &String| find_machine(vault, custom).is_some_and(|found| found.name == machine.name);
@@ -215,7 +218,7 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, R
     Ok(auth_reply(vault, &response.token, &token, metadata.into(), call.now))
 }
 
-/// What was said of a secret id when it was issued, as this node knows it.
+/// Returns the metadata that a secret id was issued with, from this node's state.
 fn secret_id_metadata(vault: &Vault, request: &v1::LoginMachineRequest) -> Option<BTreeMap<String, String>> {
     let role_id = hex::decode(request.role_id.trim()).ok()?.try_into().ok()?;
     let hash = vault.services.barrier.secret_id_hash(&role_id, request.secret_id.trim());
@@ -238,7 +241,7 @@ async fn write(role: &Role<'_>) -> Result<Reply, Refusal> {
     require_root_namespace(call)?;
     let was_public = needs_no_secret_id(role).await?;
     let existing = role.local_machine();
-    // A new role takes nothing over from a deleted one of the same name.
+    // A new role inherits nothing from a deleted role of the same name.
     let mut settings = match existing {
         Some(_) => role.settings(),
         None => entry([(CREATED_BY_VAULT_API, encode_flag(true)), (NO_TTL, encode_flag(true))]),
@@ -253,7 +256,8 @@ async fn write(role: &Role<'_>) -> Result<Reply, Refusal> {
     let lifetimes =
         before.map(|grants| Lifetimes::load(&identity::grants_to_proto(grants), &settings)).unwrap_or_default().merge(call)?;
     update_settings(call, &mut settings)?;
-    // The kept settings do not decide this. Somebody may have written them before the machine was made, and everybody could log in as it.
+    // Do not trust the stored settings for this: they may have been planted before the machine was created, to let anyone log in
+    // as it.
     let is_public = call.flag("bind_secret_id")?.map_or(was_public, |is_bound| !is_bound);
     set_field(&mut settings, NO_SECRET_ID, Some(encode_flag(is_public)));
     // Nodes of an older release know one list of networks for both secret ids and tokens.
@@ -271,10 +275,11 @@ async fn write(role: &Role<'_>) -> Result<Reply, Refusal> {
     ensure_policies(role.vault, call, &mut wanted.policies).await?;
     check_grants(role, existing.as_ref(), &wanted).await?;
     if was_public && !is_public {
-        // First of all changes. If a later one failed, everybody could still log in, and nobody would notice.
+        // Revoke the public secret id first. Otherwise, if a later step failed, anyone could still log in, unnoticed.
         set_public(role, false).await?;
     }
-    // Settings come first, so that no role is there without its limits. But networks for logins go only once those for tokens stand in for them.
+    // Save the settings first, so that a role never exists without its limits. But keep the login CIDRs until the token CIDRs
+    // replace them.
     let drops_cidrs = was_public && is_public && !settings.contains_key(LOGIN_NETWORKS);
     let old_cidrs =
         role.settings().remove(LOGIN_NETWORKS).filter(|_| drops_cidrs).map(|networks| (LOGIN_NETWORKS.to_owned(), networks));
@@ -285,7 +290,7 @@ async fn write(role: &Role<'_>) -> Result<Reply, Refusal> {
             let request = v1::CreateMachineRequest { name: role.machine.clone(), grants: Some(wanted), ..Default::default() };
             machines.create(request).await?;
         }
-        // Nothing changes. Whether the caller may ask for it is for the service to say.
+        // Nothing changes, but the service must still check the caller's permission.
         Some(existing) if is_unchanged(&existing.grants, &wanted) => drop(list_secret_ids(role).await?),
         Some(existing) => {
             let update = identity::parse_grants(Some(&wanted)).map(|grants| RoleUpdate::Machine { name: existing.name, grants });
@@ -325,7 +330,7 @@ async fn check_grants(role: &Role<'_>, existing: Option<&Machine>, wanted: &v1::
     role.vault.check_command(role.call, &Command::Identity(Box::new(command))).await
 }
 
-/// Changes the settings that a machine does not have itself, as the request says.
+/// Applies the request to the TTL and period settings, and notes which deprecated names it uses.
 fn update_settings(call: &Call, settings: &mut Entry) -> Result<(), Refusal> {
     let ttl_ms = call.duration_ms("token_ttl")?.or(call.duration_ms("ttl")?);
     set_field(settings, NO_TTL, ttl_ms.map(|ms| encode_flag(ms == 0)));
@@ -337,7 +342,7 @@ fn update_settings(call: &Call, settings: &mut Entry) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Moves the networks for secret ids from the request to the settings. The request that is left is about tokens.
+/// Moves the secret id CIDRs from the request to the settings, and returns the request without them.
 fn split_login_networks(call: &Call, settings: &mut Entry) -> Result<Call, Refusal> {
     let names = ["secret_id_bound_cidrs", "bound_cidr_list"];
     if let Some(cidrs) = call.texts(names[0])?.or(call.texts(names[1])?) {
@@ -351,14 +356,14 @@ fn split_login_networks(call: &Call, settings: &mut Entry) -> Result<Call, Refus
     Ok(call.rewritten(body))
 }
 
-/// The networks for secret ids; null where they are those for tokens.
+/// Returns `secret_id_bound_cidrs`, or null if the role has no separate list for secret ids.
 fn login_networks(settings: &Entry) -> Value {
     let mut networks = settings.get(LOGIN_NETWORKS).map_or(Value::Null, |text| text.split(',').collect::<Vec<_>>().into());
     network_spelling::restore(&mut networks, settings.get(LOGIN_NETWORK_SPELLING));
     networks
 }
 
-/// Creates or revokes the secret id that is no secret ([`OPEN`]).
+/// Issues or revokes the role's [`PUBLIC_SECRET_ID`].
 async fn set_public(role: &Role<'_>, is_public: bool) -> Result<(), Refusal> {
     let mut machines = client!(role.call.requester(), machines_client::MachinesClient);
     let name = role.machine.clone();
@@ -372,7 +377,7 @@ async fn set_public(role: &Role<'_>, is_public: bool) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Keeps the settings of a role. The request may change two of them: how long new secret ids last, and for how many logins.
+/// Saves a role's settings, after applying the request's `secret_id_ttl` and `secret_id_num_uses`.
 async fn save_settings(role: &Role<'_>, mut settings: Entry) -> Result<(), Refusal> {
     let call = role.call;
     let (ttl_ms, uses) = (call.duration_ms("secret_id_ttl")?, call.number("secret_id_num_uses")?);
@@ -408,7 +413,7 @@ fn role_to_json(machine: &v1::Machine, settings: &Entry) -> Value {
     data
 }
 
-/// A setting as it is when nobody has said anything of it: what a client would send, and under which name.
+/// Returns the parameter name and value that reset a setting to its default.
 fn default_setting(field: &str) -> Option<(&str, Value)> {
     Some(match field {
         "token_bound_cidrs" => (field, json!([])),
@@ -420,7 +425,7 @@ fn default_setting(field: &str) -> Option<(&str, Value)> {
     })
 }
 
-/// `role/NAME/policies` and the like: one of its settings.
+/// Serves the endpoint of a single setting, such as `role/NAME/policies`.
 async fn serve_setting(role: &Role<'_>, setting: &str) -> Result<Reply, Refusal> {
     let field = setting.replace('-', "_");
     match role.call.verb {
@@ -450,7 +455,7 @@ async fn serve_setting(role: &Role<'_>, setting: &str) -> Result<Reply, Refusal>
         Verb::Delete => {
             let (name, value) = default_setting(&field).ok_or_else(Refusal::unsupported_path)?;
             match role.check_exists().await {
-                // There is nothing to take away.
+                // There is nothing to reset.
                 Err(refusal) if refusal.code == StatusCode::NOT_FOUND => return Ok(Reply::NoContent),
                 checked => checked?,
             }

@@ -1,4 +1,4 @@
-//! Role ids that an administrator chooses. Each stands for the generated id of its machine.
+//! Custom role ids. Each is an alias for the generated role id of its machine.
 
 use super::{ROLE_IDS, ROLES, Role, find_machine};
 use crate::vault::auth::require_root_namespace;
@@ -18,7 +18,7 @@ pub(super) async fn set_custom(role: &Role<'_>) -> Result<Reply, Refusal> {
     if entry_owner.into_iter().chain(resolved_owner).any(|owner| owner != role.machine) {
         return Err(Refusal::invalid("role_id already in use").recorded());
     }
-    // Two entries are written. A caller who may write only the first would keep the id from every other role.
+    // Two entries are written. A caller who may write only the first could block the id for every other role.
     let role_path = format!("{ROLES}/{}", to_holdfast(&role.machine));
     let needed = if vault.entry(ROLES, &role.machine).is_some() { "update" } else { "create" };
     vault.authorize_any(call, VAULT_ENV, &[(needed, role_path.as_str())]).await?;
@@ -36,7 +36,8 @@ pub(super) async fn set_custom(role: &Role<'_>) -> Result<Reply, Refusal> {
     Ok(Reply::NoContent)
 }
 
-/// Whether the journal will mask the id, and has masked it whenever it was chosen before.
+/// Whether the role id never appears in the journal in plaintext: it will be masked now, and was masked whenever it was set
+/// before.
 fn stays_unrecorded(role: &Role<'_>, role_id: &str) -> bool {
     let vault = role.vault;
     let path = format!("{ROLE_IDS}/{}", to_holdfast(role_id));

@@ -1,4 +1,4 @@
-//! Secret ids of roles: machines show one with each login.
+//! AppRole secret ids, which machines present at each login.
 
 use super::Role;
 use crate::vault::auth::network_spelling;
@@ -18,7 +18,7 @@ pub(super) const NETWORK_FIELDS: &str = "holdfast.network_fields";
 pub(super) const NETWORK_SPELLING: &str = "holdfast.network_spelling";
 const FIELDS: [&str; 2] = ["cidr_list", "token_bound_cidrs"];
 
-/// Makes a secret id: with this text, or a random one.
+/// Issues a secret id with the given text, or a random one if that is empty.
 pub(super) async fn issue(role: &Role<'_>, preset: String) -> Result<Reply, Refusal> {
     let networks = [role.call.texts("cidr_list")?, role.call.texts("token_bound_cidrs")?];
     let mut lists = networks.into_iter().flatten().filter(|networks| !networks.is_empty());
@@ -61,7 +61,7 @@ pub(super) async fn issue(role: &Role<'_>, preset: String) -> Result<Reply, Refu
     })))
 }
 
-/// How long a secret id lasts from when it was made; 0 where it has no end.
+/// Returns a secret id's total lifetime, or 0 if it never expires.
 fn ttl_seconds(secret: &v1::SecretId) -> u64 {
     seconds_between(secret.created_at_ms, secret.expires_at_ms)
 }
@@ -72,7 +72,7 @@ pub(super) async fn list_secret_ids(role: &Role<'_>) -> Result<Vec<v1::SecretId>
     Ok(listed.into_inner().secret_ids)
 }
 
-/// The accessor of the secret id that a request is about, which names the accessor or the secret id itself.
+/// Returns the accessor of the secret id that a request names, either directly or by its accessor.
 fn requested_accessor(role: &Role<'_>, part: &str) -> Result<String, Refusal> {
     if part == "secret-id-accessor" {
         return Ok(role.call.text("secret_id_accessor")?.unwrap_or_default());

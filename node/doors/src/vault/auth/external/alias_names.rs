@@ -1,4 +1,4 @@
-//! By which name a mount knows those who are known elsewhere: by a claim of their token, or by the name in their certificate.
+//! Derives the entity alias name of an external login, from a JWT claim or the name in a certificate.
 
 use super::{ROLES, stored_roles};
 use crate::vault::Vault;
@@ -14,14 +14,14 @@ use proto::v1;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// What is remembered of a role for this: a claim, or how a service account is named.
+/// Key in a role's entry: its `user_claim`, or for Kubernetes its `alias_name_source`.
 pub(super) const ALIAS_SOURCE: &str = "named_by";
 
-/// The mount of somebody who has just logged in, and his name there. `kept` finds the entry of a role by `mount/role`. `claims` are
-/// what his issuer says of him; there are none after a login by certificate.
+/// Returns the mount and the alias name of a new login. `role_entry` looks up a role by `mount/role`. `claims` is empty for a
+/// certificate login.
 ///
-/// Both follow from the role that let him in, not from the path of the request: all names of a mount come from the same issuer.
-/// An issuer or certificate role may belong to no mount. Then he has his name in the journal, which includes the role.
+/// Both come from the role that was used, not from the request's path, so that all names at a mount come from the same issuer. If
+/// the role belongs to no mount, the alias is the principal's name, which includes the role.
 pub(super) fn login_alias<'a>(
     role_entry: impl Fn(&str) -> Option<Entry>,
     mounts: &'a BTreeMap<String, Entry>,
@@ -30,7 +30,7 @@ pub(super) fn login_alias<'a>(
 ) -> (Mount<'a>, String) {
     let (mount, role) = login_role(mounts, token);
     let entry_at = |path: &str| role_entry(&format!("{path}/{role}"));
-    // Roles of `jwt/` and `kubernetes/` have no path before their names. Their entry tells which of both it is.
+    // Roles of `jwt/` and `kubernetes/` have no prefix, so only their entry shows which mount they belong to.
     let is_kubernetes = mount.path == "jwt" && entry_at("jwt").is_none() && entry_at("kubernetes").is_some();
     let mount = if is_kubernetes { Mount { kind: "kubernetes", path: "kubernetes" } } else { mount };
     let alias = entry_at(mount.path)
@@ -39,30 +39,30 @@ pub(super) fn login_alias<'a>(
     (mount, alias.unwrap_or_else(|| token.principal.clone()))
 }
 
-/// The issuer that has let somebody in. A login ends with every change of its issuer, so as long as it is there, the issuer has the keys by which the
-/// token was verified.
+/// Returns the issuer that a token logged in with. Changing an issuer's keys revokes its tokens, so while the token exists, the
+/// issuer has the keys that verified the login.
 pub(super) fn token_issuer<'a>(state: &'a State, token: &v1::Token) -> Option<&'a Issuer> {
     let login = state.token_by_accessor(&Accessor::parse(&token.accessor).ok()?)?;
     let issuer = login.principal.as_str().strip_prefix("jwt/")?.split('/').next()?;
     state.identity().issuer(&IdentityName::parse(issuer).ok()?)
 }
 
-/// A warning where a role names people by a claim that does not.
+/// Returns a warning if a role's `user_claim` is not a stable identifier of the user.
 pub(super) fn claim_warning(claim: &str) -> Option<String> {
     let is_unstable = !claim.is_empty() && !is_identity_claim(claim);
     is_unstable
         .then(|| format!("{claim:?} can differ between tokens with the same subject, so aliases with such names match no user"))
 }
 
-/// Whether somebody has an alias at the mount. Only then does it matter by which claim its roles name people.
+/// Whether the mount has any entity alias. Only then does the `user_claim` of its roles matter.
 pub(super) fn has_aliases(vault: &Vault, mount: &Mount<'_>) -> bool {
     let (view, accessor) = (vault.services.view(), mount.accessor());
     view.state.areas().entities.entries().any(|entry| entry.alias().is_some_and(|alias| alias.mount == accessor))
 }
 
-/// A warning for whoever writes an alias at a mount with a role that names people by a claim which does not.
+/// Returns the warning for an alias written at a mount where some role has an unstable `user_claim`.
 pub(in crate::vault::auth) fn warning_for_alias(vault: &Vault, mount: &Mount<'_>) -> Option<String> {
-    // Service accounts are named by no claim that a client chooses.
+    // Kubernetes roles have no configurable `user_claim`.
     if mount.kind == "kubernetes" {
         return None;
     }
@@ -70,8 +70,8 @@ pub(in crate::vault::auth) fn warning_for_alias(vault: &Vault, mount: &Mount<'_>
     stored_roles(vault, mount).into_iter().filter_map(alias_source).find_map(|claim| claim_warning(&claim))
 }
 
-/// The name of whoever has logged in by a role; `None` where his token lacks the claim for it, or the claim says something else
-/// than who he is. His subject does not take its place: that may be the name of somebody else.
+/// Returns the alias name of a login, or `None` if the token lacks the role's claim or the claim does not identify the user. It
+/// does not fall back to the subject, which could be another user's alias name.
 fn name_from_claims(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Value>) -> Option<String> {
     if kind == "cert" {
         return token.principal.splitn(3, '/').nth(2).map(str::to_owned);
@@ -88,13 +88,14 @@ fn name_from_claims(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<St
     value?.as_str().map(str::to_owned)
 }
 
-/// Who logs in under this name by the roles that there are. Where another claim names him, that shows when he does.
+/// Returns the principals that log in under this alias name with the existing roles. For a JWT role whose `user_claim` is not the
+/// subject, the principal is only known at login.
 pub(in crate::vault::auth) fn alias_principals(vault: &Vault, mount: &Mount<'_>, name: &str) -> Vec<PrincipalName> {
     if is_reserved_name(name) {
         return PrincipalName::parse(name).into_iter().collect();
     }
     let view = vault.services.view();
-    // A role that is not in force gets the keys of its mount later.
+    // An inactive role will get its mount's keys when it is activated.
     let belongs_to_mount = |role: &str| {
         let name = IdentityName::parse(&mount.identity(role)).ok();
         let issuer = name.and_then(|name| view.state.identity().issuer(&name));

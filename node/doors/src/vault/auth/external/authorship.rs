@@ -1,10 +1,10 @@
-//! Whose word a role is that is not in force, for example because its mount has no settings yet.
+//! Proves who wrote an inactive role, such as one whose mount is not configured yet.
 //!
-//! The role comes into force in the name of whoever writes these settings. So the policies that it names have to be his own word. His name does not
-//! show that: he may have made a weaker token, which has his name, for a script. So a role is kept with a proof that its author could give what it
-//! says.
+//! The role is activated with the permissions of the caller who configures the mount, so that caller must have chosen its
+//! policies. The principal's name does not prove this, because a weaker token created for a script can have the same name. So
+//! each role is stored with a proof that its author could grant what it specifies.
 //!
-//! A proof is for one version of what is kept. No number of a version comes back, so nobody can bring back a word that its author has replaced.
+//! A proof covers one version of the stored role. Version numbers are never reused, so replaced settings cannot be replayed.
 
 use super::{ROLES, Role, issuers};
 use crate::vault::auth::{DEFAULT, ROOT, supports_oidc};
@@ -17,22 +17,24 @@ use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use storage_crypto::hex;
 
-/// The proof, in what is kept of a role. Only a node can make one.
+/// The key of the proof in a role's entry. Only a node can compute a proof.
 pub(super) const PROOF: &str = "proof";
 
 impl Role<'_> {
-    /// The proof for what the caller says of the role, if he is the next to write it. `None` if he could not give this, as far as this node knows.
+    /// Returns the proof for the role's next version, written by the caller. Returns `None` if this node's state does not allow
+    /// the caller to grant `grants`.
     pub(super) fn proof(&self, settings: &Map<String, Value>, grants: &v1::Grants) -> Option<String> {
         let (caller, grants) = (self.caller()?, identity::parse_grants(Some(grants)).ok()?);
         let view = self.vault.services.view();
-        // Nobody needs a right to give nothing.
+        // Granting nothing needs no permission.
         let grants_nothing = grants.policies.is_empty() && grants.roles.is_empty();
         (grants_nothing || view.state.could_grant_by_role(&caller, self.call.acl().cloned(), &grants))
             .then(|| self.compute_proof(&caller.principal, settings, self.version() + 1))
     }
 
-    /// Whether a browser role that names no policy grants none, instead of the native policy `default`. Someone may add rules to that policy, so
-    /// only a caller who may grant it puts it into a role. A role that grants no policy stays so, and its author can still edit it.
+    /// Whether an OIDC role without requested policies should grant nothing, instead of the native policy `default`. That policy
+    /// can have rules, so it is added only if the caller may grant it. An active role that grants nothing also stays that way, so
+    /// that its author can still edit it.
     pub(super) fn omits_default(&self, settings: &Call, requested: &v1::Grants) -> bool {
         let is_oidc_role = supports_oidc(self.mount.kind) && issuers::is_oidc(self.mount.kind, settings).unwrap_or(false);
         let Some(caller) = self.caller().filter(|_| is_oidc_role && requested.policies.is_empty()) else { return false };
@@ -46,17 +48,17 @@ impl Role<'_> {
         !(may_grant || view.state.has_root(&caller) || self.vault.acl_sudo(self.call).is_some())
     }
 
-    /// Whether the caller could give everything.
+    /// Whether the caller has the `root` policy, and so may grant anything.
     pub(super) fn is_caller_root(&self) -> bool {
         self.caller().is_some_and(|caller| caller.policies.iter().any(|policy| policy.as_str() == ROOT))
     }
 
-    /// Whether the caller has said this of the role as the last one, and could give it when he did.
+    /// Whether the caller wrote these settings as the current version, and was allowed to grant them.
     pub(super) fn has_caller_proof(&self, settings: &Map<String, Value>) -> bool {
         self.caller().is_some_and(|caller| self.verify_proof(&caller.principal, settings))
     }
 
-    /// Whether the last one who has said anything of the role has said this, and could give it when he did.
+    /// Whether the role's last writer wrote these settings, and was allowed to grant them.
     pub(super) fn has_author_proof(&self, settings: &Map<String, Value>) -> bool {
         self.vault.last_write(ROLES, &self.storage_key()).is_some_and(|(author, _)| self.verify_proof(&author, settings))
     }
@@ -70,7 +72,7 @@ impl Role<'_> {
         self.vault.last_used_version(ROLES, &self.storage_key())
     }
 
-    /// A hash by the key that hashes tokens, which only nodes have. It is the hash of no token, because the text has spaces.
+    /// Computes a MAC with the token hashing key, which only nodes have. The input contains spaces, so it cannot be a token.
     fn compute_proof(&self, author: &PrincipalName, settings: &Map<String, Value>, version: u64) -> String {
         let input = json!([self.storage_key(), version, author.as_str(), settings]);
         hex::encode(&self.vault.services.barrier.token_hash(&format!("a role of {input}")))

@@ -19,7 +19,7 @@ use tonic::Status;
 use zeroize::Zeroizing;
 
 const BOUND_ARN: &str = "bound_iam_principal_arn";
-/// The ends of the only patterns that mean the same with and without a role's path.
+/// Suffixes of the only wildcard patterns that match the same principals with and without an IAM path.
 const WHOLE_ACCOUNT: [&str; 3] = [":*", ":role/*", ":user/*"];
 
 pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
@@ -71,7 +71,7 @@ async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, 
     login::finish_login(vault, call, granted, &metadata, &role).await
 }
 
-/// The roles stay, and allow no logins.
+/// Deletes the configuration. The roles stay stored, but allow no logins.
 async fn delete_config(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
     require_root_namespace(call)?;
     vault.authorize(call, "identities", "", mount.path).await?;
@@ -83,7 +83,7 @@ async fn delete_config(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<
     Ok(Reply::NoContent)
 }
 
-/// The settings of a mount, if logins can be verified with them.
+/// Checks that logins can be verified with this configuration, and returns it.
 pub(super) fn validate_config(call: &Call, settings: Map<String, Value>) -> Result<Map<String, Value>, Refusal> {
     let config = call.with_body(settings);
     let is_header = |text: &str| text.len() <= TEXT_BYTES_MAX && text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
@@ -109,7 +109,7 @@ pub(super) fn source(mount: &Call) -> Option<String> {
     Sts::from_settings(&mount.body).map(|sts| Issuer::source_of(&sts.endpoint, AWS_IAM_KEYS))
 }
 
-/// The issuer that is this role. `None` while the mount is not configured.
+/// Builds the role's issuer. Returns `None` while the mount is not configured.
 pub(super) fn build_issuer(
     name: String,
     mount: Option<&Call>,
@@ -135,7 +135,8 @@ pub(super) fn build_issuer(
     }))
 }
 
-/// What the author of a role still has to do.
+/// Returns a warning if the mount is not configured, or if the role does not set `resolve_aws_unique_ids=false` to acknowledge
+/// that IAM principals are matched by name.
 pub(super) fn warning(mount: Option<&Call>, role: &Call) -> Option<String> {
     if mount.is_none() {
         return Some(format!("the role allows no logins until config/client has {SERVER_ID}"));

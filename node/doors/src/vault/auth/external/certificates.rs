@@ -1,4 +1,5 @@
-//! Roles of client certificates. Nodes let those certificates in that lead to an authority of `tls.client_ca`; a role says which of them log in.
+//! Roles of the `cert` auth method. Nodes accept client certificates that chain to a CA in `tls.client_ca`, and a role selects
+//! which of them may log in.
 
 use super::responses::as_lists;
 use crate::vault::Vault;
@@ -19,23 +20,23 @@ use storage_crypto::hex;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 
-/// Lists of names that a certificate has to show one of, and whether they are common names.
+/// The settings that list allowed names, and whether each applies to the common name.
 const NAME_LISTS: [(&str, bool); 4] =
     [("allowed_common_names", true), ("allowed_dns_sans", false), ("allowed_email_sans", false), ("allowed_uri_sans", false)];
 
 /// Conditions that only a role with [rules](certificate_rules) can have.
 const RULE_ONLY_LISTS: [&str; 3] = ["allowed_names", "allowed_organizational_units", "required_extensions"];
 
-/// The certificate role that lets in whom the client means, and nobody else.
+/// Builds the certificate role that admits exactly the certificates that the settings allow.
 pub(super) fn build_role(vault: &Vault, name: String, settings: &Call, grants: v1::Grants) -> Result<v1::CertRole, Refusal> {
     let authorities = vault.services.authn.client_authorities();
     let (san_globs, common_names) = allowed_names(settings, &authorities)?;
     Ok(v1::CertRole { name, san_globs, common_names, grants: Some(grants), ..Default::default() })
 }
 
-/// Whether a certificate role lets in whom a client has said.
+/// Whether an existing certificate role admits the certificates that the settings describe.
 pub(super) fn matches_settings(settings: &Call, existing: &CertRole) -> Result<bool, Refusal> {
-    // Which authorities the nodes trust by now makes no difference.
+    // The result must not depend on which CAs the nodes currently trust.
     let (certificate, _) = parse_certificate(settings)?;
     let is_same = |(sans, common_names): (Vec<String>, Vec<String>)| {
         let lowercase = |name: String| name.to_lowercase();
@@ -45,7 +46,7 @@ pub(super) fn matches_settings(settings: &Call, existing: &CertRole) -> Result<b
     Ok(is_same(allowed_names(settings, &[certificate])?) || is_same(allowed_names(settings, &[])?))
 }
 
-/// The change that puts a role in force.
+/// Builds the update that activates a role.
 pub(super) fn to_update(role: &v1::CertRole) -> Result<RoleUpdate, Rejection> {
     Ok(RoleUpdate::CertRole {
         name: IdentityName::parse(&role.name)?,
@@ -55,19 +56,19 @@ pub(super) fn to_update(role: &v1::CertRole) -> Result<RoleUpdate, Rejection> {
     })
 }
 
-/// A warning where nobody can log in by the role yet.
+/// Returns a warning if the nodes do not trust the role's CA yet.
 pub(super) fn warning(vault: &Vault, settings: &Call) -> Option<String> {
     let (certificate, is_ca) = parse_certificate(settings).ok()?;
     let is_unknown = is_ca && !vault.services.authn.client_authorities().contains(&certificate);
     is_unknown.then(|| "nobody can log in with this role until its CA is added to the nodes' setting tls.client_ca".to_owned())
 }
 
-/// Why nobody is logged in, after the words that clients look for.
+/// Formats a login error, with the prefix that clients match on.
 pub(super) fn error_message(why: &str) -> String {
     format!("invalid certificate or no client certificate supplied: {why}")
 }
 
-/// The certificate that a role is about, and whether it is an authority.
+/// Parses the role's certificate, and returns whether it is a CA.
 fn parse_certificate(settings: &Call) -> Result<(CertificateDer<'static>, bool), Refusal> {
     let pem = settings.nonempty_text("certificate")?.ok_or_else(|| Refusal::invalid("missing certificate"))?;
     let certificate =
@@ -77,7 +78,7 @@ fn parse_certificate(settings: &Call) -> Result<(CertificateDer<'static>, bool),
     Ok((certificate, is_ca))
 }
 
-/// Names and common names, one of which a certificate has to show.
+/// Translates the settings into the SAN globs and common names of a certificate role.
 fn allowed_names(settings: &Call, authorities: &[CertificateDer<'_>]) -> Result<(Vec<String>, Vec<String>), Refusal> {
     if settings.is_on("ocsp_enabled")? {
         return Err(Refusal::invalid("OCSP is not supported by Holdfast: give the nodes a revocation list (tls.client_crl)"));
@@ -98,7 +99,8 @@ fn allowed_names(settings: &Call, authorities: &[CertificateDer<'_>]) -> Result<
     }
     let needs_rules = patterns.iter().any(|(list, _)| RULE_ONLY_LISTS.contains(list));
     let Some((first, _)) = patterns.first().filter(|_| is_ca || needs_rules) else { return Ok((vec![trusted], Vec::new())) };
-    // Plain names match certificates of every CA that the nodes trust, and one match is enough.
+    // A plain name list matches certificates from any trusted CA, and any one name suffices. It is therefore equivalent to the
+    // settings only if the role's CA is the only trusted one and a single list is used.
     let is_plain = !needs_rules && authorities == [certificate] && patterns.iter().all(|(list, _)| list == first);
     let names: Vec<String> = patterns.iter().map(|(_, pattern)| pattern.clone()).collect();
     Ok(match (is_plain, NAME_LISTS.contains(&(*first, true))) {
@@ -108,7 +110,7 @@ fn allowed_names(settings: &Call, authorities: &[CertificateDer<'_>]) -> Result<
     })
 }
 
-/// Refuses a role for one certificate that lacks the names which the client wants in it: nobody could log in by the role.
+/// Refuses a role that pins a leaf certificate without the required names, because it would allow no logins.
 fn check_leaf_names(settings: &Call, certificate: &CertificateDer<'_>) -> Result<(), Refusal> {
     let leaf = parse_login(certificate, None, [0; 32]).map_err(|_| Refusal::invalid("failed to parse certificate"))?;
     for (list, is_common) in NAME_LISTS {
@@ -128,7 +130,7 @@ fn check_leaf_names(settings: &Call, certificate: &CertificateDer<'_>) -> Result
     Ok(())
 }
 
-/// Whether a name in a certificate is of the kind that a list is about: URIs have a colon, and mail addresses an `@`.
+/// Whether a SAN is of the type that a list constrains: URIs contain a colon, and email addresses an `@`.
 fn matches_san_type(name: &str, list: &str) -> bool {
     match list {
         "allowed_uri_sans" => name.contains(':') && !name.starts_with(FINGERPRINT_PREFIX),
@@ -137,7 +139,7 @@ fn matches_san_type(name: &str, list: &str) -> bool {
     }
 }
 
-/// What was said of a role, and what holds where nothing was.
+/// Returns a role's stored settings for a read, with defaults for the rest.
 pub(super) fn role_to_json(name: &str, mut settings: Map<String, Value>) -> Map<String, Value> {
     as_lists(
         &mut settings,
@@ -146,12 +148,12 @@ pub(super) fn role_to_json(name: &str, mut settings: Map<String, Value>) -> Map<
     let mut data = Map::from_iter([("display_name".to_owned(), json!(name)), ("certificate".to_owned(), json!(""))]);
     data.extend(NAME_LISTS.iter().map(|(list, _)| ((*list).to_owned(), json!([]))));
     data.extend(RULE_ONLY_LISTS.iter().map(|list| ((*list).to_owned(), json!([]))));
-    // What was left empty is as if nothing had been said.
+    // An empty string is treated as unset.
     data.extend(settings.into_iter().filter(|(name, value)| is_returned_verbatim(name) && value != ""));
     data
 }
 
-/// What a login gives is shown as it stands, and not as it was said.
+/// Whether a setting is returned as stored. Token settings are rendered separately.
 fn is_returned_verbatim(name: &str) -> bool {
     !name.starts_with("token_") && !["policies", "ttl", "max_ttl", "period", "bound_cidrs", "lease"].contains(&name)
 }

@@ -12,14 +12,14 @@ use node_services::authn::oidc::{ENDPOINTS_KEY as FOUND_PLACES, parse_discovery}
 use proto::v1;
 use serde_json::{Map, Value};
 
-/// Why a mount is refused for where its keys are.
+/// The error for a configuration without exactly one source of keys.
 const ONE_SOURCE: &str = "exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set";
-/// The secret by which the issuer knows this cluster as its client. It is kept apart ([`super::secrets`]).
+/// The OIDC client secret, which is stored separately ([`super::credentials`]).
 pub(super) const CLIENT_SECRET: &str = "oidc_client_secret";
-/// Settings that are not kept with the others: secrets, and what this node finds out itself.
+/// Request fields that are not stored with the configuration: secrets, and values that the node determines itself.
 const NOT_STORED: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND_JWKS_URL, FOUND_ISSUER, FOUND_PLACES];
 
-/// What was said of a mount, where all of it can be used.
+/// Validates a mount's configuration, and returns it with the discovered values added.
 pub(super) async fn validate(vault: &Vault, kind: &str, call: &Call) -> Result<Map<String, Value>, Refusal> {
     let mut config: Map<String, Value> =
         call.body.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), value.clone())).collect();
@@ -45,7 +45,7 @@ pub(super) async fn validate(vault: &Vault, kind: &str, call: &Call) -> Result<M
         if has_client {
             config.insert(FOUND_PLACES.to_owned(), parse_discovery(&url, &metadata).map_err(invalid)?.into());
         }
-        // Tokens have the name of the issuer as it writes that itself.
+        // Tokens carry the issuer's name exactly as its discovery document spells it.
         if let Some(issuer) = metadata.get("issuer").filter(|issuer| **issuer != url) {
             config.insert(FOUND_ISSUER.to_owned(), issuer.clone());
         }
@@ -65,7 +65,7 @@ pub(super) async fn validate(vault: &Vault, kind: &str, call: &Call) -> Result<M
     Ok(config)
 }
 
-/// Whether this cluster is a client of the issuer, so that people can log in in a browser.
+/// Validates the OIDC client settings, and returns whether the mount has a client for browser logins.
 fn has_oidc_client(call: &Call, has_secret: bool) -> Result<bool, Refusal> {
     let has_id = call.nonempty_text("oidc_client_id")?.is_some();
     if has_id != has_secret {
@@ -82,15 +82,15 @@ fn has_oidc_client(call: &Call, has_secret: bool) -> Result<bool, Refusal> {
             "oidc_response_types has to be code: other types would expose a token in the browser's URL",
         ));
     }
-    // An issuer answers in the address, whatever is said here.
+    // The provider always responds in the redirect URI's query, regardless of this setting.
     match call.text("oidc_response_mode")?.as_deref() {
         None | Some("" | "query" | "form_post") => Ok(has_id),
         Some(mode) => Err(Refusal::invalid(format!("invalid response_mode: {mode:?}"))),
     }
 }
 
-/// What an issuer says of itself, and where its key set is (OpenID Connect Discovery). This cluster takes no request to know that of itself, and
-/// people do not log in there.
+/// Fetches an issuer's discovery document and JWKS URL. If the issuer is this cluster, no request is made and the document is
+/// empty, because it offers no browser login.
 async fn discover(vault: &Vault, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
     match own_jwks_url(vault, issuer) {
         Some(own) => Ok((Map::new(), own)),
@@ -98,7 +98,7 @@ async fn discover(vault: &Vault, issuer: &str, ca_pem: &str) -> Result<(Map<Stri
     }
 }
 
-/// The issuer that says of itself that its key set is at this address (OpenID Connect Discovery).
+/// Derives the issuer from a JWKS URL, and confirms it with the issuer's discovery document.
 async fn discover_issuer(vault: &Vault, jwks_url: &str, ca_pem: &str) -> Option<String> {
     let (issuer, _) = jwks_url.split_once("/.well-known/")?;
     let (_, found) = discover(vault, issuer, ca_pem).await.ok()?;

@@ -1,5 +1,5 @@
-//! What nodes show to whoever says who somebody is: a password to a directory, or the secret of a client to an issuer. Each mount has one at most. It
-//! is kept as the passwords of administrators of databases are, and nobody is shown it.
+//! The credential that nodes present to a mount's identity provider: an LDAP bind password, an OIDC client secret or a Kubernetes
+//! reviewer token. Each mount has at most one. It is stored like a database administrator's password, and never returned.
 
 use crate::vault::auth::Mount;
 use crate::vault::call::Call;
@@ -14,19 +14,19 @@ use proto::v1;
 use serde_json::Value;
 use tonic::Status;
 
-/// Where that of a mount is kept.
+/// Returns the path of the secret that holds a mount's credential.
 pub(super) fn secret_path(mount: &Mount<'_>) -> String {
     format!("{PROVIDER_SECRETS}{}", to_holdfast(mount.path))
 }
 
-/// Whether a mount has one, or had one that can be brought back.
+/// Whether a mount has a credential, including a soft-deleted one.
 pub(super) fn exists(vault: &Vault, mount: &Mount<'_>) -> bool {
     vault.environment(VAULT_ENV).is_some_and(|env| env.secrets.contains_key(secret_path(mount).as_str()))
 }
 
-/// Keeps it, with the name that nodes give. An empty one takes away what is there.
+/// Stores the credential with its user name. An empty credential deletes the stored one.
 pub(super) async fn store(call: &Call, mount: &Mount<'_>, name: &str, secret: &str) -> Result<(), Refusal> {
-    // `vault write … bindpass=-` sends what somebody types with the end of the line, which no such secret has.
+    // `vault write … bindpass=-` includes the trailing line break, which is never part of the credential.
     let secret = secret.trim_end_matches(['\r', '\n']);
     let (environment, path) = (VAULT_ENV.to_owned(), secret_path(mount));
     if secret.is_empty() {
@@ -41,7 +41,7 @@ pub(super) async fn store(call: &Call, mount: &Mount<'_>, name: &str, secret: &s
     Ok(())
 }
 
-/// Takes it away for good: the next mount at this path has its own at the same place.
+/// Destroys all versions, because the next mount at this path uses the same secret.
 pub(super) async fn destroy(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
     if !exists(vault, mount) {
         return Ok(());
@@ -51,7 +51,7 @@ pub(super) async fn destroy(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Re
     ignore_missing(client!(call.requester(), secrets_client::SecretsClient).destroy(request).await)
 }
 
-/// The outcome of taking it away. It is no failure where there is none, or where an earlier request took it away.
+/// Treats a credential that does not exist, or was already deleted, as successfully removed.
 fn ignore_missing<T>(outcome: Result<T, Status>) -> Result<(), Refusal> {
     match outcome {
         Err(status) if !matches!(http_status(&status), StatusCode::NOT_FOUND | StatusCode::CONFLICT) => Err(status.into()),

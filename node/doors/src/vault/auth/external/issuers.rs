@@ -1,4 +1,4 @@
-//! Roles of signed tokens: what clients say of a mount (whose tokens) and of a role (which of them) together is an issuer of Holdfast.
+//! Builds a Holdfast issuer from a mount's configuration (who signs the JWTs) and a role (which of them may log in).
 
 use super::aws;
 use super::pem_keys::key_set;
@@ -12,28 +12,29 @@ use proto::v1;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Whose tokens service accounts have where nothing else is said.
+/// The default issuer of Kubernetes service account tokens.
 const KUBERNETES_ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
-/// Where the key set of an issuer was found. It is kept with what was said of the mount, and shown: whoever has its key logs in as anybody.
+/// The discovered JWKS URL. It is stored with the mount's configuration and returned on reads, because the holder of its keys can
+/// log in as anyone.
 pub(super) const FOUND_JWKS_URL: &str = "found_jwks_url";
-/// Who signs with these keys, where nobody said whose tokens the mount takes. It is kept and shown in the same way.
+/// The discovered issuer name, which applies if `bound_issuer` is not set. It is stored and returned in the same way.
 pub(super) const FOUND_ISSUER: &str = "found_issuer";
-/// Why a role is refused for its audiences.
+/// The error for a role that lacks a required audience.
 const NEEDS_AUDIENCE: &str =
     "bound_audiences has to name an audience: Holdfast rejects tokens that may be meant for another service";
 
-/// Whether a mount has the public keys themselves, and no address of them. Then whoever has one of the private keys is its issuer.
+/// Whether the public keys are configured directly, not by URL. Any holder of one of the private keys is then the issuer.
 pub(super) fn is_inline(keys: &v1::issuer::Keys) -> bool {
     matches!(keys, v1::issuer::Keys::Jwks(_))
 }
 
-/// Where the keys of a mount's issuer are.
+/// Returns a mount's verification keys: an inline key set or a JWKS URL.
 pub(super) fn key_source(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
     let setting = |name: &str| mount.nonempty_text(name);
     for name in ["jwt_validation_pubkeys", "pem_keys"] {
         let pems: Vec<String> = match mount.body.get(name) {
             Some(Value::String(text)) if text.is_empty() => Vec::new(),
-            // Keys have no commas.
+            // PEM contains no commas, so splitting at them is safe.
             _ => mount.texts(name)?.unwrap_or_default(),
         };
         if !pems.is_empty() {
@@ -46,7 +47,7 @@ pub(super) fn key_source(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refus
     Ok(url.map(v1::issuer::Keys::JwksUrl))
 }
 
-/// Whether a role is for logins in a browser.
+/// Whether a role is for OIDC browser logins.
 pub(super) fn is_oidc(kind: &str, role: &Call) -> Result<bool, Refusal> {
     if kind == "kubernetes" {
         return Ok(false);
@@ -58,7 +59,7 @@ pub(super) fn is_oidc(kind: &str, role: &Call) -> Result<bool, Refusal> {
     }
 }
 
-/// The issuer that lets in whom the client means. `None` while nobody has said whose tokens the mount takes, or who knows this cluster as a client.
+/// Builds the issuer for a role. Returns `None` while the mount has no keys or, for an OIDC role, no OIDC client.
 pub(super) fn build_issuer(
     kind: &str,
     name: String,
@@ -86,7 +87,7 @@ pub(super) fn build_issuer(
         audience: audience.unwrap_or_else(|| if is_kubernetes { url.clone() } else { NO_AUDIENCE.to_owned() }),
         url,
         keys: Some(keys),
-        // Where the client binds nothing it means everybody.
+        // A role that binds no identifying claim admits every subject.
         any_subject: has_no_identity_claim(&bound_claims),
         bound_claims,
         grants: Some(grants),
@@ -95,14 +96,14 @@ pub(super) fn build_issuer(
     }))
 }
 
-/// The issuer that lets in people who come from it with a browser. `None` while it does not know this cluster as a client.
+/// Builds the issuer for an OIDC role. Returns `None` while the mount has no OIDC client.
 ///
-/// Everybody whom it lets use that client is meant, if the role says nothing else.
+/// Unless the role binds claims, it admits everyone whom the provider allows to use that client.
 fn oidc_issuer(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grants) -> Result<Option<v1::Issuer>, Refusal> {
     if role.texts("allowed_redirect_uris")?.is_none_or(|uris| uris.is_empty()) {
         return Err(Refusal::invalid("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified."));
     }
-    // An earlier release kept the name of a client without its secret, and found no places.
+    // An earlier release stored the client id without its secret, and did not discover the endpoints.
     let Some(mount) = mount.filter(|mount| mount.body.contains_key(FOUND_PLACES)) else { return Ok(None) };
     let (Some(keys), Some(url), Some(audience)) =
         (key_source(mount)?, configured_issuer(mount)?, mount.nonempty_text("oidc_client_id")?)
@@ -138,8 +139,8 @@ fn oidc_issuer(name: String, mount: Option<&Call>, role: &Call, grants: v1::Gran
     }))
 }
 
-/// Whether an issuer is what a client has said of a role and of its mount. It may bind fewer claims: an earlier release did not understand those that
-/// came as a text.
+/// Whether an existing issuer matches the settings of a role and its mount. It may bind fewer claims, because an earlier release
+/// ignored those sent as a string.
 pub(super) fn matches_settings(kind: &str, mount: &Call, role: &Call, existing: &Issuer) -> Result<bool, Refusal> {
     let expected = build_issuer(kind, String::new(), Some(mount), role, v1::Grants::default())?;
     Ok(expected.is_some_and(|expected| {
@@ -148,7 +149,7 @@ pub(super) fn matches_settings(kind: &str, mount: &Call, role: &Call, existing: 
     }))
 }
 
-/// Whose tokens a mount takes, for the setting [`Issuer::SOURCE`]. `None` where it takes none.
+/// Returns the mount's value for [`Issuer::SOURCE`], which identifies its token issuer and keys, or `None` if it has no keys.
 pub(super) fn source(kind: &str, mount: &Call) -> Result<Option<String>, Refusal> {
     if kind == AWS {
         return Ok(aws::source(mount));
@@ -158,12 +159,11 @@ pub(super) fn source(kind: &str, mount: &Call) -> Result<Option<String>, Refusal
     Ok(keys.map(|keys| Issuer::source_of(&url, &keys)))
 }
 
-/// Whose tokens a mount takes that does not say so.
 fn default_issuer(kind: &str) -> String {
     if kind == "kubernetes" { KUBERNETES_ISSUER.to_owned() } else { ANY_ISSUER.to_owned() }
 }
 
-/// Whose tokens a mount takes, where it says so.
+/// Returns the mount's configured or discovered issuer name.
 fn configured_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
     for name in ["bound_issuer", FOUND_ISSUER, "oidc_discovery_url", "issuer"] {
         if let Some(url) = mount.nonempty_text(name)? {
@@ -173,10 +173,10 @@ fn configured_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
     Ok(None)
 }
 
-/// Refuses a role that binds nobody. An audience is enough, and so is a claim that says who.
+/// Refuses a role without an effective binding. It needs an audience alone, or a claim that identifies the caller.
 ///
-/// Tokens may be for no audience where the keys themselves are written down: whoever has one was given it by who has the other half of the key. If
-/// the mount does not name him, the claim `iss` says who he is.
+/// With inline keys the audience is optional, because only the holder of a private key can issue tokens. If such a mount names no
+/// issuer, `iss` is also an identifying claim.
 fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audience, claims): &Bindings) -> Result<(), Refusal> {
     let has_inline_keys = keys.is_none_or(is_inline);
     if audience.is_none() && !has_inline_keys {
@@ -193,7 +193,7 @@ fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audi
     }))
 }
 
-/// An audience, and claims with what they have to be.
+/// A role's bound audience and bound claims.
 type Bindings = (Option<String>, BTreeMap<String, String>);
 
 fn kubernetes_bindings(role: &Call) -> Result<Bindings, Refusal> {
@@ -223,7 +223,7 @@ fn jwt_bindings(role: &Call) -> Result<Bindings, Refusal> {
     Ok((audiences.as_deref().map(any_of), bound_claims(role)?))
 }
 
-/// What a role says of the claims of those who log in.
+/// Parses a role's `bound_claims` and `bound_subject`.
 fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
     let mut claims = parse_bound(role.body.get("bound_claims").unwrap_or(&Value::Null)).map_err(Refusal::invalid)?;
     match role.text("bound_claims_type")?.as_deref() {

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 /// The token in a request; empty if there is none.
 pub(super) fn reviewer_jwt(call: &Call) -> Result<Zeroizing<String>, Refusal> {
     let text = Zeroizing::new(call.text("token_reviewer_jwt")?.unwrap_or_default());
-    // It usually comes from a file.
+    // It usually comes from a file, so strip a byte order mark and whitespace.
     let token = text.trim_start_matches('\u{feff}').trim();
     if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(Refusal::invalid(

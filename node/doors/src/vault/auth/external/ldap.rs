@@ -1,7 +1,7 @@
-//! `auth/ldap/`: people whom a directory knows, and the groups that they are in there.
+//! `auth/ldap/`: the LDAP auth method, with its user and group mappings.
 //!
-//! What a group or a person gets is a role, which is an issuer of Holdfast as those of other mounts are. `people` is the role that all of them have.
-//! At a login all roles count that are about somebody (`node_domain::identity::DirectoryLogin`).
+//! Each mapping is a role, which is a Holdfast issuer as in other mounts. The role `people` applies to all users. A login
+//! combines all roles that match the user (`node_domain::identity::LdapLogin`).
 
 mod config;
 
@@ -29,23 +29,23 @@ use std::collections::BTreeSet;
 use tonic::Code;
 use zeroize::Zeroizing;
 
-/// Text in the entry of a group or a person: the name as it was written.
+/// Key in a mapping's entry: the user or group name.
 const NAME: &str = "name";
-/// Says in what is kept of a group or a person that whoever wrote it could give everything.
+/// Marks a mapping that was written by a caller who has the `root` policy.
 const BY_ROOT: &str = "by_root";
-/// What everybody is told whom the directory does not let in. Clients look for these words.
+/// The error for every rejected login. Clients match on this text.
 const BIND_FAILED: &str = "ldap operation failed: failed to bind as user";
-/// The same, for whoever shows no password.
+/// The error for a login without a password. Clients match on this text.
 const NO_PASSWORD: &str = "password cannot be of zero length when passwordless binds are being denied";
 
-/// A mount, and a request to it.
+/// An LDAP mount, and the request to it.
 struct LdapMount<'a> {
     vault: &'a Vault,
     call: &'a Call,
     mount: &'a Mount<'a>,
 }
 
-/// What is said of a group or a person, in the order of the alphabet.
+/// The policies and local groups of a user or group mapping, sorted.
 struct Mapping {
     policies: BTreeSet<String>,
     groups: BTreeSet<String>,
@@ -76,7 +76,6 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &
 }
 
 impl LdapMount<'_> {
-    /// How the names of all roles of the mount begin.
     fn role_prefix(&self) -> String {
         role_prefix(self.vault, self.mount)
     }
@@ -85,14 +84,14 @@ impl LdapMount<'_> {
         IssuerKeys::for_ldap(self.mount.path)
     }
 
-    /// All roles of the mount that are in force, also those of which nothing is kept any more.
+    /// Returns the mount's active roles, including those without stored settings.
     fn active_roles(&self) -> Vec<IdentityName> {
         let (view, keys) = (self.vault.services.view(), self.keys());
         view.state.identity().issuers().filter(|role| role.keys == keys).map(|role| role.name.clone()).collect()
     }
 
-    /// Refuses what a node of an earlier release would take part in: it reads no such login, and shows the password of `binddn` to whoever may read
-    /// all secrets.
+    /// Refuses the request until every node supports LDAP. Earlier releases cannot read LDAP login records, and reveal the bind
+    /// password to anyone who may read all secrets.
     fn check_level(&self) -> Result<(), Refusal> {
         self.vault.check_level(LDAP_LEVEL, "LDAP login is available")
     }
@@ -101,7 +100,7 @@ impl LdapMount<'_> {
         self.vault.entry(MOUNTS, self.mount.path).is_some_and(|attrs| attrs.contains_key(CASE_SENSITIVE))
     }
 
-    /// The role about a group or a person, and where it is kept.
+    /// Returns the role name and the storage key of a mapping. `kind` is `users` or `groups`.
     fn role_and_key(&self, kind: &str, name: &str) -> Result<(IdentityName, String), Refusal> {
         let prefix = format!("{}{kind}.", self.role_prefix());
         let role = role_name(&prefix, name);
@@ -111,7 +110,7 @@ impl LdapMount<'_> {
         Ok((role, key))
     }
 
-    /// The groups or people that something is said of: where each is kept, its name, and the groups that somebody has here, with commas around each.
+    /// Lists the user or group mappings: the storage key, the name, and the local groups in the form `,a,b,`.
     fn list_mappings(&self, kind: &str) -> Vec<(String, String, String)> {
         let folder = format!("{}/{kind}", self.mount.path);
         let stored = self.vault.entries(&format!("{ROLES}/{}", to_holdfast(&folder))).into_iter();
@@ -122,7 +121,7 @@ impl LdapMount<'_> {
         mappings.collect()
     }
 
-    /// What is kept of a group or a person, as of a role of another mount.
+    /// Returns the [`Role`] that accesses the mapping stored under `key`.
     fn stored_role(&self, key: &str) -> Role<'_> {
         let name = key[self.mount.path.len() + 1..].to_owned();
         Role { vault: self.vault, call: self.call, mount: self.mount, name }
@@ -177,22 +176,22 @@ impl LdapMount<'_> {
         let proof = stored.proof(&body, &granted).unwrap_or_default();
         let attrs =
             entry([("kind", self.mount.kind.to_owned()), (NAME, name.to_owned()), (LOCAL_GROUPS, local_groups), (PROOF, proof)]);
-        // It is kept before it is in force: nobody gets anything by a role that is not listed.
+        // Store the mapping before activating it, so that no unlisted role grants anything.
         self.vault.put_entry(self.call, ROLES, &key, attrs, &Value::Object(body).to_string()).await?;
         self.activate(kind, name, role, &granted).await?;
         second_factor::warn_if_needed(self.vault, self.call, &granted.policies, second_factor::LDAP_REASON);
         Ok(Reply::done(if kind == "groups" { self.refresh_members(name, &before).await? } else { Vec::new() }))
     }
 
-    /// The policies that a role of this mount gives; none where it is not in force.
+    /// Returns the policies that a role of this mount grants, or none if it is inactive.
     fn active_policies(&self, role: &IdentityName) -> Vec<String> {
         let (view, keys) = (self.vault.services.view(), self.keys());
         let role = view.state.identity().issuer(role).filter(|role| role.keys == keys);
         role.into_iter().flat_map(|role| &role.grants.policies).map(ToString::to_string).collect()
     }
 
-    /// What a role gives. Whoever has groups here gets their policies by his own role: so nobody is put into a group by somebody who could not give
-    /// him what it gives.
+    /// Returns a mapping's grants. A user's own role includes the policies of their local groups, so that adding a user to a
+    /// group requires permission to grant its policies.
     fn grants_for(&self, mapping: &Mapping) -> Result<v1::Grants, Refusal> {
         let mut policies = mapping.policies.clone();
         for group in &mapping.groups {
@@ -202,7 +201,7 @@ impl LdapMount<'_> {
         Ok(v1::Grants { policies: policies.into_iter().collect(), ttl_ms, ttl_ms_max: ttl_ms, ..Default::default() })
     }
 
-    /// Puts a role in force.
+    /// Activates a mapping's role, or deactivates it if it grants no policies.
     async fn activate(&self, kind: &str, name: &str, role: IdentityName, granted: &v1::Grants) -> Result<(), Refusal> {
         if granted.policies.is_empty() {
             return self.deactivate(&role).await;
@@ -211,8 +210,8 @@ impl LdapMount<'_> {
         self.put_issuer(role, String::new(), Some((claim, name)), granted).await
     }
 
-    /// Gives people who have this group here what it gives now, and not what it gave `before`. The answer is a warning for each whose role cannot be
-    /// written.
+    /// Updates the roles of a group's local members after its policies have changed from `before`. Returns a warning for each
+    /// member who could not be updated.
     async fn refresh_members(&self, group: &str, before: &[String]) -> Result<Vec<String>, Refusal> {
         let (mut warnings, needle) = (Vec::new(), format!(",{group},"));
         for (key, name, _) in self.list_mappings("users").into_iter().filter(|(_, _, groups)| groups.contains(&needle)) {
@@ -231,10 +230,12 @@ impl LdapMount<'_> {
         Ok(warnings)
     }
 
-    /// What somebody gets in the name of the caller once `group` gives something else than `before`. `None` where he may not be in it by right.
+    /// Returns a member's grants after the policies of `group` have changed from `before`, or `None` if the membership may not
+    /// have been authorized.
     ///
-    /// A request that was refused is kept, too, so its author has to be one who could give all of it. He may also have named groups that gave nothing
-    /// then, or that nobody had made. So whoever is in a group has what it gave, unless the author could give everything.
+    /// Refused writes are stored too, so the mapping needs its author's proof. The author may also have named groups that granted
+    /// nothing, or did not exist, at the time. So the user must already hold the group's previous policies, unless the author was
+    /// root.
     fn member_grants(
         &self,
         role: &IdentityName,
@@ -243,7 +244,7 @@ impl LdapMount<'_> {
         (group, before): (&str, &[String]),
     ) -> Result<Option<v1::Grants>, Refusal> {
         let held = self.active_policies(role);
-        // Somebody who has nothing may have been shut out by other means.
+        // A user without policies may have been deactivated through another API.
         let is_by_root = body.contains_key(BY_ROOT) && (!held.is_empty() || stored.has_caller_proof(&body));
         let is_member = is_by_root || (!before.is_empty() && before.iter().all(|policy| held.contains(policy)));
         if !is_member || !stored.has_author_proof(&body) {
@@ -251,7 +252,7 @@ impl LdapMount<'_> {
         }
         let (current, mut granted) =
             (self.active_policies(&self.role_and_key("groups", group)?.0), self.grants_for(&self.parse_mapping(body)?)?);
-        // The same goes for his other groups.
+        // From the user's other groups, keep only policies that the user already holds, unless root wrote the mapping.
         granted.policies.retain(|policy| is_by_root || held.contains(policy) || current.contains(policy));
         Ok(Some(granted))
     }
@@ -265,7 +266,7 @@ impl LdapMount<'_> {
         Ok(Reply::done(if kind == "groups" { self.refresh_members(name, &before).await? } else { Vec::new() }))
     }
 
-    /// Writes the issuer that is a role. `claim` says whom it is about, unless that is everybody.
+    /// Writes a role's issuer. `claim` selects a user or group; `None` matches all users.
     async fn put_issuer(
         &self,
         name: IdentityName,
@@ -277,7 +278,7 @@ impl LdapMount<'_> {
         role_updates::submit(self.vault, self.call, (Operation::IssuerPut, name.as_str()), update).await
     }
 
-    /// Refuses a caller who may not give this to everybody, before anything is stored that logins would use.
+    /// Refuses a caller who may not grant this to all users, before anything that logins use is stored.
     async fn check_may_grant(&self, name: IdentityName, url: String, granted: &v1::Grants) -> Result<(), Refusal> {
         let request = self.vault.direct_call(self.call, &self.call.token, v1::IssuerRequest { name: name.to_string() });
         let (caller, request) = self.vault.services.receive_change(request, Operation::IssuerPut);
@@ -289,7 +290,7 @@ impl LdapMount<'_> {
             matches!(predicted, Some(Rejection::Denied { capability, .. }) if capability == "grant")
         };
         if command.as_ref().map_or(true, is_denied) {
-            // The leader has the last word, and records the refusal.
+            // The leader makes the final decision, and records the refusal.
             self.vault.services.submit(&caller, &request, command).await?;
         }
         Ok(())
@@ -329,7 +330,7 @@ impl LdapMount<'_> {
         if vault.entry(MOUNTS, mount.path).is_none() {
             return Err(Refusal::invalid("ldap backend not configured"));
         }
-        // Some servers let in everybody who shows no password.
+        // Some servers accept any bind with an empty password.
         let password = call.nonempty_text("password")?;
         let password = password.ok_or_else(|| Refusal::invalid(NO_PASSWORD))?;
         self.check_level()?;
@@ -348,7 +349,7 @@ impl LdapMount<'_> {
         let token = user.login.details.unwrap_or_default();
         if let Some(profile) = user.pending {
             let alias_name = profile.alias_name.as_ref().unwrap_or(&token.principal);
-            // Directories find people in any case. So an alias that differs from his name in nothing else is his.
+            // LDAP lookups ignore case, so an alias that differs only in case belongs to this user.
             let view = vault.services.view();
             let existing =
                 view.state.areas().entities.alias_at(false, &mount.accessor(), alias_name).filter(|_| profile.ignores_case);
@@ -366,7 +367,7 @@ impl LdapMount<'_> {
     }
 }
 
-/// How the names of all roles of a mount begin. A long path is shortened, unless an earlier release has created roles with it.
+/// Returns the prefix of the mount's role names. A long path is shortened, unless an earlier release has created roles with it.
 pub(super) fn role_prefix(vault: &Vault, mount: &Mount<'_>) -> String {
     let (full, short) = (name_prefix(mount.path), short_prefix(mount.path));
     let (view, keys) = (vault.services.view(), IssuerKeys::for_ldap(mount.path));
@@ -374,14 +375,14 @@ pub(super) fn role_prefix(vault: &Vault, mount: &Mount<'_>) -> String {
     if uses_full { full } else { short }
 }
 
-/// Who logs in under this name at a mount, as the journal calls him.
+/// Returns the principal of the user who logs in to the mount under this name.
 pub(in crate::vault::auth) fn ldap_principal(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<PrincipalName> {
     let case_sensitive = vault.entry(MOUNTS, mount.path).is_some_and(|attrs| attrs.contains_key(CASE_SENSITIVE));
     let base_role = IdentityName::parse(&format!("{}{ALL_USERS_ROLE}", role_prefix(vault, mount))).ok()?;
     jwt_principal(&base_role, &normalize_name(name, case_sensitive)).ok()
 }
 
-/// Takes a mount away with all its roles and the password of `binddn`. Otherwise the next mount at this path would have them.
+/// Deletes a mount's roles, bind password and configuration, so that the next mount at this path does not inherit them.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
     let ldap = LdapMount { vault, call, mount };
     for role in ldap.active_roles() {
@@ -392,7 +393,7 @@ pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) ->
             vault.delete_entry(call, ROLES, &key).await?;
         }
     }
-    // It is kept before the settings, which may have been refused.
+    // The password is stored before the configuration, so it may exist without one.
     credentials::destroy(vault, call, mount).await?;
     if vault.entry(MOUNTS, mount.path).is_none() {
         return Ok(());

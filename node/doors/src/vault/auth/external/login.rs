@@ -1,4 +1,4 @@
-//! Logging in by a signed token or a client certificate, and what everybody is answered whom others vouch for.
+//! JWT, Kubernetes and certificate logins, and the final step that they share with OIDC and AWS logins.
 
 use super::{MOUNTS, ROLES, alias_names, certificates, role_names};
 use crate::vault::auth::entities::link_entity;
@@ -13,7 +13,7 @@ use node_services::authn::jwt::{claim, unverified_claims};
 use proto::v1;
 use serde_json::{Map, Value, json};
 
-/// What everybody is told whose token does not let him in. Clients look for some of these words.
+/// The error for every rejected JWT. Clients match on parts of this text.
 const INVALID_JWT: &str = "login failed: error validating token: error verifying token signature: no known key successfully validated the token \
                             signature, or its claims are not those of the role";
 
@@ -51,12 +51,12 @@ fn is_oidc_issuer(vault: &Vault, issuer: &str) -> bool {
     IdentityName::parse(issuer).is_ok_and(|name| view.state.identity().issuer(&name).is_some_and(Issuer::is_oidc_only))
 }
 
-/// The role of logins that name none.
+/// Returns the role for logins that name none.
 pub(super) fn default_role(vault: &Vault, mount: &Mount<'_>) -> Option<String> {
     vault.entry(MOUNTS, mount.path)?.remove("default_role")
 }
 
-/// The answer to somebody who has logged in by this role. `claims` are what his issuer says of him; there are none where a certificate does.
+/// Links a successful login to its entity, and builds the response. `claims` is empty for a certificate login.
 pub(super) async fn finish_login(
     vault: &Vault,
     call: &Call,
@@ -67,7 +67,7 @@ pub(super) async fn finish_login(
     let token = response.details.unwrap_or_default();
     let (mounts, view) = (vault.token_auth_mounts(&token), vault.services.view());
     let issuer = alias_names::token_issuer(&view.state, &token);
-    // `holdfast issuer` can put another issuer under the name of a role. What that one calls its people is no name at the mount.
+    // `holdfast issuer` can replace a role's issuer with another one, whose user names must not become aliases at this mount.
     let role_entry = |role: &str| {
         let (path, _) = role.rsplit_once('/')?;
         let mount = Mount::new(path, mounts.get(path)?);
@@ -108,7 +108,8 @@ async fn mapped_claims(
     Some(mapped.collect())
 }
 
-/// The issuer that is the role; where clients were never told of roles, that of the mount's name, or the only one there is.
+/// Returns the issuer for a role. Falls back to an issuer named like the role or the mount's type, and then to the only JWT
+/// issuer, if there is exactly one.
 fn resolve_issuer(vault: &Vault, mount: &Mount<'_>, role: &str) -> String {
     let view = vault.services.view();
     let identity = view.state.identity();

@@ -1,7 +1,7 @@
-//! Logins of those who are known elsewhere: by a signed token (`jwt`, `kubernetes`), in a browser (`oidc`), by a client certificate (`cert`), by a
-//! password that a directory knows (`ldap`), or by a request signed with AWS credentials (`aws`).
+//! Auth methods that rely on an external identity provider: `jwt`, `kubernetes`, `oidc`, `cert`, `ldap` and `aws`.
 //!
-//! A role is an issuer or a certificate role of Holdfast. What a client says of roles and mounts is kept beside that, and comes back as it was.
+//! Each role is a Holdfast issuer or certificate role, and is *active* while that exists. The settings that clients write for
+//! roles and mounts are stored separately, so that they can be read back as written.
 
 mod alias_names;
 mod authorship;
@@ -45,21 +45,21 @@ use role_settings::{OLD_NAMES, align_with_grants, merge_settings, retain_granted
 use serde_json::{Map, Value};
 use tonic::Code;
 
-/// The kinds of entries that keep what clients say of roles and of mounts.
+/// The settings store entry kind for roles. `MOUNTS` is the one for mount configurations.
 pub(super) const ROLES: &str = "roles-elsewhere";
 const MOUNTS: &str = "logins-elsewhere";
 
-/// One role.
+/// The role that a request addresses.
 struct Role<'a> {
     vault: &'a Vault,
     call: &'a Call,
     mount: &'a Mount<'a>,
-    /// Its [stored name](role_names::stored).
+    /// Its [stored name](role_names::stored_name).
     name: String,
 }
 
 impl Role<'_> {
-    /// Its name in Holdfast.
+    /// The name of its issuer or certificate role.
     fn identity(&self) -> String {
         match self.mount.kind {
             LDAP => format!("{}{}", ldap::role_prefix(self.vault, self.mount), self.name),
@@ -71,14 +71,14 @@ impl Role<'_> {
         format!("{}/{}", self.mount.path, self.name)
     }
 
-    /// All settings that clients have written for it.
+    /// Loads the settings that clients have written for the role.
     async fn load(&self) -> Result<Option<Map<String, Value>>, Refusal> {
         load_settings(self.vault, self.call, ROLES, &self.storage_key()).await
     }
 
-    /// What was `said` of the role, for a caller who writes it again in his own name. The policies and networks are those that the role gives:
-    /// whoever wrote others down may not have been allowed to change them. Where nobody can log in by the role, policies are left out, unless the
-    /// caller named them himself and could give them.
+    /// Sanitizes stored settings before the caller rewrites them under their own authority. Policies and networks are replaced
+    /// with those that the role really grants, because the last writer may not have been allowed to change them. If the role is
+    /// inactive, policies other than `default` are dropped, unless the caller wrote them and could grant them.
     fn sanitize(&self, settings: Map<String, Value>) -> Result<Map<String, Value>, Refusal> {
         match self.active_grants() {
             Some(active) => align_with_grants(self.call, settings, &active),
@@ -87,7 +87,7 @@ impl Role<'_> {
         }
     }
 
-    /// What the role gives; `None` where nobody can log in by it.
+    /// Returns what the role grants, or `None` if it is inactive.
     fn active_grants(&self) -> Option<Grants> {
         let name = IdentityName::parse(&self.identity()).ok()?;
         let view = self.vault.services.view();
@@ -99,10 +99,12 @@ impl Role<'_> {
         Some(grants.clone())
     }
 
-    /// Whether the role in force lets in others than `said`, under each of these settings of its mount. Then it was made or changed by other means.
-    /// What is kept under its name may have been written before that, by somebody who could not give what the role gives.
+    /// Whether the active role differs from `settings` in who may log in, under every one of these mount configurations. If so,
+    /// it was created or changed through another API, and the stored settings may come from an earlier writer who could not grant
+    /// what the role grants.
     ///
-    /// Settings that refuse `said` have never put it in force. The last ones are those of the mount from here on, so their refusal is an error.
+    /// A configuration that rejects `settings` never activated them. The last configuration applies from now on, so its rejection
+    /// is an error.
     fn has_diverged(&self, configs: &[Call], settings: &Call) -> Result<bool, Refusal> {
         let Ok(name) = IdentityName::parse(&self.identity()) else { return Ok(false) };
         let view = self.vault.services.view();
@@ -122,8 +124,7 @@ impl Role<'_> {
         Ok(true)
     }
 
-    /// What a login by the role is to give, after all that is said of the role. Policies that nobody has written yet are there after this, as far as
-    /// the caller may write them.
+    /// Returns the grants that the settings request, and creates placeholders for missing policies as far as the caller may.
     async fn prepare_grants(&self, settings: &Call) -> Result<v1::Grants, Refusal> {
         let mut grants = role_grants(settings)?;
         if !self.omits_default(settings, &grants) {
@@ -132,10 +133,10 @@ impl Role<'_> {
         Ok(grants)
     }
 
-    /// Puts the role in force, as an issuer or a certificate role of Holdfast. `said` has all its settings, and
-    /// `grants` is what a login gives by them ([`Role::wanted`]). The answer is a warning where strangers may come in with a browser.
+    /// Activates the role by writing its issuer or certificate role. `settings` must be complete, and `grants` comes from
+    /// [`Role::prepare_grants`]. Returns a warning if an OIDC role may admit unintended users.
     async fn activate(&self, settings: &Call, mut grants: v1::Grants) -> Result<Option<String>, Refusal> {
-        // Clients of Vault cannot name roles and environments of Holdfast, so those of the role stay.
+        // Vault clients cannot set Holdfast roles and environments, so keep the existing ones.
         if let Some(active) = self.active_grants().as_ref().map(identity::grants_to_proto) {
             (grants.roles, grants.environments) = (active.roles, active.environments);
         }
@@ -145,17 +146,17 @@ impl Role<'_> {
                 .await?;
             return Ok(None);
         }
-        // The role is kept by now. So if somebody else changes the mount at this moment, either its new settings are read here, or that
-        // request finds the role and puts it again.
+        // The role is already stored. So if the mount is reconfigured concurrently, either its new configuration is read here, or
+        // that request finds the role and activates it again.
         let config =
             load_settings(self.vault, self.call, MOUNTS, self.mount.path).await?.map(|config| self.call.with_body(config));
         let issuer = issuers::build_issuer(self.mount.kind, self.identity(), config.as_ref(), settings, grants)?;
         let Some(issuer) = issuer else {
-            // These settings let nobody in. The role may still let somebody in by earlier ones.
+            // These settings allow no logins, but the role may still be active with earlier ones.
             return self.deactivate().await.map(|()| None);
         };
         let parsed = identity::parse_issuer(&issuer);
-        // Whoever binds nobody in a role for tokens means everybody.
+        // Warn only for OIDC roles: a JWT role without bound claims is meant to admit everyone.
         let oidc_issuer = parsed.as_ref().ok().filter(|issuer| issuer.bound_claims.contains_key(NONCE));
         let warning = oidc_issuer.and_then(|issuer| issuer.warnings().into_iter().next());
         let update = self.vault.services.issuer_update(parsed, &issuer.groups_claim);
@@ -163,7 +164,7 @@ impl Role<'_> {
         Ok(warning)
     }
 
-    /// Takes the role out of force: nobody can log in by it.
+    /// Deletes the role's issuer or certificate role, so that it allows no logins.
     async fn deactivate(&self) -> Result<(), Refusal> {
         if role_names::is_issuer_of_other(self.vault, self.mount, &self.name) {
             return Ok(());
@@ -214,7 +215,7 @@ async fn list_roles(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Rep
     Reply::keys(stored_roles(vault, mount).iter().map(|name| mount.client_name(vault, name)).collect())
 }
 
-/// The roles of a mount.
+/// Returns the stored names of a mount's roles.
 fn stored_roles(vault: &Vault, mount: &Mount<'_>) -> Vec<String> {
     let stored = vault.entries(&format!("{ROLES}/{}", to_holdfast(mount.path)));
     stored.into_iter().map(|(name, _)| name).filter(|name| !name.contains('/')).collect()
@@ -253,7 +254,8 @@ async fn serve_role(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -
         Verb::Write => {
             let is_new = !role_names::has_role(vault, mount.path, &role.name);
             match write(role, name).await {
-                // The other built-in mount took the name at the same moment.
+                // The other one of the built-in mounts `jwt/` and `kubernetes/` created a role with this name concurrently. Retry
+                // under a hashed name.
                 Err(refusal) if is_new && (refusal.is_cas_mismatch || role_names::is_taken(vault, mount, &role.name)) => {
                     write(&Role { vault, call, mount, name: mount.hashed(name) }, name).await
                 }
@@ -270,7 +272,7 @@ async fn serve_role(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -
     }
 }
 
-/// `name` is the name in the request.
+/// Creates or updates a role. `name` is the client's name for it, which may differ from its stored name.
 async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
     let Role { vault, call, .. } = *role;
     require_root_namespace(call)?;
@@ -281,7 +283,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
     let before = role.sanitize(stored.clone())?;
     let was_sanitized = merge_settings(call, Some(before.clone())) != merge_settings(call, Some(stored));
     let has_diverged = role.has_diverged(fields.as_slice(), &call.with_body(before.clone())).unwrap_or(true);
-    // A role that was made by other means is not taken over. One that was changed by them has to be written whole.
+    // Never take over a role that was created through another API. One that was changed there must be rewritten in full.
     let is_complete = ["cert", "kubernetes", AWS].contains(&role.mount.kind) || call.field("role_type").is_some();
     if has_diverged && !(is_complete && vault.entry(ROLES, &role.storage_key()).is_some()) {
         let name = role.identity();
@@ -318,7 +320,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
     fields.extend(limits);
     fields.extend(is_hashed(&role.name).then(|| (NAME.to_owned(), name.to_owned())));
     let is_new = !role_names::has_role(vault, role.mount.path, &role.name);
-    // The role is kept before it is in force: nobody is let in by a role that is not listed.
+    // Store the role before activating it, so that no unlisted role allows logins.
     vault.put_entry(call, ROLES, &role.storage_key(), fields, &Value::Object(settings).to_string()).await?;
     if is_new && role_names::is_taken(vault, role.mount, &role.name) {
         vault.delete_entry(call, ROLES, &role.storage_key()).await?;
@@ -332,7 +334,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
     if warnings.is_empty() { write_reply(call) } else { Ok(Reply::done(warnings)) }
 }
 
-/// What can be found wrong before anything is changed.
+/// Validates the role before anything is changed.
 fn validate(role: &Role<'_>, mount: Option<&Call>, settings: &Call) -> Result<(), Refusal> {
     let grants = role_grants(settings)?;
     let checked = match role.mount.kind {
@@ -342,13 +344,13 @@ fn validate(role: &Role<'_>, mount: Option<&Call>, settings: &Call) -> Result<()
     checked.map_err(Refusal::recorded)
 }
 
-/// What clients have said of a role ([`ROLES`]) or of a mount ([`MOUNTS`]), as one request with all of it.
+/// Loads the settings that clients have written for a role ([`ROLES`]) or a mount ([`MOUNTS`]), as one request body.
 async fn load_settings(vault: &Vault, call: &Call, kind: &str, name: &str) -> Result<Option<Map<String, Value>>, Refusal> {
     let text = vault.entry_text(call, kind, name).await?;
     Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
 }
 
-/// Takes a mount away with all its roles.
+/// Deletes a mount's roles, credential and configuration.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
     if mount.kind == LDAP {
         return ldap::remove_all(vault, call, mount).await;

@@ -22,12 +22,12 @@ pub(super) async fn write_config(vault: &Vault, call: &Call, mount: &Mount<'_>) 
     let config = match mount.kind {
         "cert" => merge_settings(call, before.clone()),
         AWS => aws::validate_config(call, merge_settings(call, before.clone())).map_err(Refusal::recorded)?,
-        // As in Vault, all of it is said anew.
+        // As in Vault, the request replaces the whole configuration.
         kind => config_validation::validate(vault, kind, call).await.map_err(Refusal::recorded)?,
     };
     let stored = vault.entry(MOUNTS, mount.path).and_then(|mut fields| fields.remove(AuthMount::TRUST));
     let trust = if supports_oidc(mount.kind) { trust::updated_digest(stored, before.as_ref(), &config) } else { String::new() };
-    // Some roles may have the new settings already, if an earlier request ended halfway.
+    // Some roles may already use the new configuration, if an earlier request failed partway.
     let configs: Vec<Call> = before.into_iter().chain([config.clone()]).map(|fields| call.with_body(fields)).collect();
     let params = call.with_body(config.clone());
     let default_role = params.text("default_role").map_err(Refusal::recorded)?;
@@ -58,20 +58,21 @@ pub(super) async fn write_config(vault: &Vault, call: &Call, mount: &Mount<'_>) 
     Ok(Reply::done(warnings))
 }
 
-/// Puts a role in force under the new settings of its mount. Returns a warning where nobody can log in by the role then, or where it
-/// was not changed.
+/// Reactivates a role under its mount's new configuration. Returns a warning if the role then allows no logins, or was left
+/// unchanged.
 ///
-/// The role may have been put under each of `settings`: the old ones and the new ones. `is_first` says that the mount had none before.
+/// The role may have been activated under any of `configs`: the old one or the new one. `is_first` means that the mount had none
+/// before.
 async fn reactivate(role: &Role<'_>, configs: &[Call], is_first: bool) -> Result<Option<String>, Refusal> {
     let stored = role.load().await?.unwrap_or_default();
     let is_by_caller = role.has_caller_proof(&stored);
     let settings = role.call.with_body(role.sanitize(stored)?);
-    // If the new settings refuse what was said, `put` refuses it below, too, and the role ends.
+    // If the new configuration rejects the role's settings, so does `activate` below, and the role is deactivated.
     if role.has_diverged(configs, &settings).unwrap_or(false) {
         let name = &role.name;
         return Ok(Some(format!("role {name:?} was created or changed outside the Vault API, and was left unchanged")));
     }
-    // Some settings let nobody in by it: its people may come with a browser, and this cluster may be no client of their issuer.
+    // A configuration may allow no logins with this role: for example, an OIDC role needs an OIDC client.
     let allows_logins = |mount: Option<&Call>| {
         let issuer = issuers::build_issuer(role.mount.kind, role.identity(), mount, &settings, v1::Grants::default());
         !matches!(issuer, Ok(None))
@@ -87,7 +88,7 @@ async fn reactivate(role: &Role<'_>, configs: &[Call], is_first: bool) -> Result
         let activation = async { role.activate(&settings, role.prepare_grants(&settings).await?).await };
         match activation.await {
             Ok(warning) => return Ok(warning),
-            // It was kept by a release that took what this one refuses.
+            // An earlier release stored settings that this one rejects.
             Err(refusal) if refusal.needs_record => {
                 role.deactivate().await?;
                 refusal.errors.join("; ")

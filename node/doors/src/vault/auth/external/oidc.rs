@@ -1,4 +1,4 @@
-//! Logins in a browser (OpenID Connect): where somebody is to go, and who he is when he comes back.
+//! OpenID Connect browser login: the `auth_url` and `callback` endpoints.
 
 use super::config_validation::CLIENT_SECRET;
 use super::{MOUNTS, ROLES, alias_names, credentials, login, role_names};
@@ -19,11 +19,11 @@ use serde_json::{Value, json};
 use tonic::Status;
 use zeroize::Zeroizing;
 
-/// How the refusal of somebody begins who comes back. Clients look for these words.
+/// Prefix of callback errors. Clients match on this text.
 const LOGIN_FAILED: &str = "OpenBao login failed.";
-/// How the refusal of a code begins.
+/// Prefix of the error for a rejected authorization code.
 const EXCHANGE_FAILED: &str = "OpenBao login failed. Error exchanging oidc code, or its claims are not those of the role.";
-/// What issuers say who let nobody in (RFC 6749).
+/// Error codes of an authorization response (RFC 6749).
 const OAUTH_ERRORS: [&str; 7] = [
     "access_denied",
     "invalid_request",
@@ -43,26 +43,26 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, part: &
     }
 }
 
-/// Keeps the secret by which the issuer knows this cluster, or takes away the one of a client that there is no more.
+/// Stores the OIDC client secret, or deletes the stored one if the request has none.
 pub(super) async fn store_client_secret(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
     let secret = Zeroizing::new(call.text(CLIENT_SECRET)?.unwrap_or_default());
     if secret.is_empty() && !credentials::exists(vault, mount) {
         return Ok(());
     }
-    // Nodes of an earlier release show it to whoever may read all secrets.
+    // Nodes of an earlier release would reveal it to anyone who may read all secrets.
     vault.check_level(LDAP_LEVEL, "OIDC browser login is available")?;
     vault.ensure_settings_env(call).await?;
     credentials::store(call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
 }
 
-/// What was said of the mount or of one of its roles, for somebody who has no rights yet.
+/// Loads the settings of the mount or a role without a permission check, because the caller has not logged in yet.
 async fn load_unchecked(vault: &Vault, call: &Call, kind: &str, name: &str) -> Result<Option<Call>, Refusal> {
     let settings = vault.services.read_config(&vault.services.view(), &format!("{kind}/{}", to_holdfast(name))).await;
     Ok(settings.map_err(Refused::from)?.map(|settings| call.with_body(settings)))
 }
 
-/// The address at which somebody logs in. It is empty where the role is for no browser, or not for one that comes back to this place: strangers do
-/// not learn which it is.
+/// Returns the provider's authorization URL. It is empty if the role is not an active OIDC role or does not allow the redirect
+/// URI; the unauthenticated client does not learn which.
 async fn auth_url(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
     let request = vault.direct_call(call, "", v1::LoginJwtRequest::default());
     vault.services.receive_login(request, Operation::LoginJwt).0.check_admitted().map_err(Refused::from)?;
@@ -100,7 +100,7 @@ async fn auth_url(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply
     Ok(Reply::data(json!({ "auth_url": url })))
 }
 
-/// What a stranger sends, as the log has it: he may send a lot.
+/// Truncates unauthenticated input for the log.
 fn truncate(text: &str) -> &str {
     &text[..text.floor_char_boundary(QUOTE_BYTES_MAX)]
 }
@@ -109,7 +109,7 @@ fn seconds(role: &Call, name: &str) -> Result<u64, Refusal> {
     Ok(role.duration_ms(name)?.unwrap_or(0) / 1000)
 }
 
-/// Lets in whoever comes back with a code of his issuer.
+/// Completes a login by exchanging the provider's authorization code.
 async fn callback(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
     let failed = |why: &str| Refusal::invalid(format!("{LOGIN_FAILED} {why}"));
     let hash = |text: &str| vault.services.barrier.token_hash(text);
@@ -128,8 +128,8 @@ async fn callback(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply
             known.unwrap_or("An unknown error occurred during OIDC authentication. Check server logs for details"),
         ));
     }
-    // Whoever has only seen the address with the code cannot use it. And a program ends no login that others have begun: a page could send a browser
-    // to it with their code, and its user would go on as one of them.
+    // The client nonce makes a leaked callback URL useless. It also prevents login CSRF, in which a page sends the browser to the
+    // client with an attacker's code, so that the user is logged in as the attacker.
     if client_nonce_hash(&call.text("client_nonce")?.unwrap_or_default(), &hash) != pending.client {
         return Err(Refusal::invalid("invalid client_nonce"));
     }

@@ -1,4 +1,4 @@
-//! Public keys as clients of Vault send them, in PEM, as a JSON Web Key Set.
+//! Converts the PEM public keys that Vault clients send into a JSON Web Key Set.
 
 use crate::vault::jwk;
 use rustls::pki_types::pem::PemObject;
@@ -8,10 +8,10 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-/// The key set of these keys, or certificates with them.
+/// Builds a JWKS from PEM public keys or certificates.
 ///
 /// # Errors
-/// Which of them cannot be used, from 1.
+/// If a key is malformed or unsupported. The message gives its position, starting at 1.
 pub(super) fn key_set(pems: &[String]) -> Result<String, String> {
     let read = |(at, pem): (usize, &String)| {
         pem_to_jwk(pem.as_bytes())
@@ -30,9 +30,9 @@ fn pem_to_jwk(pem: &[u8]) -> Option<Value> {
     to_jwk(certificate.public_key())
 }
 
-/// A key without an id: each key of the set is tried, whatever id a token names.
+/// The JWK has no `kid`, so every key in the set is tried, whichever id a token names.
 fn to_jwk(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
-    // Logins take no signatures on other curves.
+    // Logins support no other curves.
     jwk::from_public_key(key).filter(|key| key["kty"] != "EC" || key["crv"] == "P-256" || key["crv"] == "P-384")
 }
 

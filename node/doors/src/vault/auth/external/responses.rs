@@ -16,7 +16,7 @@ pub(super) fn as_lists(stored: &mut Map<String, Value>, names: &[&str]) {
     }
 }
 
-/// What was said of a mount, as clients are shown it.
+/// Returns a mount's stored configuration, with defaults for the rest.
 pub(super) fn config_to_json(kind: &str, mut stored: Map<String, Value>) -> Value {
     as_lists(&mut stored, &["jwt_supported_algs", "jwt_validation_pubkeys", "oidc_response_types", "pem_keys"]);
     let defaults: &[(&str, Value)] = &match kind {
@@ -58,7 +58,7 @@ pub(super) fn config_to_json(kind: &str, mut stored: Map<String, Value>) -> Valu
     data.into()
 }
 
-/// What was said of a role, and what holds where nothing was.
+/// Returns a role's stored settings other than its token settings, with defaults for the rest.
 pub(super) fn role_to_json(kind: &str, mut stored: Map<String, Value>) -> Map<String, Value> {
     let defaults: Vec<(&str, Value)> = match kind {
         AWS => vec![("auth_type", json!("iam")), ("resolve_aws_unique_ids", json!(false))],

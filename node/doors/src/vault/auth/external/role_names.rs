@@ -1,7 +1,7 @@
 //! The names under which roles are stored.
 //!
-//! Roles of the built-in mounts `jwt/` and `kubernetes/` are issuers without a prefix, so two of the same name would be one issuer. The
-//! second of them gets a hashed name.
+//! Roles of the built-in mounts `jwt/` and `kubernetes/` map to issuers without a mount prefix, so roles with the same name in
+//! both would collide. The role that is created second gets a hashed name.
 
 use super::ROLES;
 use crate::vault::Vault;

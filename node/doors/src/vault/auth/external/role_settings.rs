@@ -10,7 +10,7 @@ use node_services::api::convert;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
-/// Older names of settings, each with the current one. A role that was written by an older name is shown with both.
+/// Deprecated setting names, each with its current name. A role written with a deprecated name is read back with both.
 pub(super) const OLD_NAMES: [(&str, &str); 4] =
     [("max_ttl", "token_max_ttl"), ("period", "token_period"), ("policies", "token_policies"), ("ttl", "token_ttl")];
 
@@ -20,7 +20,7 @@ const POLICIES: [&str; 2] = ["token_policies", "policies"];
 /// The names of the setting for networks, the current one first.
 const NETWORKS: [&str; 4] = ["token_bound_cidrs", "bound_cidrs", "secret_id_bound_cidrs", "bound_cidr_list"];
 
-/// What was written of a role, without the policies that it does not give. The policy `default` stays: everybody has it in Vault.
+/// Removes the policies that are not in `granted` from the settings. `default` stays, because it is implicit in Vault.
 pub(super) fn retain_granted(
     call: &Call,
     mut settings: Map<String, Value>,
@@ -36,7 +36,7 @@ pub(super) fn retain_granted(
     Ok(settings)
 }
 
-/// What was written of a role, with the policies and networks that it gives.
+/// Replaces the policies and networks in the settings with those that the role really grants.
 pub(super) fn align_with_grants(
     call: &Call,
     settings: Map<String, Value>,
@@ -48,7 +48,7 @@ pub(super) fn align_with_grants(
     let mut named = params.texts(field)?.unwrap_or_default();
     let mut missing: Vec<String> = granted.policies.iter().map(ToString::to_string).collect();
     missing.retain(|policy| !named.contains(policy));
-    // A role for which no policy is named gives the policy `default`.
+    // A role that names no policy grants `default`.
     let is_default = named.is_empty() && missing.iter().all(|policy| policy == DEFAULT);
     if !missing.is_empty() && !is_default {
         named.extend(missing);
@@ -64,7 +64,8 @@ pub(super) fn align_with_grants(
     Ok(settings)
 }
 
-/// The settings `before`, with those that a request changes or adds. A request that has a setting by one of its names replaces it under both.
+/// Merges a request into the settings `before`. A setting in the request replaces the stored one under both its current and its
+/// deprecated name.
 pub(super) fn merge_settings(call: &Call, before: Option<Map<String, Value>>) -> Map<String, Value> {
     let mut settings = before.unwrap_or_default();
     let is_new = |name: &str| call.body.get(name).is_some_and(|value| !value.is_null());

@@ -1,7 +1,7 @@
-//! The settings that JWT, Kubernetes, AWS and certificate mounts and their roles have.
+//! The known settings of JWT, Kubernetes, AWS and certificate mounts and their roles.
 //!
-//! These are stored as the client wrote them and used later, so reading them says nothing about their use. Unknown fields are not
-//! stored: a misspelt limit that is read back looks like one that applies.
+//! Settings are stored as the client wrote them and interpreted later, so tracking which fields a handler reads cannot detect
+//! ignored ones. Unknown fields are not stored, because a misspelt limit that is read back would appear to be in effect.
 
 use crate::vault::auth::AWS;
 use crate::vault::call::Call;
@@ -87,7 +87,7 @@ pub(super) fn filter_role(kind: &str, call: &Call) -> Result<Call, Refusal> {
     Ok(call.rewritten(fields))
 }
 
-/// Warns about those settings of a JWT role in `call` that do less than in Vault. `role` has all its settings.
+/// Warns about JWT role settings in `call` that have less effect than in Vault. `role` holds the role's complete merged settings.
 pub(super) fn warn_about_jwt_role(call: &Call, role: &Call) -> Result<(), Refusal> {
     if !role.text_map("claim_mappings")?.is_empty() && call.is_set("claim_mappings") {
         call.warn("claim_mappings fills the metadata in the login response only, not that of the token or the entity alias");
@@ -165,7 +165,7 @@ fn check_ca(call: &Call, name: &str, url: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The fields of the body that are in one of these lists of names.
+/// Returns the fields of the body that are in one of these lists, and warns about those without effect.
 pub(super) fn known_fields(call: &Call, used: &[&str], unused: &IgnoredSettings) -> Map<String, Value> {
     for (names, instead) in unused {
         for name in names.split(' ').filter(|name| call.is_set(name)) {

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 pub(super) const LDAP_REASON: &str = "an LDAP login never proves one";
 const NO_CLAIMS_REASON: &str = "this role has no mfa_claims that prove one";
 
-/// Checks the setting in a role that grants these policies. Returns the mark that says that the role has it.
+/// Validates `mfa_claims` in a role that grants these policies. If it is set, returns the flag to store in the role's entry.
 pub(super) fn check_mfa_claims(
     vault: &Vault,
     call: &Call,

@@ -1,4 +1,4 @@
-//! What services need that check tokens: who signs them, and by which keys.
+//! The OIDC discovery document and the JWKS, for services that verify identity tokens.
 
 use super::settings::{self, ALGORITHMS, Settings};
 use super::{CONFIG, KIND, issuer};
@@ -34,14 +34,14 @@ pub(super) fn configuration(vault: &Vault) -> Result<Reply, Refusal> {
     Ok(Reply::Json(StatusCode::OK, document))
 }
 
-/// Where the keys of the issuer at this address are, if that is this cluster.
+/// Returns the JWKS URL if `address` is this cluster's issuer URL.
 pub(in crate::vault) fn own_jwks_url(vault: &Vault, address: &str) -> Option<String> {
     let own = issuer(vault).ok()?;
     (own == address.trim_end_matches('/')).then(|| format!("{own}/.well-known/{KEYS}"))
 }
 
-/// Whether these are the keys of this cluster, in the words of the caller himself or of root. Whoever else says where the cluster is could name the
-/// address of another issuer, and sign in its place.
+/// Whether `url` is this cluster's JWKS URL, and the issuer URL was configured by the caller or root. Otherwise a user who may
+/// set the issuer URL could point it at an external issuer, and have this cluster's tokens accepted as that issuer's.
 pub(in crate::vault) fn is_own_jwks_url(vault: &Vault, call: &Call, url: &str) -> bool {
     let is_match = issuer(vault).is_ok_and(|own| format!("{own}/.well-known/{KEYS}") == url);
     is_match && vault.other_authors(call, KIND, CONFIG).iter().all(|author| author == ROOT)
@@ -51,12 +51,12 @@ pub(super) fn keys(vault: &Vault, call: &Call) -> Reply {
     Reply::Json(StatusCode::OK, json!({ "keys": trusted_jwks(&vault.services.view().state, call.now) }))
 }
 
-/// The same keys, for logins by tokens of this cluster.
+/// Returns the JWKS, for logins with this cluster's own identity tokens.
 pub(in crate::vault) fn key_set(state: &State, now: Stamp) -> JwkSet {
     JwkSet { keys: trusted_jwks(state, now).into_iter().filter_map(|key| serde_json::from_value(key).ok()).collect() }
 }
 
-/// The keys of all roles, as far as they are believed.
+/// Returns the trusted key versions of all roles as JWKs.
 fn trusted_jwks(state: &State, now: Stamp) -> Vec<Value> {
     let to_jwks = |(settings, key): (Settings, Arc<TransitKey>)| {
         let (kind, _) = settings.kind()?;
@@ -66,7 +66,7 @@ fn trusted_jwks(state: &State, now: Stamp) -> Vec<Value> {
     settings::keys_in_use(state).into_iter().filter_map(to_jwks).flatten().collect()
 }
 
-/// The public half of a version of a key, as a JSON Web Key.
+/// Converts the public key of a key version to a JSON Web Key.
 fn to_jwk(kind: KeyKind, algorithm: &str, version: &KeyVersion) -> Option<Value> {
     let mut key = match kind {
         KeyKind::Ed25519 => jwk::from_ed25519(&version.public),
@@ -78,7 +78,7 @@ fn to_jwk(kind: KeyKind, algorithm: &str, version: &KeyVersion) -> Option<Value>
     Some(key)
 }
 
-/// What a token calls the key that signed it: a hash of its public half.
+/// Returns the `kid` of a key version: a hash of its public key.
 pub(super) fn key_id(version: &KeyVersion) -> String {
     jwk::base64url(Sha256::digest(&version.public))
 }

@@ -1,4 +1,4 @@
-//! `identity/oidc/key/`: the keys that sign, and how long each version of one is believed.
+//! `identity/oidc/key/`: signing keys, their rotation and their verification TTL.
 
 use super::settings::{DEFAULT, KEYS, Settings, authorize, key_path, key_settings, roles_of_key, transit_key};
 use crate::vault::call::Call;
@@ -33,7 +33,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Repl
     authorize(vault, call).await?;
     let before = key_settings(vault, name);
     let current = before.clone().unwrap_or_else(Settings::new);
-    // Another algorithm is another key, whose versions begin at 1 again.
+    // Each algorithm has a separate transit key, whose version numbers restart at 1.
     let is_same_key = algorithm.as_ref().is_none_or(|algorithm| *algorithm == current.algorithm);
     let rescheduled =
         transit_key(vault, name, &current).filter(|_| rotation.is_some_and(|seconds| seconds != current.rotation_seconds));
@@ -48,7 +48,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Repl
     };
     check_settings(vault, name, &after).map_err(|why| Refusal::invalid(why).recorded())?;
     save(vault, call, name, &after).await?;
-    // The key of another algorithm signs nothing any more, and nobody has to believe it.
+    // The key for the previous algorithm no longer signs, and need not be trusted.
     match before.filter(|before| before.algorithm != after.algorithm) {
         Some(before) => remove(call, name, &before).await.map(|()| Reply::NoContent),
         None => Ok(Reply::NoContent),
@@ -76,7 +76,7 @@ fn check_settings(vault: &Vault, name: &str, after: &Settings) -> Result<(), Str
     Ok(())
 }
 
-/// Makes the key if it does not exist, and then keeps its settings. In this order, there are never settings without a key that signs.
+/// Creates or reconfigures the transit key, then stores its settings. This order ensures that settings never exist without a key.
 async fn save(vault: &Vault, call: &Call, name: &str, settings: &Settings) -> Result<(), Refusal> {
     vault.ensure_settings_env(call).await?;
     let mut transit = client!(call.requester(), transit_client::TransitClient);
@@ -101,7 +101,7 @@ async fn save(vault: &Vault, call: &Call, name: &str, settings: &Settings) -> Re
     vault.put_entry(call, KEYS, name, settings.to_entry(), "").await
 }
 
-/// Makes the key [`DEFAULT`], for a role that names it before anybody has made it. This key signs for every role.
+/// Creates the [`DEFAULT`] key when a role references it before it exists. Every role may use it.
 pub(super) async fn create_default(vault: &Vault, call: &Call) -> Result<Settings, Refusal> {
     let settings = Settings { clients: vec!["*".to_owned()], ..Settings::new() };
     save(vault, call, DEFAULT, &settings).await.map(|()| settings)

@@ -1,7 +1,7 @@
-//! `identity/oidc/`: signed tokens that say who somebody is, for services that trust this cluster.
+//! `identity/oidc/`: signed identity tokens for services that trust this cluster.
 //!
-//! A key is one of the keys that sign for others, in the environment of Vault's clients, and never leaves this node. What is said of keys and
-//! roles is kept beside it. Whoever may read a role has a token signed for it, and that read is on the journal.
+//! Signing keys are transit keys in the environment `vault`, and never leave the node. Key and role settings are stored in the
+//! same environment. Permission to read a role allows requesting its tokens, and that read is audited.
 
 mod discovery;
 mod keys;
@@ -18,11 +18,11 @@ use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::entry;
 use serde_json::json;
 
-/// Kind and name of the entry that keeps the address of this cluster.
+/// Kind and name of the settings entry that stores the issuer URL.
 const KIND: &str = "oidc";
 const CONFIG: &str = "config";
 
-/// Whether anybody may ask for this: services that check tokens have none of ours.
+/// Whether the path needs no authentication. Services that verify identity tokens have no Holdfast token.
 pub(in crate::vault) fn is_public(path: &str) -> bool {
     path.strip_prefix("oidc/.well-known/").is_some_and(|file| [discovery::CONFIGURATION, discovery::KEYS].contains(&file))
 }
@@ -55,12 +55,12 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &[&str]) -> Result<R
     }
 }
 
-/// Where clients have said that this cluster is; empty where they have not.
+/// Returns the configured base URL of the issuer, or an empty string.
 fn configured_issuer(vault: &Vault) -> String {
     vault.entry(KIND, CONFIG).and_then(|mut config| config.remove("issuer")).unwrap_or_default()
 }
 
-/// Who signs, as tokens say it. No node's own address would be right for tokens of all nodes, so somebody has to say one.
+/// Returns the `iss` claim. It must be configured, because no single node's address is valid for the tokens of all nodes.
 fn issuer(vault: &Vault) -> Result<String, Refusal> {
     let address = configured_issuer(vault);
     if address.is_empty() {
@@ -75,7 +75,7 @@ async fn configure(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let Some(issuer) = call.text("issuer")? else { return vault.authenticate(call).await.map(|_| Reply::NoContent) };
     let is_origin = |text: &str| {
         let parsed = url::Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()) && url.has_host());
-        // A scheme, a host and a port have nothing else of an address in them.
+        // Allow only a scheme, a host and a port.
         parsed.is_some() && !text.contains(['?', '#', '@']) && text.matches('/').count() == 2
     };
     if !issuer.is_empty() && !is_origin(&issuer) {
@@ -83,7 +83,7 @@ async fn configure(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
         return Err(Refusal::invalid(why));
     }
     let is_set = !issuer.is_empty();
-    // Never empty, so that there is an entry.
+    // `kind` keeps the entry from being empty, so that it is stored.
     vault.put_entry(call, KIND, CONFIG, entry([("kind", CONFIG.to_owned()), ("issuer", issuer)]), "").await?;
     if !is_set {
         return Ok(Reply::NoContent);

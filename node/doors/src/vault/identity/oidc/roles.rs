@@ -1,4 +1,4 @@
-//! `identity/oidc/role/`: for whom tokens are signed, by which key, and what they say.
+//! `identity/oidc/role/`: the audience, signing key, TTL and claims template of identity tokens.
 
 use super::settings::{self, authorize};
 use super::{keys, template};
@@ -41,7 +41,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Repl
     let key = key.or(before.as_ref().map(|role| role.key.clone()));
     let key = key.ok_or_else(|| bad("the key parameter is required".to_owned()))?;
     let template = match template {
-        // Some encode it.
+        // Some clients send it in Base64.
         Some(sent) => STANDARD.decode(&sent).ok().and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or(sent),
         None => vault.entry_text(call, OIDC_ROLES, name).await?.unwrap_or_default(),
     };

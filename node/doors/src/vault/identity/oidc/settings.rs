@@ -1,4 +1,4 @@
-//! What is kept of keys that sign and of roles that they sign for, beside the keys themselves.
+//! Stored settings of the signing keys and roles for identity tokens.
 
 use crate::vault::Vault;
 use crate::vault::call::Call;
@@ -12,13 +12,13 @@ use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The kind under which settings of keys are kept.
+/// The kind of the entries that store key settings.
 pub(super) const KEYS: &str = "oidc/keys";
 
-/// The key that a role has where nobody made one.
+/// The name of the key that is created automatically when a role first references it.
 pub(super) const DEFAULT: &str = "default";
 
-/// How a token is signed: its word in JSON Web Signature, the type of the key, and the hash.
+/// Signing algorithms: JWS name, key type and hash.
 pub(super) const ALGORITHMS: [(&str, KeyKind, &str); 7] = [
     ("RS256", KeyKind::Rsa2048, "sha2-256"),
     ("RS384", KeyKind::Rsa2048, "sha2-384"),
@@ -31,18 +31,19 @@ pub(super) const ALGORITHMS: [(&str, KeyKind, &str); 7] = [
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
-/// What clients say of a key.
+/// The settings of a signing key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Settings {
     pub(super) algorithm: String,
     pub(super) rotation_seconds: u64,
     pub(super) verification_seconds: u64,
-    /// Roles that may have tokens signed by it, by their client ids; `*` is all.
+    /// Client ids of the roles that may use this key. `*` allows all.
     pub(super) clients: Vec<String>,
-    /// A version, and the maximum verification time of this version and all before it, in seconds. A rotation can set it, because a lost
-    /// key has to be believed for less time than others.
+    /// A version, and the maximum verification TTL in seconds for it and all earlier versions. A rotation can set this, so that a
+    /// compromised key stops being trusted sooner.
     pub(super) ttl_override: Option<(u32, u64)>,
-    /// The newest version when the period last changed, and when it begins to sign. A new period must not move that.
+    /// The version that was newest when the rotation period last changed, and the time at which it starts signing. Pinning this
+    /// time keeps the new period from moving it.
     pub(super) pinned_start: Option<(u32, Stamp)>,
 }
 
@@ -60,7 +61,7 @@ impl Settings {
 
     fn from_entry(entry: &Entry) -> Settings {
         let number = |name: &str| entry.get(name).and_then(|text| text.parse().ok());
-        // One text would be too short for many clients.
+        // The list is split across fields, because it may exceed the size limit of one.
         let clients: String =
             entry.iter().filter(|(name, _)| name.starts_with("clients")).map(|(_, part)| part.as_str()).collect();
         let pinned = entry.get("pinned").and_then(|text| text.split_once(' '));
@@ -107,7 +108,7 @@ impl Settings {
         starts.into_iter().map(|start| self.pinned_start.filter(|pinned| pinned.0 == start.0).unwrap_or(start)).collect()
     }
 
-    /// The version that signs: the newest, unless it is only published so far and the one before it was not withdrawn.
+    /// Returns the version to sign with: the newest, unless it is only pre-published and its predecessor has not been withdrawn.
     pub(super) fn signing_version(&self, key: &TransitKey, now: Stamp) -> u32 {
         let is_withdrawn = |number: u32| {
             self.ttl_override.is_some_and(|(up_to, _)| number <= up_to) || key.encryption_version(number, "signing").is_err()
@@ -120,7 +121,8 @@ impl Settings {
         }
     }
 
-    /// The versions by which signatures are checked: the one that signs, the next one, and each that signed a while ago.
+    /// Returns the versions that verify signatures: the current one, the next one, and replaced ones within their verification
+    /// TTL.
     pub(super) fn trusted_versions<'a>(&self, key: &'a TransitKey, now: Stamp) -> Vec<&'a Arc<KeyVersion>> {
         let starts = self.start_times(key);
         let is_trusted = |version: &Arc<KeyVersion>| {
@@ -136,23 +138,23 @@ impl Settings {
     }
 }
 
-/// How rules and the shelf name the key of this name and algorithm.
+/// Returns the transit key path for this key name and algorithm.
 pub(super) fn key_path(name: &str, algorithm: &str) -> String {
     format!("identity/{}/{algorithm}", to_holdfast(name))
 }
 
-/// What is said of a key.
+/// Returns the settings of the named key.
 pub(super) fn key_settings(vault: &Vault, name: &str) -> Option<Settings> {
     vault.entry(KEYS, name).map(|entry| Settings::from_entry(&entry))
 }
 
-/// The key itself, with its secret half sealed.
+/// Returns the transit key, with its private part still encrypted.
 pub(super) fn transit_key(vault: &Vault, name: &str, settings: &Settings) -> Option<Arc<TransitKey>> {
     let path = SecretPath::parse(&key_path(name, &settings.algorithm)).ok()?;
     vault.services.view().state.areas().transit.key(&EnvironmentName::parse(VAULT_ENV).ok()?, &path).cloned()
 }
 
-/// The keys that sign for roles, each with its settings.
+/// Returns the keys that roles reference, each with its settings.
 pub(super) fn keys_in_use(state: &State) -> Vec<(Settings, Arc<TransitKey>)> {
     let env = EnvironmentName::parse(VAULT_ENV).ok().and_then(|name| state.environment(&name).ok());
     let Some(env) = env else { return Vec::new() };
@@ -166,16 +168,16 @@ pub(super) fn keys_in_use(state: &State) -> Vec<(Settings, Arc<TransitKey>)> {
     names.into_iter().filter_map(load).collect()
 }
 
-/// Refuses a caller who may not manage these keys and roles. That takes the capability `identities`.
+/// Requires the `identities` capability, which is needed to manage these keys and roles.
 pub(super) async fn authorize(vault: &Vault, call: &Call) -> Result<(), Refusal> {
     vault.authorize(call, "identities", "", "entity/oidc/").await
 }
 
-/// One role; its template stands beside it, and may be long.
+/// An identity token role. Its template may be long, and is stored separately.
 #[derive(Clone)]
 pub(super) struct Role {
     pub(super) key: String,
-    /// Whom tokens are for.
+    /// The audience (`aud`) of its tokens.
     pub(super) client_id: String,
     pub(super) ttl_seconds: u64,
 }

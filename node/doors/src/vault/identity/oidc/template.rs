@@ -1,4 +1,4 @@
-//! What a role has its tokens say besides: a JSON object with `{{identity.entity.name}}` and the like in it.
+//! Templates for additional claims: JSON objects with placeholders such as `{{identity.entity.name}}`.
 
 use crate::vault::identity::context::format_id;
 use crate::vault::times;
@@ -6,13 +6,13 @@ use node_domain::areas::entities::{Entities, Entry};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
-/// Claims that no template sets.
+/// Claims that a template must not set.
 const RESERVED: [&str; 10] = ["iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash"];
 
-/// Checks a template of identity tokens.
+/// Validates an identity token template.
 ///
 /// # Errors
-/// Why no token could be signed by this template.
+/// If the template is malformed or sets a reserved claim.
 pub fn check(template: &str) -> Result<(), String> {
     let claims = render(template, &Entities::default(), None, 0)?;
     match claims.keys().find(|name| RESERVED.contains(&name.as_str())) {
@@ -21,10 +21,10 @@ pub fn check(template: &str) -> Result<(), String> {
     }
 }
 
-/// The claims for an entity; without one, what they look like.
+/// Renders the claims for an entity. Without one, entity placeholders get empty values.
 ///
 /// # Errors
-/// When the template is none, for whoever wrote it.
+/// If the template is invalid. The message is meant for its author.
 pub(super) fn render(
     template: &str,
     entities: &Entities,
@@ -52,7 +52,7 @@ pub(super) fn render(
     })
 }
 
-/// What a name in a template stands for. `None` for a name that means nothing.
+/// Resolves a placeholder. Returns `None` if it is unknown.
 fn resolve(name: &str, entities: &Entities, entity: Option<&Entry>, now: u64) -> Option<Value> {
     if let Some(offset) = name.strip_prefix("time.now") {
         return resolve_time(offset, now);
@@ -64,7 +64,7 @@ fn resolve(name: &str, entities: &Entities, entity: Option<&Entry>, now: u64) ->
     }
 }
 
-/// A time in seconds: `now`, or a while after or before it (`.plus.1h`, `.minus.1h`).
+/// Returns `now` in seconds, with an optional offset (`.plus.1h`, `.minus.1h`).
 fn resolve_time(offset: &str, now: u64) -> Option<Value> {
     let seconds = |span: &str| times::parse_ms(span).and_then(|ms| u64::try_from(ms / 1000).ok());
     match (offset, offset.strip_prefix(".plus."), offset.strip_prefix(".minus.")) {
@@ -86,7 +86,7 @@ fn resolve_entity(name: &str, entities: &Entities, entity: Option<&Entry>) -> Op
     }
 }
 
-/// `ACCESSOR.name` and the like: what is known of the alias that the entity has at the mount with this accessor.
+/// Resolves placeholders such as `ACCESSOR.name` from the entity's alias at the mount with that accessor.
 fn resolve_alias(name: &str, entities: &Entities, entity: Option<&Entry>) -> Option<Value> {
     let (mount, field) = name.split_once('.')?;
     let mut aliases = entity.into_iter().flat_map(|entity| entities.aliases_of(entity.id));
@@ -94,13 +94,13 @@ fn resolve_alias(name: &str, entities: &Entities, entity: Option<&Entry>) -> Opt
     match field {
         "id" => Some(alias.map(|(entry, _)| format_id(entry.id)).unwrap_or_default().into()),
         "name" => Some(alias.map_or("", |(_, alias)| &alias.name).into()),
-        // Aliases have no metadata but what clients set.
+        // Aliases have only custom metadata.
         _ => resolve_metadata(field, "custom_metadata", alias.map(|(_, alias)| &alias.metadata))
             .or_else(|| resolve_metadata(field, "metadata", None)),
     }
 }
 
-/// All metadata, or one text of it, which is empty where there is none. `area` is what the name begins with.
+/// Resolves `prefix` to the whole metadata map, and `prefix.KEY` to one value, which is empty if it is missing.
 fn resolve_metadata(name: &str, prefix: &str, metadata: Option<&BTreeMap<String, String>>) -> Option<Value> {
     match name.strip_prefix(prefix)? {
         "" => Some(metadata.map_or(json!({}), |map| json!(map))),

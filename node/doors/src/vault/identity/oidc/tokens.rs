@@ -1,4 +1,4 @@
-//! `identity/oidc/token/`: a signed token that says who its holder is; and whether one is right.
+//! `identity/oidc/token/` and `identity/oidc/introspect`: issues and verifies identity tokens.
 
 use super::settings::{self, Settings};
 use super::{discovery, issuer, template};
@@ -20,7 +20,7 @@ use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
 pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
-    // Whoever may read the role may have a token signed for it. The read also puts on record that somebody has.
+    // Reading the role both authorizes and audits the request for a token.
     let template = vault.entry_text(call, OIDC_ROLES, name).await?;
     let bad = |why: String| Refusal::invalid(why).recorded();
     let found = template.zip(settings::role(vault, name));
@@ -37,7 +37,7 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Reply
     let (entity, _) = entity.ok_or_else(|| bad("no entity associated with the request's token".to_owned()))?;
     let (now, ttl) = (call.clock.as_ms() / 1000, role.ttl_seconds.min(settings.verification_seconds));
     let entities = &view.state.areas().entities;
-    // It may have been written as a secret, where nothing checks it.
+    // The template may have been written directly as a secret, which bypasses validation.
     template::check(&template).map_err(bad)?;
     let mut claims = template::render(&template, entities, Some(entity), now).map_err(bad)?;
     claims.extend(
@@ -52,7 +52,8 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Reply
         .map(|(name, value)| (name.to_owned(), value)),
     );
     let key = settings::transit_key(vault, &role.key, &settings).ok_or_else(|| bad(format!("key {:?} not found", role.key)))?;
-    // An older node counts a version's verification time from the creation of the next one.
+    // Older nodes start a version's verification TTL when the next version is created, so sign with the newest version until all
+    // are upgraded.
     let is_upgraded = vault.services.view().state.members().level() >= node_domain::operation::MAINTENANCE_LEVEL;
     let number = if is_upgraded { settings.signing_version(&key, call.now) } else { key.newest() };
     let version = key.encryption_version(number, "signing").map_err(|rejection| bad(rejection.to_string()))?;
@@ -67,7 +68,7 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Reply
     Ok(Envelope { data, ..Envelope::default() }.into())
 }
 
-/// Opens a version of a key, and has this done with it off the threads that serve: RSA takes milliseconds.
+/// Decrypts a key version and runs `work` with it off the request threads, because RSA takes milliseconds.
 async fn with_key<T: Send + 'static>(
     vault: &Vault,
     key: &TransitKey,
@@ -99,7 +100,7 @@ pub(super) async fn introspect(vault: &Vault, call: &Call) -> Result<Reply, Refu
     Ok(Reply::Json(StatusCode::OK, body))
 }
 
-/// Whether a token of ours is right, still counts, and is for this client.
+/// Verifies a token's signature, expiry, issuer, entity and, if `client` is not empty, audience.
 async fn verify_token(vault: &Vault, call: &Call, token: &str, client: &str) -> Result<Result<(), String>, Refusal> {
     let Some(Jwt { text, signature, header, claims }) = parse_jwt(token) else {
         return Ok(Err("error parsing token: it is not a signed JWT".to_owned()));
@@ -129,7 +130,7 @@ async fn verify_token(vault: &Vault, call: &Call, token: &str, client: &str) -> 
 }
 
 struct Jwt {
-    /// What was signed.
+    /// The signing input: the encoded header and claims.
     text: String,
     signature: Vec<u8>,
     header: Value,
@@ -145,7 +146,7 @@ fn parse_jwt(token: &str) -> Option<Jwt> {
     Some(Jwt { text: text.to_owned(), signature: decode(signature)?, header, claims })
 }
 
-/// The version of a key that has this name in tokens, while it is believed.
+/// Finds the trusted key version with this `kid`.
 fn find_key(vault: &Vault, call: &Call, key_id: &str) -> Option<(Settings, Arc<TransitKey>, Arc<KeyVersion>)> {
     settings::roles(vault).find_map(|(_, role)| {
         let settings = settings::key_settings(vault, &role.key)?;

@@ -80,7 +80,7 @@ pub(super) fn has_contents(vault: &Vault, environment: &str) -> bool {
         || !view.state.rotation().environment(name).connections.is_empty()
 }
 
-/// `call` has no namespace. Logins go first, so that nobody gets a new token meanwhile.
+/// Deletes a namespace's contents. `call` has no namespace. Auth methods go first, so that no new logins happen meanwhile.
 async fn purge(vault: &Vault, call: &Call, environment: &str) -> Result<(), Refusal> {
     let prefix = format!("{environment}/");
     remove_auth_methods(vault, call, &prefix).await?;
@@ -137,7 +137,7 @@ async fn remove_engines(vault: &Vault, call: &Call, environment: &str) -> Result
         remove(vault, call, format!("sys/mounts/{path}")).await?;
     }
     let scoped = &call.with_namespace(Some(environment.to_owned()));
-    // Secrets go last: the others need the passwords that are stored among them.
+    // Delete KV secrets last, because the other engines need passwords that are stored as secrets.
     for mount in Mount::for_namespace(environment).iter().rev() {
         match mount.engine() {
             Some(DATABASE) => database::remove_all(vault, scoped, mount).boxed().await.map(drop)?,

@@ -65,7 +65,8 @@ impl PasswordPolicy {
         Ok(PasswordPolicy { length, rules, characters })
     }
 
-    /// Picks the minimum of each rule from its characters and the rest from all, and shuffles them.
+    /// Generates a password: picks each rule's minimum number of characters from its set, fills up from all sets, and shuffles
+    /// the result.
     pub(super) fn generate(&self, entropy: &dyn Entropy) -> Zeroizing<String> {
         let required = self.rules.iter().flat_map(|rule| std::iter::repeat_n(&rule.characters, rule.minimum));
         let sets = required.chain(std::iter::repeat(&self.characters)).take(self.length);

@@ -1,4 +1,5 @@
-//! `sys/rekey`: another seal. Where the client asks for it, the old one goes on counting until the new shares have been given back.
+//! `sys/rekey`: replaces the seal's shares. With `require_verification`, the old seal stays valid until the new shares have been
+//! submitted.
 
 use super::{ShareCollector, parse_share, seal_threshold};
 use crate::in_process::Requester;
@@ -10,16 +11,16 @@ use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
 
-/// How long the root token lasts that strangers change the seal with.
+/// TTL of the root token that is generated for an unauthenticated rekey.
 const ROOT_TOKEN_TTL_MS: u64 = 60_000;
 
-/// Another seal that somebody asks for.
+/// A rekey in progress.
 pub(super) struct Attempt {
     progress: ShareCollector,
     shares: u32,
     threshold: u32,
     must_verify: bool,
-    /// The new seal, which waits for its shares.
+    /// The id of the new seal, while it awaits verification.
     staged: Option<String>,
 }
 
@@ -53,7 +54,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, operation: &str, has_token
     }
 }
 
-/// The node that leads changes the seal: shares that are gathered elsewhere would be given in vain.
+/// Only the leader can rekey, so shares submitted to another node would be wasted.
 async fn check_leader(call: &Call) -> Result<(), Refusal> {
     let health = client!(call.requester(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
     if health.role == "leader" {
@@ -97,7 +98,7 @@ async fn begin(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::flattened(status(Some(attempt.insert(active)), needed)))
 }
 
-/// In whose name the seal is changed: the caller's, or that of a root token, which whoever opens the seal can have.
+/// Returns who performs the rekey: the authenticated caller, or else a root token generated from the `current` shares.
 async fn rekey_requester(call: &Call, current: &[String], has_token: bool) -> Result<Requester, Refusal> {
     if has_token {
         return Ok(call.requester());
@@ -120,7 +121,7 @@ async fn submit_share(vault: &Vault, call: &Call, has_token: bool) -> Result<Rep
     };
     let (shares, threshold, must_verify) = settings;
     let requester = rekey_requester(call, &current, has_token).await?;
-    // Vault's clients know only the shares, and must not remove the other seals unawares.
+    // Vault clients are unaware of additional seals, so a rekey through this API must keep them.
     let seal = client!(call.requester(), seal_client::SealClient).status(v1::SealStatusRequest {}).await?.into_inner();
     let keep_others = !seal.additional_kinds.is_empty();
     let request = v1::RekeyRequest { current, shares, threshold, keep_others, ..Default::default() };
@@ -148,7 +149,8 @@ async fn submit_share(vault: &Vault, call: &Call, has_token: bool) -> Result<Rep
     Ok(Envelope { data, is_flattened: true, warnings, ..Envelope::default() }.into())
 }
 
-/// Makes the new shares count, with what is still to be done for that. Once they count the caller has to be shown them, whatever fails then.
+/// Activates the new shares and returns warnings about unfinished steps. Once they are active the caller must receive them,
+/// whatever fails later.
 async fn confirm(requester: &Requester, id: String, proof: Vec<String>) -> Result<Vec<String>, Refusal> {
     let request = v1::ConfirmRekeyRequest { id, proof, without_proof: false };
     match client!(requester, keys_client::KeysClient).confirm_rekey(request).await {
@@ -158,7 +160,7 @@ async fn confirm(requester: &Requester, id: String, proof: Vec<String>) -> Resul
     }
 }
 
-/// How far the new shares have been given back; anew, where the client wants to begin again.
+/// Returns the verification progress. With `restart`, the shares submitted so far are discarded first.
 fn verification_status(vault: &Vault, restart: bool) -> Result<Reply, Refusal> {
     let mut attempt = vault.attempts.rekey.lock();
     let staged = attempt.as_mut().filter(|attempt| attempt.staged.is_some());

@@ -1,4 +1,4 @@
-//! `sys/generate-root`: a new root token. It comes encoded, for whoever has the one-time password that the attempt was begun with.
+//! `sys/generate-root`: generates a root token, encoded with the attempt's one-time password (OTP).
 
 use super::{ShareCollector, parse_share, seal_threshold};
 use crate::vault::Vault;
@@ -14,18 +14,18 @@ use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::hex;
 use zeroize::Zeroizing;
 
-/// Length of a token's text, and of the password that hides it, where nobody chose another.
+/// Default length of the token, and of the OTP that encodes it.
 const LENGTH: usize = TOKEN_PREFIX.len() + 64;
-/// The shortest password that a client may choose: its token is as long, and has 92 random bits.
+/// Minimum length of a client-supplied OTP. The token has the same length as the OTP, which leaves it 92 random bits.
 const LENGTH_MIN: usize = TOKEN_PREFIX.len() + 23;
 
 const _: () = assert!(LENGTH_MIN <= LENGTH);
 
-/// A root token that somebody asks for.
+/// A root token generation in progress.
 pub(super) struct Attempt {
     progress: ShareCollector,
     password: Zeroizing<String>,
-    /// The token that was shown, where one was.
+    /// The token of the request that started the attempt, if any.
     begun_by: Option<TokenHash>,
 }
 
@@ -82,7 +82,7 @@ async fn begin(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::flattened(status))
 }
 
-/// Ends an attempt, for whoever has begun it or may change the seal: others would hold up people who bring their shares.
+/// Cancels the attempt. Only its initiator or a caller who may rekey can do so, or anyone could obstruct the share holders.
 async fn cancel(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let (caller, _) = call.token_and_ip();
     let current = vault.attempts.root.lock().as_ref().map(|attempt| (attempt.progress.nonce.clone(), attempt.begun_by));
@@ -94,7 +94,6 @@ async fn cancel(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::NoContent)
 }
 
-/// Random hexadecimal digits.
 fn random_hex(entropy: &dyn Entropy, count: usize) -> Zeroizing<String> {
     let mut text = Zeroizing::new(String::with_capacity(count + 64));
     while text.len() < count {
@@ -117,7 +116,7 @@ async fn submit_share(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let entropy = vault.services.barrier.entropy();
     let text = match password.len() {
         LENGTH => new_token(entropy),
-        // A shorter token has no room for the scanners' mark and the checksum.
+        // A shorter token has no space for the marker that secret scanners look for, or for the checksum.
         length => Zeroizing::new(format!("{TOKEN_PREFIX}{}", *random_hex(entropy, length - TOKEN_PREFIX.len()))),
     };
     let needed = current.len();
@@ -138,7 +137,7 @@ async fn submit_share(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::flattened(data))
 }
 
-/// The token, for whoever has the password: as Vault's command line decodes it.
+/// Encodes the token as Vault's CLI expects: XOR with the OTP, then base64.
 fn encode_token(token: &str, password: &str) -> String {
     let bytes: Vec<u8> = token.bytes().zip(password.bytes()).map(|(byte, mask)| byte ^ mask).collect();
     STANDARD_NO_PAD.encode(bytes)

@@ -1,4 +1,5 @@
-//! Logins at an `aws` mount. Its roles are issuers, so the decision and the record are those of a JWT login.
+//! AWS IAM login at an `aws` auth mount. The mount's roles are stored as issuers, so the login is decided and recorded like a JWT
+//! login.
 
 use super::checked_login::{CheckedLogin, is_overridden};
 use super::{ATTEMPTS_MAX, LoginService};
@@ -14,16 +15,16 @@ use node_domain::{Rejection, State};
 use proto::v1;
 use serde_json::{Map, Value};
 
-/// How long an answer of STS is valid. The decision follows at once.
+/// How long an STS response stays valid. It can be short, because the login is submitted immediately.
 const VALID_MS: u64 = 60_000;
-/// Stands for the role in the record of a login that names none, and fails before its caller is known.
+/// The role name that is recorded for a login that names none, and fails before its caller is identified.
 const UNNAMED_ROLE: &str = "unnamed";
 
 /// A login request.
 pub struct AwsIamLogin {
     /// Where the settings of the mount are stored.
     pub settings: String,
-    /// `None`: the role with the name of the IAM role or user.
+    /// The role to log in with. `None` selects the role that is named after the IAM role or user.
     pub role: Option<String>,
     /// The proof of identity.
     pub request: SignedRequest,
@@ -31,7 +32,7 @@ pub struct AwsIamLogin {
 
 impl RequestScope for AwsIamLogin {}
 
-/// Gives the name of the issuer that is the mount's role of a name.
+/// Maps a role name of the mount to the name of its issuer.
 type IssuerNameFn<'a> = &'a (dyn Fn(&str) -> String + Sync);
 
 impl LoginService {
@@ -50,7 +51,7 @@ impl LoginService {
                 Ok((CheckedLogin { command, client_error, .. }, identity)) => (Ok(command), client_error, identity),
                 Err(unchecked) => (Err(unchecked.into_rejection()?), None, None),
             };
-            // STS may have used up the call's deadline, so the record has its own.
+            // STS may have used up the call's deadline, so the login is submitted with a fresh one.
             match self.log_in(&caller.follow_up(), &login, command, &token).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
@@ -83,7 +84,8 @@ impl LoginService {
         let name = if login.role.is_some() { requested } else { IdentityName::parse(&issuer_name(&identity.principal.name))? };
         let subject = identity.principal.to_string();
         let claims = Map::from_iter([("sub".to_owned(), Value::from(subject.as_str()))]);
-        // Settings count only once they are in the issuer, which needs the permission to grant its policies.
+        // The mount's settings must match the issuer's, because only writing the issuer requires the permission to grant its
+        // policies.
         let issuer = view.state.identity().issuer(&name);
         let issuer =
             issuer.filter(|issuer| issuer.is_aws_iam() && issuer.url == sts.endpoint && issuer.audience == sts.server_id);
@@ -100,7 +102,7 @@ impl LoginService {
     }
 }
 
-/// These causes say nothing about roles, so the caller is told.
+/// Rejects a caller that STS did not identify. These causes reveal nothing about roles, so they are returned to the client.
 fn reject_unidentified(state: &State, issuer: IdentityName, failure: Failure) -> Result<CheckedLogin, Busy> {
     let why = match failure {
         Failure::Busy(busy) => return Err(busy),

@@ -1,4 +1,4 @@
-//! The result of checking a login with an identity provider, in the form that all members can read.
+//! The result of checking a login with an identity provider, as a command that the cluster's feature level supports.
 
 use node_core::status::{Code, Refused};
 use node_domain::identity::{LoginCommand, ProviderAssertion, ProviderLogin, ProviderReport};
@@ -8,9 +8,10 @@ use node_domain::{Rejection, State};
 /// A JWT, OIDC or LDAP login that this node has checked.
 pub(super) struct CheckedLogin {
     pub(super) command: LoginCommand,
-    /// What the provider stated, if the command could not carry it. It is applied after the decision.
+    /// The user's attributes and groups from the provider, if the feature level is too low for the command to carry them. The
+    /// groups are then synced after the login.
     pub(super) pending: Option<ProviderAssertion>,
-    /// What the caller is told instead of the general refusal.
+    /// The error that the client gets instead of the generic one.
     pub(super) client_error: Option<Refused>,
 }
 
@@ -22,7 +23,7 @@ impl CheckedLogin {
         CheckedLogin::plain(with_report(login, ProviderReport::Stated(Box::new(statement))))
     }
 
-    /// `cause` goes to the audit log, once all members can read it.
+    /// A rejected login. `cause` is written to the audit log if the feature level allows it.
     pub(super) fn refused(state: &State, login: LoginCommand, cause: &str, client_error: Option<Refused>) -> CheckedLogin {
         let is_readable = state.members().level() >= PEOPLE_LEVEL;
         let command = if is_readable { with_report(login, ProviderReport::Refused(cause.to_owned())) } else { login };
@@ -34,7 +35,8 @@ impl CheckedLogin {
     }
 }
 
-/// Whether the caller is told `instead` in place of `rejection`. An outage stays retryable when refusals are no longer recorded.
+/// Whether `client_error` replaces `rejection` in the response. A provider outage is still reported as retryable when failed
+/// logins are being throttled.
 pub(super) fn is_overridden(rejection: &Rejection, client_error: Option<&Refused>) -> bool {
     match rejection {
         Rejection::NotLoggedIn(_) => true,

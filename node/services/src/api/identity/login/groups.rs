@@ -1,4 +1,5 @@
-//! Reads a user's groups from their claims. Before `PEOPLE_LEVEL`, it also updates their external groups, after the login's own decision.
+//! Reads a user's groups from their claims. Below feature level `PEOPLE_LEVEL`, this module also syncs their external groups,
+//! with a separate command after the login.
 
 use crate::authn::jwt::{JwtError, claim};
 use crate::request::ServiceContext;

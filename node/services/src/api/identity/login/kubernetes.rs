@@ -25,13 +25,15 @@ impl ServiceContext {
         let reviewer = if settings.get(REVIEWER_SET) == Some(&Value::Bool(true)) {
             let stored = self.read_setting(view, &format!("{PROVIDER_SECRETS}{mount}")).await?;
             let mut fields = stored.map(|(_, fields)| fields).unwrap_or_default();
-            // The token goes only to the host that it was given for. An empty one is rejected there, so that logins fail.
+            // Send the reviewer token only to the host that it was configured for. Any other host gets an empty token and rejects
+            // it, so that logins fail.
             let token = fields.remove("password").filter(|_| fields.get("username") == Some(&host));
             Some(Zeroizing::new(token.unwrap_or_default()))
         } else {
             None
         };
-        // A role without an audience has the issuer's URL there, which a role may also name.
+        // A role without an audience stores the issuer's URL as a placeholder. A role may also set that URL explicitly, so its
+        // stored settings decide.
         let has_audience = issuer.audience != issuer.url
             || self.read_config(view, &role).await?.is_some_and(|role| !text(&role, "audience").is_empty());
         let (ca_pem, audience) = (text(&settings, "kubernetes_ca_cert"), has_audience.then(|| issuer.audience.clone()));

@@ -1,4 +1,4 @@
-//! Logging in with a password that a directory (LDAP) knows.
+//! LDAP login: verifies a password with the directory.
 
 use super::{ATTEMPTS_MAX, CheckedLogin, LoginService, NewToken, is_overridden, statement};
 use crate::authn::ldap::{ALL_USERS_ROLE, CASE_SENSITIVE, LOCAL_GROUPS, directory, normalize_name, role_name, role_names};
@@ -22,23 +22,23 @@ use serde_json::{Map, Value};
 use std::sync::Arc;
 use zeroize::Zeroizing;
 
-/// How long it counts that a directory has taken a password, in milliseconds. The login follows at once.
+/// How long a successful bind stays valid. It can be short, because the login is submitted immediately.
 const VALID_MS: u64 = 60_000;
 /// The longest account name that a failed login records.
 const NAME_BYTES_MAX: usize = 128;
 
-/// A password that somebody shows at a mount for a directory.
+/// A login request at an LDAP mount.
 pub struct LdapRequest {
     /// The path of the mount.
     pub mount: String,
-    /// How the names in Holdfast of all roles of the mount begin: `ldap.`
+    /// The prefix of the Holdfast names of the mount's roles, such as `ldap.`.
     pub role_prefix: String,
-    /// Where the settings of the mount are kept, and the password of `binddn`.
+    /// The paths of the mount's settings and of the password of `binddn`.
     pub settings: String,
     pub secret: String,
     /// The folder of the mount's own entries for users.
     pub users: String,
-    /// Who he says he is.
+    /// The user name as entered.
     pub name: String,
     pub password: Zeroizing<String>,
 }
@@ -53,18 +53,18 @@ impl RequestScope for LdapRequest {
     }
 }
 
-/// Somebody who has logged in, and how his directory knows him.
+/// A successful LDAP login, with the user's directory details.
 pub struct LdapOutcome {
     pub login: v1::LoginResponse,
-    /// His name, which nobody else has there.
+    /// The user's unique name in the directory.
     pub name: String,
     /// Whether the directory lists the user in a group.
     pub has_groups: bool,
-    /// What the directory stated, if the login's decision could not apply it yet.
+    /// The user's attributes and groups from the directory, if the feature level is too low for the login command to carry them.
     pub pending: Option<ProviderAssertion>,
 }
 
-/// What the directory has said of somebody.
+/// The account that the directory returned.
 #[derive(Default)]
 struct LdapAccount {
     name: String,
@@ -72,7 +72,7 @@ struct LdapAccount {
 }
 
 impl LoginService {
-    /// Lets in whoever shows a password that the directory knows as his.
+    /// Logs a user in with their LDAP password.
     pub async fn ldap(&self, call: Call<LdapRequest>) -> Reply<LdapOutcome> {
         let (caller, request) = self.receive_queued(call, Operation::LoginLdap);
         let token = self.generate_token();
@@ -83,9 +83,10 @@ impl LoginService {
                 Ok((CheckedLogin { command, pending, client_error }, account)) => (Ok(command), pending, client_error, account),
                 Err(unchecked) => (Err(unchecked.into_rejection()?), None, None, LdapAccount::default()),
             };
-            // A directory may answer later than a call's deadline, such as when the first of its servers is away. So the record has its own.
+            // The directory may have used up the call's deadline, for example if its first server is down, so the login is
+            // submitted with a fresh one.
             match self.log_in(&caller.follow_up(), &request, command, &token).await? {
-                // Its settings have changed meanwhile.
+                // The mount's settings have changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     return Err(client_error.unwrap_or_else(|| rejection.into()));
@@ -122,7 +123,8 @@ impl ServiceContext {
                 name: normalize_name(request.subject(), case_sensitive),
             }
         };
-        // Roles of `team/ldap` and of `team.ldap` have the same names. The directory of one says nothing of the people of the other.
+        // Roles of `team/ldap` and of `team.ldap` have the same names. One mount's directory must not authenticate the other's
+        // users.
         if existing.is_some_and(|existing| existing.keys != IssuerKeys::for_ldap(&request.mount)) {
             return Ok((CheckedLogin::plain(refused(LoginFailure::Keys)), LdapAccount::default()));
         }
@@ -142,7 +144,7 @@ impl ServiceContext {
         Ok(match found {
             Ok(Some(person)) => {
                 let name = normalize_name(&person.name, case_sensitive);
-                // What the directory calls a group counts as the mount compares names.
+                // Group names follow the mount's case sensitivity.
                 let groups: Vec<String> = person.groups.iter().map(|group| normalize_name(group, case_sensitive)).collect();
                 let roles = role_names(&request.role_prefix, &name, &groups);
                 let (subject, expires) = (name.clone(), self.authn.clock.now().plus_ms(VALID_MS));
@@ -195,7 +197,7 @@ impl ServiceContext {
 
 /// `is_alias_username` is the mount's `username_as_alias`.
 fn build_statement(person: LdapUser, groups: Vec<String>, is_alias_username: bool) -> ProviderAssertion {
-    // No directory gives anybody the name of somebody who comes by an issuer.
+    // A directory must not claim the name of a certificate or JWT principal.
     let alias_name =
         Some(if is_alias_username { person.name.clone() } else { person.alias }).filter(|name| !is_reserved_name(name));
     let attributes = Attributes {

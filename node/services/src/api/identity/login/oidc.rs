@@ -1,4 +1,4 @@
-//! Logging in in a browser: somebody brings a code, for which his issuer says who he is.
+//! OIDC browser login: exchanges an authorization code for an ID token, and verifies it.
 
 use super::{ATTEMPTS_MAX, CheckedLogin, LoginService, NO_KEYS, VerifyError, groups, is_overridden, statement};
 use crate::authn::oidc::{self, AuthorizationCode, Client, ENDPOINTS_KEY, Exchange, ProviderTokens};
@@ -18,46 +18,46 @@ use zeroize::Zeroizing;
 
 const NOT_ADMITTED: &str = "Holdfast does not admit this account. An administrator finds the cause in the audit log";
 
-/// A code that somebody brings back from his issuer.
+/// The authorization code that a user presents, with the parameters of their login.
 pub struct OidcLogin {
-    /// The role by which he logs in.
+    /// The role to log in with.
     pub role: IdentityName,
-    /// Where the settings of its mount are kept, and the secret by which the issuer knows this cluster.
+    /// The paths of the mount's settings and of the OIDC client secret.
     pub settings: String,
     pub secret: String,
     pub code: AuthorizationCode,
-    /// What the signed token has to name.
+    /// The nonce that the ID token must contain.
     pub nonce: String,
-    /// The claim that names him at the mount.
+    /// The claim that identifies the user at the mount.
     pub user_claim: String,
-    /// From when on he had to show his issuer who he is, in seconds.
+    /// The earliest acceptable time of the user's authentication at the provider, in seconds.
     pub auth_time_min: Option<u64>,
 }
 
-// Whoever reads the journal is not shown the code.
+// No subject, so that the code stays out of the journal.
 impl RequestScope for OidcLogin {}
 
-/// Somebody who has logged in, and what his issuer says of him.
+/// A successful OIDC login, with the user's verified claims.
 pub struct OidcOutcome {
     pub login: v1::LoginResponse,
     pub claims: Map<String, Value>,
 }
 
-/// What an issuer has given for a code.
+/// The result of exchanging an authorization code.
 enum CodeExchange {
     Token(Client, ProviderTokens),
-    /// Why it gave no token.
+    /// The provider returned no token, for this reason.
     Refusal(String),
-    /// Why it cannot be asked now. The code may be right.
+    /// The provider is unavailable, for this reason. The code may be valid.
     Unavailable(String),
 }
 
 impl LoginService {
-    /// Lets in whoever brings a code for which his issuer says who he is.
+    /// Logs a user in with an OIDC authorization code.
     pub async fn oidc(&self, call: Call<OidcLogin>) -> Reply<OidcOutcome> {
         let (caller, request) = self.receive_queued(call, Operation::LoginJwt);
         let token = self.generate_token();
-        // A code counts once.
+        // A code is single-use, so it is exchanged outside the retry loop.
         let exchange = match self.0.exchange_code(&request, &caller).await {
             Ok(exchange) => Ok(exchange),
             Err(unchecked) => Err(unchecked.into_rejection()?),
@@ -73,7 +73,7 @@ impl LoginService {
                 }
                 Err(rejection) => (Err(rejection.clone()), None, None, Map::new()),
             };
-            // An issuer may answer later than a call's deadline. So the record has its own.
+            // The provider may have used up the call's deadline, so the login is submitted with a fresh one.
             match self.log_in(&caller.follow_up(), &request, command, &token).await? {
                 // The role has changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
@@ -90,7 +90,8 @@ impl LoginService {
         }
     }
 
-    /// What is to be decided, and the verified claims. The user is told why a login fails: only the provider's own users get this far.
+    /// Returns the login command and the verified claims. Failure reasons are returned to the user: only the provider's own users
+    /// get this far.
     async fn check_oidc(
         &self,
         request: &OidcLogin,
@@ -134,7 +135,7 @@ impl LoginService {
         }
     }
 
-    /// Who somebody is by the token that his issuer gave for the code, with all that it says of him.
+    /// Verifies the ID token, and fetches missing claims from the userinfo endpoint.
     async fn verify_id_token(
         &self,
         issuer: &Issuer,
@@ -155,14 +156,14 @@ impl LoginService {
         let names = names.chain(view.state.identity().groups_claim(&issuer.name)).chain(rules.read_claims()).chain(["email"]);
         let mut wanted: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
         let has_required = wanted.iter().all(|name| jwt::claim(&claims, name).is_some());
-        // Okta has it only in its userinfo. No login fails for the lack of it.
+        // Okta reports `email_verified` only at its userinfo endpoint. The claim is optional.
         wanted.push("email_verified");
         let userinfo_ok = oidc::merge_userinfo(&authn.key_sets, client, tokens, &mut claims, &wanted).await;
         let is_complete = has_required || userinfo_ok;
-        // That it is the one of this login was checked above.
+        // The nonce was verified above. Replace it with the marker that OIDC roles are bound to.
         claims.insert(NONCE.to_owned(), OIDC_ONLY.into());
         let verified = jwt::verify_claims(issuer, &claims, expires)?;
-        // Without it, the user would get around what is set for their name.
+        // Without this claim, the user would bypass what is configured for their name.
         if !request.user_claim.is_empty() && jwt::claim(&claims, &request.user_claim).is_none_or(Value::is_null) {
             let advice =
                 if is_complete { "check the role's user_claim and oidc_scopes" } else { "the provider's userinfo has failed" };
@@ -174,7 +175,7 @@ impl LoginService {
         let groups = groups::from_claims(&view.state, issuer, &claims, is_complete)?;
         let mut statement = statement::from_claims(&view.state, (issuer, &rules), &claims, groups);
         if !userinfo_ok && statement.attributes.email_verified.is_none() {
-            // An outage does not undo what the provider last said about this address.
+            // During an outage, keep the verification status that the provider last reported for this address.
             let principal = jwt_principal(&issuer.name, &verified.subject).ok();
             let earlier = principal.and_then(|principal| view.state.areas().people.profile(&principal));
             let earlier = earlier.filter(|profile| profile.attributes.email.eq_ignore_ascii_case(&statement.attributes.email));

@@ -1,5 +1,5 @@
-//! What clients of Vault have said of a mount where people log in. It is kept as secrets, which this node opens for itself: nobody who logs in may
-//! read them.
+//! Reads the settings of Vault auth mounts. They are stored as secrets, which the node decrypts for its own use: a caller who is
+//! logging in may not read them.
 
 use crate::authn::jwt::JwtError;
 use crate::authn::jwt_rules::JwtRules;
@@ -17,11 +17,11 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What is said of something that is kept, and the texts in it.
+/// The custom metadata and the string fields of a settings secret.
 type StoredSetting = (BTreeMap<String, String>, BTreeMap<String, String>);
 
 impl ServiceContext {
-    /// What is kept at a path of the environment [`HOME`]: what is said of it, and its fields. `None` where nothing is.
+    /// Decrypts the settings secret at a path of the environment [`VAULT_ENV`]. Returns `None` if it has no live version.
     pub(super) async fn read_setting(&self, view: &Arc<View>, path: &str) -> Result<Option<StoredSetting>, Rejection> {
         let env = EnvironmentName::parse(VAULT_ENV)?;
         let found = view.state.environment(&env).ok().and_then(|env| env.secrets.get(path));
@@ -39,13 +39,13 @@ impl ServiceContext {
         Ok(Some((secret.about.custom.clone(), texts)))
     }
 
-    /// All that was said of the mount or role that is kept at a path. `None` where nothing was.
+    /// Returns the JSON configuration of the mount or role stored at `path`, if there is one.
     pub async fn read_config(&self, view: &Arc<View>, path: &str) -> Result<Option<Map<String, Value>>, Rejection> {
         let stored = self.read_setting(view, path).await?;
         Ok(stored.and_then(|(_, fields)| serde_json::from_str(fields.get("text")?).ok()))
     }
 
-    /// The algorithms and leeways of an issuer. One that is no role of a mount has the defaults.
+    /// The algorithms and leeways of an issuer. An issuer that is not a mount's role has the defaults.
     pub(super) async fn jwt_rules(&self, issuer: &Issuer) -> Result<JwtRules, JwtError> {
         let view = self.view();
         let Some(mount) = view.state.auth_mount(Login::Jwt, issuer.name.as_str()) else { return Ok(JwtRules::default()) };

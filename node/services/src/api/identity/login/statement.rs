@@ -1,4 +1,4 @@
-//! Turns a provider's verified claims into the statement that travels with a login.
+//! Builds a login's `ProviderAssertion` (the user's attributes, groups and alias name) from the provider's verified claims.
 
 use crate::authn::jwt_rules::JwtRules;
 use crate::authn::user_claim::{alias_name, is_reserved_name};
@@ -10,7 +10,7 @@ use uuid::Uuid;
 /// The claims in which providers give an account name, most standard first.
 const USERNAME_CLAIMS: [&str; 4] = ["preferred_username", "upn", "unique_name", "username"];
 
-/// What these claims say about a user of this issuer.
+/// Builds the statement for a user of this issuer.
 pub(super) fn from_claims(
     state: &State,
     (issuer, rules): (&Issuer, &JwtRules),
@@ -28,7 +28,7 @@ pub(super) fn new_ids() -> [[u8; 16]; 2] {
 
 fn attributes(claims: &Map<String, Value>) -> Attributes {
     let text = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
-    // Amazon Cognito sends it as a string.
+    // Amazon Cognito sends `email_verified` as a string.
     let email_verified =
         claims.get("email_verified").filter(|value| !value.is_null()).map(|value| *value == true || *value == "true");
     let factors = claims.get("amr").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);

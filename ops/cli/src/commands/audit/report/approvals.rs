@@ -22,7 +22,7 @@ pub(super) struct Replay {
     rules: BTreeMap<(String, String), u64>,
     /// The requester and the other principals who approved, by change request or promotion.
     requests: BTreeMap<String, (String, BTreeSet<String>)>,
-    /// The records of the call that is being read. Its `apply` record follows its writes.
+    /// The records of the current API call. Its `apply` record follows its writes.
     call: Vec<Record>,
     examined: usize,
     failures: Vec<String>,
@@ -40,7 +40,7 @@ impl Replay {
         }
     }
 
-    /// Takes the records in order, including those before the period.
+    /// Adds the next record. Records must arrive in order, including those before the period.
     pub(super) fn add(&mut self, record: Record) {
         if self.call.last().is_some_and(|last| (&last.call, &last.actor) != (&record.call, &record.actor)) {
             self.end_call();
@@ -63,7 +63,7 @@ impl Replay {
 
     fn end_call(&mut self) {
         let call = std::mem::take(&mut self.call);
-        // Removing the request means that its approvals count once.
+        // The request is removed so that its approvals cannot be reused.
         let applied =
             call.iter().filter(|record| record.secret == 0 && matches!(record.operation, "change.apply" | "promotion.apply"));
         let approvals = applied
@@ -90,7 +90,8 @@ impl Replay {
             paths.filter_map(|path| Some((path, self.required_approvals(&record.environment, path)?))).collect()
         };
         self.examined += usize::from(!required.is_empty());
-        // Only rotation and pulls write without a token, and a rule must name them before they can be set up.
+        // Exempt writes without a token. Only rotations and pull routes make them, and the folder's rule must allow those before
+        // they can be set up.
         let is_excepted = |path: &str| {
             let is_exception = |other: &Record| {
                 other.operation == "change.exception" && other.environment == record.environment && other.subject == path
@@ -119,7 +120,7 @@ impl Replay {
 
     fn apply(&mut self, record: &Record) {
         match record.operation {
-            // The record of a repeated call has no version.
+            // `version` holds the number of required approvals. It is 0 in the record of a retried call.
             "change.rule-set" if record.version > 0 => {
                 self.rules.insert(record.rule_key(), record.version);
             }

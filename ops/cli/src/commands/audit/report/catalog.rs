@@ -1,4 +1,4 @@
-//! The controls of a framework and the questions that answer them, from `controls.toml`.
+//! Parses `controls.toml`: the controls of a compliance framework, and the audit questions that test them.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::exit::Failure;
 
 pub(super) const OUTCOMES: [&str; 4] = ["done", "denied", "refused", "violation"];
-/// The tests of the state. The server runs the first eight, and this program the others.
+/// The named checks that a question can use. The server runs the first eight, and the CLI the others.
 const CHECKS: [&str; 12] = [
     "break-glass-reviews",
     "break-glass-exposures",
@@ -25,7 +25,7 @@ const CHECKS: [&str; 12] = [
     super::approvals::CHECK,
 ];
 
-/// A release with other built-in controls than today's.
+/// An earlier release whose built-in controls differ from the current ones.
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub(super) enum Release {
     #[value(name = "0.3.0")]
@@ -49,7 +49,7 @@ struct ControlsFile {
     excluded: Vec<Exclusion>,
 }
 
-/// One framework, with only the questions that its controls ask.
+/// One framework, with only the questions that its controls use.
 pub(super) struct Catalog {
     pub(super) id: String,
     pub(super) framework: Framework,
@@ -57,7 +57,7 @@ pub(super) struct Catalog {
     pub(super) excluded: Vec<Exclusion>,
 }
 
-/// Operations that no question asks about.
+/// Operations that no question covers, with the reason.
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Exclusion {
@@ -85,7 +85,7 @@ pub(super) struct Control {
     pub(super) requirements: BTreeMap<String, String>,
 }
 
-/// A filter on the journal, and what must hold.
+/// An audit question: a filter on the journal, and the assertion to test.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Question {
@@ -103,7 +103,7 @@ pub(super) struct Question {
     /// It is an exception if the shared root token caused a matching record.
     #[serde(default)]
     pub(super) not_by_root: bool,
-    /// A test of the state, whose failures are exceptions.
+    /// The name of one of the `CHECKS`. Its failures are exceptions.
     pub(super) check: Option<String>,
 }
 
@@ -150,7 +150,7 @@ impl Catalog {
         self.questions.values().any(|question| question.check.as_deref() == Some(name))
     }
 
-    /// The controls that a report was made with. One of an earlier release has only filters.
+    /// Reconstructs the controls that a report was generated with. Reports of earlier releases have only filters.
     pub(super) fn from_report(report: &Value) -> Option<Catalog> {
         let (mut controls, mut questions) = (Vec::new(), BTreeMap::new());
         for control in report["controls"].as_array()? {
@@ -183,7 +183,7 @@ impl Catalog {
         Some(Catalog { id: field(header, "id")?, framework, questions, excluded: field(report, "excluded").unwrap_or_default() })
     }
 
-    /// Identifies the controls, and the `format` of the report that says how they are evaluated. `verify-audit.py` computes the same.
+    /// Hashes the controls, and the report `format` that determines how they are evaluated. `verify-audit.py` computes the same.
     pub(super) fn digest(&self, format: &Value) -> String {
         let mut rows = vec![json!([format, self.id, self.framework.title, self.framework.scope])];
         for control in &self.framework.controls {

@@ -1,4 +1,5 @@
-//! The parts of a report that describe the cluster's state: tests, users and copies. An export cannot confirm them.
+//! The parts of a report that describe the cluster's state: checks, users and copies in external stores. An export cannot confirm
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,22 +14,24 @@ use crate::{
     settings::Session,
 };
 
-/// Keeps `report.json` well below the size that the verifier reads. The checks examine those beyond it too.
+/// Maximum number of identities listed, to keep `report.json` well below the verifier's size limit. The checks examine all of
+/// them.
 const LISTED_MAX: usize = 20_000;
-/// The checks for which a server without a `checks_version` examines less than their assertions say.
+/// The checks that an older server (without `checks_version`) performs only in part.
 const PARTIAL_CHECKS: [&str; 5] = ["break-glass-exposures", "leavers", "lockout", "rotation", "second-factors"];
 
 /// The display names of people who log in through an identity provider, by principal.
 pub(super) type Names = BTreeMap<String, String>;
 
-/// `at_ms` is the end of the period, or 0 for now. Adds the names of the identities to `names`.
+/// Fetches the report fields that describe the cluster's state. `at_ms` is the end of the period, or 0 for now. Adds the
+/// identities' display names to `names`.
 pub(super) async fn fetch(
     session: &Session,
     summary: &v1::SummarizeResponse,
     at_ms: u64,
     names: &mut Names,
 ) -> Result<Value, Failure> {
-    // Without a filter, so that the kinds of a later release are noticed.
+    // No filter, so that identity kinds from a later release are noticed.
     let (mut identities, mut omissions) =
         match access::fetch(session, v1::ListAccessRequest { at_ms, ..Default::default() }).await {
             Ok((identities, summary)) => (identities, gaps(summary.coverage.as_ref())),
@@ -77,7 +80,7 @@ pub(super) fn check_json(check: &v1::ControlCheck) -> Value {
     document
 }
 
-/// Those of `names` whose principals the report shows.
+/// Returns the entries of `names` for the principals that appear in the report.
 pub(super) fn referenced_names(report: &Value, names: &Names) -> Value {
     let members = |name: &str| report[name].as_object().into_iter().flat_map(Map::values);
     let counted = members("questions").flat_map(|question| question["actors"].as_array().into_iter().flatten());

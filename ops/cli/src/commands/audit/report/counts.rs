@@ -1,4 +1,4 @@
-//! The counts of a period, added up over the pages of the server or over the records of an export.
+//! Record counts for a period, summed over the server's response pages or over the records of an export.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::{
     settings::Session,
 };
 
-/// Records that get a proof: the newest exceptions of a question, or examples of another one.
+/// How many of a question's newest records get a proof if they are exceptions. Otherwise `EXAMPLES_MAX` applies.
 const EXCEPTIONS_MAX: usize = 20;
 const EXAMPLES_MAX: usize = 2;
 const DAY_US: u64 = 86_400_000_000;
@@ -48,7 +48,8 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    /// Also returns the rest of the first page, which describes the state. Adds the names of the actors to `names`.
+    /// Fetches the counts. Also returns the rest of the first page, which describes the cluster's state. Adds the actors' display
+    /// names to `names`.
     pub(super) async fn fetch(
         session: &Session,
         client: &Client,
@@ -93,7 +94,7 @@ impl Counts {
         self.groups.iter().filter(|((operation, outcome), _)| question.matches(operation, outcome)).collect()
     }
 
-    /// The records that are proven for a question, in order.
+    /// Returns the numbers of the records to prove for a question, in ascending order.
     pub(super) fn evidence(&self, question: &Question) -> Vec<u64> {
         let groups = self.matching(question);
         let mut records: Vec<u64> = groups.iter().flat_map(|(_, group)| group.newest.iter().copied()).collect();

@@ -1,8 +1,8 @@
-//! The folder of a report: how it is written, and how it is verified.
+//! Writes and verifies the folder of a report.
 //!
-//! `SHA256SUMS` lists every file. Its own digest is the subject of an `audit.report` record, which `report.tlog-proof` proves. So the
-//! signatures of the nodes cover each byte of the report. That record is newer than `checkpoint.txt`, so `report.consistency-proof`
-//! shows that both are of one history.
+//! `SHA256SUMS` lists every file. Its own digest is the subject of an `audit.report` record, which `report.tlog-proof` proves. So
+//! the nodes' signatures cover each byte of the report. That record is newer than `checkpoint.txt`, so `report.consistency-proof`
+//! shows that both belong to the same history.
 
 use std::{
     collections::BTreeMap,
@@ -31,8 +31,8 @@ pub(super) const KEYS: &str = "keys.txt";
 pub(super) const REPORT: &str = "report.json";
 pub(super) const MANIFEST_PROOF: &str = "report.tlog-proof";
 pub(super) const CONSISTENCY_PROOF: &str = "report.consistency-proof";
-/// Begins the reason why a report is not verified, although nothing that this release can check is wrong. Its author may have lied about
-/// the release, so it must not pass.
+/// Error prefix for a report that claims a newer release, and has passed this release's checks so far. Its author may have lied
+/// about the release, so it must not be accepted.
 pub(crate) const TOO_NEW: &str = "the report is newer than this verifier";
 const MANIFEST: &str = "SHA256SUMS";
 /// The number of the operation `audit.report`.
@@ -41,7 +41,7 @@ const AUDIT_REPORT: u64 = 525;
 const PROVEN_FIELDS: [&str; 10] =
     ["seq", "time", "actor", "source", "operation_number", "environment", "subject", "version", "outcome", "reason"];
 
-/// The files of a report, which are written only when all of them exist.
+/// The files of a report, buffered in memory until all of them are ready.
 pub(super) struct Folder {
     path: PathBuf,
     files: BTreeMap<String, String>,
@@ -89,14 +89,15 @@ impl Folder {
 /// A report whose files, proofs and controls are valid. Its counts may still be wrong.
 pub(crate) struct VerifiedReport {
     pub(crate) head: TreeHead,
-    /// The checkpoint of [`SEAL`], if the folder has no [`LINK`]. Earlier releases wrote none.
+    /// The checkpoint of [`MANIFEST_PROOF`], if the folder has no [`CONSISTENCY_PROOF`]. Earlier releases wrote none.
     pub(crate) unlinked: Option<TreeHead>,
     pub(super) content: Value,
     pub(super) catalog: Catalog,
     pub(super) records: BTreeMap<u64, Value>,
 }
 
-/// Without `trusted` keys, those in the folder are used. `controls` is the digest of the expected controls, instead of built-in ones.
+/// Verifies a report folder. Without `trusted` keys, those in the folder are used. `controls` is the digest of the expected
+/// custom controls.
 pub(crate) fn verify(
     path: &Path,
     trusted: Option<&KeyFile>,
@@ -203,7 +204,8 @@ fn describe(receipt: &Value, files: usize, records: usize, is_rendered: bool) ->
 fn matches_proof(seq: &str, listed: &Value, proven: &Value) -> bool {
     let (name, unnamed) = (listed["operation"].as_str().unwrap_or_default(), format!("operation {}", proven["operation_number"]));
     let is_known = evidence::OPERATIONS.lines().any(|line| line.split(':').next() == Some(name));
-    // The author's release, or this one, may be older than the operation.
+    // Accept a numeric operation name on either side: the release that wrote the report, or this release, may predate the
+    // operation.
     let is_named = proven["operation"] == name || name == unnamed || (proven["operation"] == unnamed && !is_known);
     is_named
         && proven["seq"].as_u64() == seq.parse::<u64>().ok()
@@ -226,7 +228,8 @@ fn verify_manifest<'a>(folder: &Path, manifest: &'a str) -> Result<BTreeMap<&'a 
     Ok(listed)
 }
 
-/// An edited filter would hide records, so the auditor decides which controls are acceptable.
+/// Accepts only built-in controls, or those with the `expected` digest. An edited filter could hide records, so the auditor must
+/// approve custom controls.
 fn verify_controls(digest: &str, expected: Option<&str>, generator: &Value) -> Result<(), String> {
     let parse_version =
         |release: &str| release.split(['.', '-', '+']).take(3).map(|part| part.parse().ok()).collect::<Option<Vec<u64>>>();
@@ -246,7 +249,8 @@ fn verify_controls(digest: &str, expected: Option<&str>, generator: &Value) -> R
     }
 }
 
-/// Renders the page and the tables again, if the report has this program's layout. Returns whether it has.
+/// Renders the page and tables again and compares their digests. Returns `false`, without comparing, if the report has another
+/// layout.
 fn verify_layout(report: &Value, listed: &BTreeMap<&str, &str>) -> Result<bool, String> {
     let malformed = |failure: Failure| format!("{REPORT} cannot be rendered: {}", failure.why());
     let templates = Templates::load(None).map_err(malformed)?;

@@ -1,4 +1,4 @@
-//! The checks of a report that start from the access inventory. Each entry is judged, is known not to apply, or makes its check "not covered".
+//! Report checks on the access inventory. Each entry passes, fails, does not apply, or makes its check "not covered".
 
 use std::collections::BTreeSet;
 
@@ -7,25 +7,25 @@ use proto_client::v1;
 use crate::output::time;
 
 const FAILURES_MAX: usize = 20;
-/// The most identities that one sentence names.
+/// Maximum number of identities named in one message.
 const NAMED_MAX: usize = 10;
 
-/// What an entry of the inventory stands for.
+/// The category of an inventory entry.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Class {
     /// A person with a password.
     User,
-    /// A login through a provider, or anyone who logs in that way. The server says which of them are people's.
+    /// An issuer, or an entity that logs in through one. The server reports which of them are people.
     Provider,
-    /// Standing access that no person logs in with. The members of a group log in by an issuer.
+    /// Long-lived access that no person logs in with. The members of a group log in through an issuer.
     Other,
     /// The result of a login, or access that needs an approval or is in another store.
     Derived,
-    /// A kind of a later release.
+    /// A kind added by a later release.
     Unknown,
 }
 
-/// What a check finds in one entry.
+/// The result of a check for one entry.
 enum CheckResult {
     Pass,
     Fail(String),
@@ -33,7 +33,7 @@ enum CheckResult {
     NotApplicable,
 }
 
-/// `gaps` say what the inventory lacks.
+/// Runs the second-factor and root checks. `gaps` describe what the inventory lacks.
 pub(super) fn run_checks(entries: &[v1::AccessEntry], gaps: &[String]) -> Vec<v1::ControlCheck> {
     let unknown: BTreeSet<&str> =
         entries.iter().filter(|entry| classify(entry) == Class::Unknown).map(|entry| entry.kind.as_str()).collect();
@@ -81,7 +81,7 @@ fn run_check(
     mut gaps: Vec<String>,
 ) -> v1::ControlCheck {
     let (mut passed, mut failures, mut undecided) = (0, Vec::new(), Vec::new());
-    // A suspension or a pause ends without a new grant, so those are judged.
+    // Suspended and paused identities regain access without a new grant, so they are checked too.
     for entry in entries.iter().filter(|identity| identity.blocked != "disabled") {
         match evaluate(entry) {
             CheckResult::Pass => passed += 1,

@@ -1,4 +1,4 @@
-//! The content of a report, as `report.json` has it. The HTML page and the CSV files are made from it alone.
+//! Builds `report.json`. The HTML page and the CSV files are rendered from it alone.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,10 +14,10 @@ use super::{
 };
 use crate::{commands::audit::evidence::parse_time_ms, output::time};
 
-/// Raise it when the same records lead to another report: `audit verify` recomputes all of a report only if it has this format.
+/// Increment this when the same records produce a different report. `audit verify` fully recomputes only reports of this format.
 pub(super) const FORMAT: u64 = 2;
 const DAY_MS: u64 = 86_400_000;
-/// Most bars in a chart. A longer period has several days in each.
+/// Maximum number of bars in a chart. For a longer period, each bar covers several days.
 const BARS_MAX: u32 = 62;
 const ACTORS_MAX: usize = 10;
 
@@ -28,12 +28,12 @@ pub(super) struct Sources<'a> {
     pub(super) records: &'a BTreeMap<u64, Value>,
     /// The last record of the checkpoint.
     pub(super) last: u64,
-    /// The members of the report that do not follow from the records.
+    /// The report fields that cannot be derived from the records.
     pub(super) claims: &'a Value,
 }
 
 impl Sources<'_> {
-    /// The stated members, and all that follow from the records.
+    /// Builds the report from `claims` and the fields derived from the records.
     pub(super) fn report(&self) -> Value {
         let mut report = self.claims.as_object().cloned().unwrap_or_default();
         report.extend(self.derived_fields().as_object().cloned().unwrap_or_default());
@@ -48,7 +48,7 @@ impl Sources<'_> {
         self.counts.oldest > 1 && requested_period(self.claims).start < self.time_ms(self.counts.oldest)
     }
 
-    /// Why the absence of a record shows nothing.
+    /// Returns why records of the period may be missing, in which case a record's absence proves nothing.
     fn gap(&self) -> Option<&'static str> {
         let is_restore = |key: &(String, String)| matches!(key.0.as_str(), "cluster.restored" | "cluster.recovered");
         if requested_period(self.claims).end <= self.time_ms(self.counts.oldest) {
@@ -69,7 +69,7 @@ impl Sources<'_> {
 
     fn derived_fields(&self) -> Value {
         let (period, oldest_ms) = (requested_period(self.claims), self.time_ms(self.counts.oldest));
-        // Unlike the time of signing, that of the last record is proven.
+        // The last record's time is proven, unlike the signing time.
         let until_ms = period.end.min(self.time_ms(self.last) + 1);
         let since_ms = if period.start == 0 { oldest_ms.min(until_ms) } else { period.start };
         let bars = Bars::new(since_ms, until_ms);
@@ -116,7 +116,7 @@ impl Sources<'_> {
         })
     }
 
-    /// The operations of the period that no question of this framework asks about, each with the reason.
+    /// Lists the period's operations that no question of this framework covers, each with the reason.
     fn untested(&self) -> Vec<Value> {
         let is_covered = |operation: &str| self.catalog.questions.values().any(|question| question.matches(operation, "done"));
         let done = self.counts.groups.iter().filter(|((operation, outcome), _)| outcome == "done" && !is_covered(operation));
@@ -185,7 +185,7 @@ impl Sources<'_> {
         })
     }
 
-    /// A record counts once, even if it answers several questions.
+    /// Counts exceptions. A record that matches several questions is counted once.
     fn count_exceptions(&self, questions: Vec<&Question>) -> u64 {
         let is_exception =
             |key: &(String, String)| questions.iter().any(|question| question.exception && question.matches(&key.0, &key.1));
@@ -199,7 +199,7 @@ pub(super) fn requested_period(report: &Value) -> Range<u64> {
     parse_time_ms(&report["requested"]["since"]).unwrap_or(0)..parse_time_ms(&report["requested"]["until"]).unwrap_or(u64::MAX)
 }
 
-/// The released summary of a question. `verdict` supersedes it.
+/// Computes the `result` field, which remains for compatibility. `verdict` supersedes it.
 fn legacy_result(exceptions: u64, has_records: bool) -> &'static str {
     match (exceptions, has_records) {
         (1.., _) => "exceptions",
@@ -212,7 +212,7 @@ fn total(groups: &[&Group]) -> u64 {
     groups.iter().map(|group| group.count).sum()
 }
 
-/// Most frequent first.
+/// Returns the count for each operation and outcome, most frequent first.
 fn operations(mut groups: Vec<(&(String, String), &Group)>) -> Vec<Value> {
     groups.sort_by_key(|(_, group)| std::cmp::Reverse(group.count));
     groups.into_iter().map(|(key, group)| json!({ "operation": key.0, "outcome": key.1, "count": group.count })).collect()

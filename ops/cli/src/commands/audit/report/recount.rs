@@ -19,7 +19,7 @@ use crate::commands::audit::{
     signed_bundle::SignedBundle,
 };
 
-/// A server counts this many principals for each operation and page.
+/// The server counts at most this many principals per operation and page.
 const SERVER_ACTORS_MAX: usize = 1_000;
 
 pub(crate) struct Recount<'a> {
@@ -112,7 +112,10 @@ impl<'a> Recount<'a> {
         Ok(VerifiedClaim { claim, document: json!({ "kind": "recount", "records": total }) })
     }
 
-    /// The export's own proofs could be of a rolled-back log. It must also lead to a record that the report proves after the period.
+    /// Checks that the export and the report come from the same log, because the export's own proofs could be from a rolled-back
+    /// one.
+    ///
+    /// The export must reach the report's first proven record after the period, or else the report's checkpoint.
     fn require_same_history(&self, bundle: &SignedBundle) -> Result<(), String> {
         let VerifiedReport { head, records, .. } = self.report;
         let after = records.iter().find(|(_, record)| parse_time_ms(&record["time"]) >= Some(self.period_ms.end));
@@ -126,13 +129,13 @@ impl<'a> Recount<'a> {
     }
 }
 
-/// What every format of a report has in common.
+/// Extracts the counts that every report format has.
 fn extract_counts(report: &Value) -> Value {
     let questions = report["questions"].as_object().into_iter().flatten().map(|(id, question)| (id, &question["count"]));
     json!({ "records": report["totals"]["records"], "operations": report["operations"], "questions": questions.collect::<BTreeMap<_, _>>() })
 }
 
-/// The path of the first member that differs, and how.
+/// Describes the first field that differs: its path and both values.
 fn difference(claimed: &Value, expected: &Value, ignored: &[&str]) -> Option<String> {
     match (claimed, expected) {
         (Value::Object(left), Value::Object(right)) => {

@@ -12,7 +12,7 @@ const CONTROLS: &str = "controls.toml";
 const PAGE: &str = "report.html";
 const INSTRUCTIONS: &str = "README.txt";
 pub(super) const VERIFIER: &str = include_str!("../../../../../audit/verify-audit.py");
-/// Instructions of one template, so that a runaway loop ends.
+/// Maximum number of instructions that one template may execute, to stop runaway loops.
 const FUEL: u64 = 50_000_000;
 
 pub(super) struct Templates {
@@ -22,7 +22,7 @@ pub(super) struct Templates {
 }
 
 impl Templates {
-    /// The built-in files, except those that `own` has.
+    /// Loads the templates. Files in the `custom` folder override the built-in ones.
     pub(super) fn load(custom: Option<&Path>) -> Result<Templates, Failure> {
         if let Some(custom) =
             custom.filter(|custom| ![CONTROLS, PAGE, INSTRUCTIONS].iter().any(|name| custom.join(name).exists()))
@@ -68,7 +68,8 @@ impl Templates {
     }
 }
 
-/// Control characters and bidirectional marks are written out, so that a name cannot reorder the text around it.
+/// Converts JSON to a template value. Escapes control characters and bidirectional marks, so that a name cannot reorder nearby
+/// text.
 fn to_template_value(value: &serde_json::Value) -> Value {
     use serde_json::Value as Json;
     match value {
@@ -83,7 +84,7 @@ fn to_template_value(value: &serde_json::Value) -> Value {
     }
 }
 
-/// `1234567` as `1,234,567`.
+/// Formats `1234567` as `1,234,567`.
 fn thousands(number: u64) -> String {
     if number < 1000 { number.to_string() } else { format!("{},{:03}", thousands(number / 1000), number % 1000) }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::output::{mask::sanitize, spreadsheet::text_cell};
 
-/// Raise it when the same report leads to other tables, so that `audit verify` does not take earlier ones for edited.
+/// Increment this when the same report produces different tables, so that `audit verify` does not flag older ones as edited.
 pub(super) const VERSION: u32 = 2;
 const IDENTITY_COLUMNS: [&str; 15] = [
     "kind",
@@ -95,7 +95,7 @@ fn cell(value: &Value) -> String {
     }
 }
 
-/// Every cell is quoted.
+/// Encodes rows as CSV. Every cell is quoted.
 fn to_csv(rows: &[Vec<String>]) -> String {
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::Always).from_writer(Vec::new());
     for row in rows {

@@ -1,4 +1,4 @@
-//! Whether the assertion of a question holds.
+//! Evaluates an audit question to a verdict: pass, exception or not covered.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -22,7 +22,7 @@ pub(super) enum Verdict {
 pub(super) struct Assessment {
     /// Matching records that are exceptions.
     records: u64,
-    /// Other exceptions. `findings` describes them, or the first of many.
+    /// The number of other exceptions. `findings` describes them, or only the first ones if there are many.
     pub(super) others: u64,
     pub(super) findings: Vec<String>,
     /// Why a pass cannot be claimed.
@@ -32,7 +32,7 @@ pub(super) struct Assessment {
 }
 
 impl Assessment {
-    /// `checks` are the tests of the state, by name. `gap` says why records of the period may be missing.
+    /// Evaluates a question. `checks` has the check results by name. `gap` says why records of the period may be missing.
     pub(super) fn new(question: &Question, counts: &Counts, checks: &Value, gap: Option<&str>) -> Assessment {
         let (groups, mut result) = (counts.matching(question), Assessment::default());
         if question.exception {
@@ -49,7 +49,7 @@ impl Assessment {
             None if question.tests_records() => {}
             None => result.gaps.push("This question lists records and tests nothing.".to_owned()),
         }
-        // One record shows that something happened, whatever else is missing.
+        // Gaps do not affect `if_none`: one record proves that the event happened, even if others are missing.
         if question.exception || question.not_by_root || question.check.is_some() {
             result.gaps.extend(gap.map(str::to_owned));
         }

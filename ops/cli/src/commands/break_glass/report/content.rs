@@ -1,4 +1,4 @@
-//! What an incident report says, whatever its format.
+//! The content of an incident report, independent of the output format.
 
 use proto_client::v1::{BreakGlassAction, BreakGlassApproval, BreakGlassExposure, BreakGlassReport, BreakGlassRequest};
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ pub(super) fn blocks(report: &BreakGlassReport, request: &BreakGlassRequest) -> 
     blocks
 }
 
-/// To the second: a report is read by people, and record numbers give the exact order.
+/// Formats a UTC time to the second. That suffices for readers, and record numbers give the exact order.
 fn format_utc(stamp_ms: u64) -> String {
     time::utc(stamp_ms).and_then(|text| Some(format!("{} UTC", text.get(..19)?.replace('T', " ")))).unwrap_or_default()
 }
@@ -94,7 +94,8 @@ fn actions(actions: &[BreakGlassAction]) -> Block {
     Block::Table(&["Record", "Time", "Operation", "Subject", "Outcome", "Count"], actions.iter().map(row).collect())
 }
 
-/// The signed approvals, each with the name of the file for its text. Names of approvers need not be valid file names.
+/// Returns the signed approvals, each with a file name for its text. Files are numbered, because approver names may not be valid
+/// file names.
 pub(super) fn signed_approvals(request: &BreakGlassRequest) -> Vec<(String, &BreakGlassApproval)> {
     let signed = request.approvals.iter().filter(|approval| !approval.signature.is_empty());
     signed.zip(1..).map(|(approval, number): (_, u32)| (format!("approval-{number}.txt"), approval)).collect()

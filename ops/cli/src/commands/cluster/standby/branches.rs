@@ -1,4 +1,4 @@
-//! `holdfast cluster standby branches`.
+//! `holdfast cluster standby branches`: verifies and lists the records that an old primary wrote after a forced promotion.
 
 use std::io::{self, Write};
 
@@ -14,7 +14,7 @@ use crate::{
     settings::Session,
 };
 
-/// Rows of each table of changes.
+/// Maximum number of rows in each table of changes.
 const ROWS_MAX: usize = 50;
 
 /// Verify the records that old primaries wrote after a promotion, and list their changes; exits 8 if any are damaged.

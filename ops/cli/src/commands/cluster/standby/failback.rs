@@ -1,4 +1,4 @@
-//! `holdfast cluster standby failback`.
+//! `holdfast cluster standby failback`: uploads an old primary node's last audit records to the promoted cluster.
 
 use std::{
     fs,
@@ -82,7 +82,8 @@ pub(super) struct LocalNode {
 }
 
 impl LocalNode {
-    /// Fences the node, and uploads its last records. Only a node that a promotion has replaced has a branch.
+    /// Fences the node, and uploads its branch: the audit records that the live cluster lacks. Returns `None` if its epoch was
+    /// not replaced by a standby promotion.
     pub(super) async fn upload_branch(
         &self,
         client: &Client,
@@ -120,7 +121,7 @@ async fn upload(client: &Client, node_id: u64, directory: &Path) -> Result<(), F
     let unreadable = |error| Failure::io("cannot read the exported records", &error);
     let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(unreadable)?;
     let mut names: Vec<String> = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-    // Files of records begin with digits, so `head` comes last.
+    // Record file names begin with digits, so `head` sorts last.
     names.sort();
     for file in names {
         let backup = fs::read(directory.join(&file)).map_err(unreadable)?.into();

@@ -1,4 +1,4 @@
-//! `holdfast cluster standby promote`.
+//! `holdfast cluster standby promote`: forces a failover to the standby region.
 
 use std::{
     io::{self, Write},
@@ -88,7 +88,7 @@ async fn wait(
             Err(error) if error.code == Code::InvalidArgument => {
                 return Err(Failure::from_rpc("follow the promotion", &error).hint(RESUME_HINT));
             }
-            // Every node restarts once.
+            // Ignore other errors, because every node restarts once during the promotion.
             Err(_) => {}
         }
         tokio::time::sleep(POLL_INTERVAL).await;

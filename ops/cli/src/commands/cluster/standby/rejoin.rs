@@ -1,4 +1,6 @@
-//! `holdfast cluster rejoin`. The node stays fenced until the last step, and each earlier one can be repeated.
+//! `holdfast cluster rejoin`: makes a node of a replaced cluster a member of the live one.
+//!
+//! The node stays fenced until the last step, and each earlier step can be repeated.
 
 use std::{path::PathBuf, process::Command};
 
@@ -120,7 +122,7 @@ async fn add_member(client: &Client, old: &OldNode, is_standby: bool) -> Result<
     Ok(())
 }
 
-/// Without an epoch, it only describes the node.
+/// Runs `holdfastd set-aside` to move the node's old data away. Without an epoch, it only describes the node.
 fn set_aside(local: &LocalNode, epoch: Option<u32>) -> Result<OldNode, Failure> {
     let mut command = Command::new(server::program(local.server.clone())?);
     command.args(["set-aside", "--config"]).arg(&local.config).args(epoch.map(|epoch| format!("--epoch={epoch}")));

@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl Importer<'_> {
-    /// Also describes changed version numbers, even if only some versions were written.
+    /// Imports a secret. Also describes changed version numbers, even if only some versions were written.
     pub(super) async fn import_secret(&self, environment: &str, secret: &Secret) -> (Result<Outcome, Failure>, Option<String>) {
         let mut mapping = VersionMap::default();
         let outcome = self.reconcile(environment, secret, &mut mapping).await;
@@ -28,7 +28,7 @@ impl Importer<'_> {
         }
         let now = Timestamp::now();
         let is_usable = |version: &&Version| version.value.is_some() && version.expires.is_none_or(|end| end > now);
-        // Otherwise an older value would become the current one.
+        // Skip the secret if its newest version is unusable, because importing the rest would make an older value current.
         let Some(newest) = secret.versions.last().filter(is_usable) else {
             return Ok(Outcome::Skipped("its newest version is deleted, has expired, or was not exported"));
         };
@@ -53,7 +53,7 @@ impl Importer<'_> {
             mapping.pairs.extend(imported_earlier);
             return self.write(environment, secret, rest, Some(&current), mapping).await;
         }
-        // An interrupted run has reported nothing, so this one reports what that one wrote.
+        // An interrupted run printed no report, so include the versions that it wrote.
         if is_current(newest) && current.newest_version == versions.len() as u64 {
             mapping.pairs.extend(imported_earlier);
         } else if is_current(newest) {
@@ -76,7 +76,7 @@ impl Importer<'_> {
         Ok(outcome)
     }
 
-    /// `None` if it is deleted or has expired.
+    /// Reads the secret's current value. Returns `None` if it is deleted or has expired.
     async fn current_value(&self, environment: &str, current: &v1::SecretSummary) -> Result<Option<Plain>, Failure> {
         let request =
             v1::GetRequest { environment: environment.to_owned(), path: current.path.clone(), version: current.newest_version };
@@ -132,7 +132,7 @@ impl Importer<'_> {
             }
         }
         refused.map_or(Ok(()), Err)?;
-        // Later versions get the whole lifetime, not what was left of it.
+        // Future versions get the full TTL, not the remainder of the imported one.
         metadata.ttl_ms = versions.last().and_then(|version| lifetime_ms(version, version.created));
         if metadata != v1::Metadata::default() {
             let request =
@@ -143,7 +143,7 @@ impl Importer<'_> {
     }
 }
 
-/// At least 1, because 0 would mean that it never expires.
+/// Returns the time from `from` until the version expires. It is at least 1, because 0 would mean no expiry.
 fn lifetime_ms(version: &Version, from: Timestamp) -> Option<u64> {
     version.expires.map(|end| (end.as_millisecond() - from.as_millisecond()).max(1).unsigned_abs())
 }

@@ -1,4 +1,5 @@
-//! Version numbers that an import changes. The cluster numbers versions itself, so a pinned one may then mean another value.
+//! Tracks the version numbers that an import changes. The cluster assigns its own, so a pinned version may then refer to another
+//! value.
 
 #[derive(Default)]
 pub(super) struct VersionMap {
@@ -9,7 +10,7 @@ pub(super) struct VersionMap {
 }
 
 impl VersionMap {
-    /// `None` if no number has changed its meaning.
+    /// Describes the renumbering. Returns `None` if every number still refers to the same version.
     pub(super) fn describe(&self) -> Option<String> {
         let runs = self.pairs.chunk_by(|pair, next| (pair.0 + 1, pair.1 + 1) == *next);
         let mut parts: Vec<String> = runs

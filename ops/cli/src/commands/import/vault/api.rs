@@ -1,4 +1,4 @@
-//! What Vault, OpenBao and Holdfast have in common: requests and answers in JSON.
+//! A minimal Vault HTTP API client with retries, used for both the source (Vault or OpenBao) and the target (Holdfast).
 
 use std::{error::Error, time::Duration};
 
@@ -10,63 +10,63 @@ use serde_json::Value;
 
 use crate::exit::{Exit, Failure};
 
-/// How often one request is made; with the pauses between them that takes a quarter of a minute.
+/// Maximum number of attempts per request. With backoff, they take about 15 seconds.
 const ATTEMPTS: u32 = 10;
 const RETRY: Backoff = Backoff::from_millis(50, 5000);
 
-/// What a path needs no code for.
+/// The characters to percent-encode in a path.
 const PATH_ESCAPES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
-/// Why there is no answer to go on with.
+/// A failed request.
 #[derive(Debug)]
 pub(super) enum ApiError {
-    /// The server refuses this request; others may go well.
+    /// The server refused this request. Others may still succeed.
     Refused(String),
-    /// Nothing more will come of it now.
+    /// The import cannot continue.
     Fatal(Failure),
 }
 
-/// The name of something in Vault.
+/// An item or folder listed in Vault.
 #[derive(Clone, Debug)]
 pub(super) struct ListedKey {
-    /// Below its mount. That of a folder ends in `/`, and that of the mount itself is empty.
+    /// The path relative to the section being imported. It ends in `/` for a folder, and is empty for the root.
     pub(super) path: String,
-    /// Whether Holdfast had something of that name when it was asked last.
+    /// Whether it existed in Holdfast when last checked.
     pub(super) in_target: bool,
 }
 
-/// An answer as it came.
+/// A raw HTTP response.
 pub(super) struct RawResponse {
     pub(super) code: u16,
-    /// When it makes sense to ask again, where the server says so.
+    /// The `Retry-After` header, if present.
     pub(super) retry_after: Option<Duration>,
     pub(super) body: Bytes,
 }
 
-/// A server that speaks Vault's API.
+/// A client for a server that implements Vault's HTTP API.
 pub(super) trait VaultApi {
-    /// As people know it.
+    /// The product name for messages.
     fn name(&self) -> &'static str;
 
-    /// Asks once: for a change where there is a body, otherwise for what is there. The error says why nobody answered.
+    /// Sends one request: a POST if there is a body, otherwise a GET. The error says why no response arrived.
     async fn send(&self, uri: &str, body: Option<Bytes>) -> Result<RawResponse, String>;
 
-    /// What a refusal with this status means for all that is still to be asked.
+    /// Decides from the HTTP status whether an error affects only this request or is fatal.
     fn classify_error(&self, _: u16, why: String) -> ApiError {
         ApiError::Refused(why)
     }
 
-    /// What stands at a path; none where there is nothing, or nothing any more.
+    /// Reads a path. Returns `None` if nothing is found.
     async fn read(&self, path: &str) -> Result<Option<Value>, ApiError> {
         self.request(&api_uri(path), None).await
     }
 
-    /// As `read`, for one version of a secret.
+    /// Like `read`, for one version of a secret.
     async fn read_version(&self, path: &str, number: u64) -> Result<Option<Value>, ApiError> {
         self.request(&format!("{}?version={number}", api_uri(path)), None).await
     }
 
-    /// The names below a path.
+    /// Lists the keys under a path.
     async fn list(&self, path: &str) -> Result<Vec<String>, ApiError> {
         let response = self.request(&format!("{}?list=true", api_uri(path)), None).await?;
         let keys = response.as_ref().and_then(|response| response["keys"].as_array()).into_iter().flatten();
@@ -78,7 +78,7 @@ pub(super) trait VaultApi {
         written.map(drop).ok_or_else(|| ApiError::Refused("the server has no handler for that path".to_owned()))
     }
 
-    /// Asks until there is an answer that stays, or it has taken too long.
+    /// Sends a request, and retries transient failures, for up to `ATTEMPTS` attempts.
     async fn request(&self, uri: &str, body: Option<&Value>) -> Result<Option<Value>, ApiError> {
         let body = body.map(|body| Bytes::from(body.to_string()));
         let attempt = || async {
@@ -90,7 +90,7 @@ pub(super) trait VaultApi {
                 Ok(reply) => (reply.code, reply.errors(), reply.retry_after),
                 Err(why) => (0, why, None),
             };
-            // One request that fails each time holds up no others.
+            // A request that keeps failing with 500 must not abort the others.
             let error = if code == 500 { ApiError::Refused(why) } else { ApiError::Fatal(self.unavailable(why)) };
             Attempt::Transient(Err(error), wait)
         };
@@ -103,7 +103,7 @@ pub(super) trait VaultApi {
     }
 }
 
-/// Whether the same request may be answered otherwise a moment later.
+/// Whether a request with this HTTP status may succeed when retried.
 fn is_transient(code: u16) -> bool {
     matches!(code, 412 | 429 | 500 | 502 | 503 | 504)
 }
@@ -112,7 +112,7 @@ fn api_uri(path: &str) -> String {
     format!("/v1/{}", utf8_percent_encode(path, PATH_ESCAPES))
 }
 
-/// The innermost cause: those around it say that a request failed.
+/// Returns the message of the innermost error. The outer ones say only that a request failed.
 pub(super) fn root_cause(error: &dyn Error) -> String {
     error.source().map_or_else(|| error.to_string(), root_cause)
 }
@@ -128,14 +128,14 @@ impl RawResponse {
                 let data = response.get_mut("data").map(Value::take).filter(|data| !data.is_null());
                 Ok(Some(data.unwrap_or(response)))
             }
-            // A mount that is not there has nothing either.
+            // A missing mount is treated like a missing item.
             (404, Ok(_)) if errors.is_empty() || errors.starts_with("no handler for route") => Ok(None),
             (_, Err(_)) => Err(format!("status {}, with a body that is not JSON", self.code)),
             _ => Err(errors),
         }
     }
 
-    /// What the server says is wrong, on one line.
+    /// Joins the server's error messages into one line.
     fn errors(&self) -> String {
         let response: Value = serde_json::from_slice(&self.body).unwrap_or_default();
         let errors: Vec<&str> = response["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();

@@ -1,4 +1,4 @@
-//! Policies, roles of AppRole and users: each is one document, which Holdfast takes as Vault tells it.
+//! Imports policies, AppRole roles and userpass users. Each is one JSON document in the Vault API.
 
 use std::{cell::RefCell, collections::BTreeSet};
 
@@ -13,10 +13,10 @@ use super::{
 };
 use crate::input::GenerateSpec;
 
-/// A login lasts so many seconds at most, which is what no limit means in Holdfast: 32 days.
+/// Holdfast's maximum login TTL, 32 days. It also applies when no limit is set.
 const TTL_SECONDS_MAX: u64 = 32 * 24 * 60 * 60;
 
-/// What a document is about.
+/// The kind of object to import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Policies,
@@ -24,25 +24,25 @@ pub(super) enum Kind {
     Users,
 }
 
-/// The documents of one kind.
+/// Imports the objects of one kind.
 pub(super) struct AuthObjects<'a> {
     pub(super) source: &'a Source,
     pub(super) target: &'a Target,
     pub(super) kind: Kind,
-    /// Where they stand; it ends in `/`.
+    /// The API path of the objects, ending in `/`.
     pub(super) path: &'a str,
     pub(super) overwrite: bool,
-    /// Policies that deny something, and that Holdfast refuses. Roles and users come after policies.
+    /// Policies with deny rules that Holdfast rejected. Policies are imported before roles and users.
     pub(super) rejected: &'a RefCell<BTreeSet<String>>,
 }
 
 impl AuthObjects<'_> {
-    /// What an import would do with the document of this name.
+    /// Predicts the outcome of importing an object.
     pub(super) async fn preview(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
         Ok(self.compare(name).await?.0)
     }
 
-    /// How a role or user would differ from that in Vault after the import.
+    /// Returns a warning if a role's or user's TTL exceeds Holdfast's maximum.
     pub(super) async fn ttl_warning(&self, name: &ListedKey) -> Option<String> {
         if self.kind == Kind::Policies {
             return None;
@@ -66,7 +66,7 @@ impl AuthObjects<'_> {
         let path = format!("{}{}", self.path, name.path);
         let mut body = document.clone();
         if self.kind == Kind::Users && outcome == Outcome::New {
-            // Nobody knows this one: whoever sets another lets the user in.
+            // The random password is never shown, so the user cannot log in until it is reset.
             let password = GenerateSpec::parse("40").map_err(ApiError::Refused)?.generate();
             body["password"] = String::from_utf8_lossy(&password.raw()).into();
         }
@@ -82,7 +82,7 @@ impl AuthObjects<'_> {
         Ok(outcome)
     }
 
-    /// What becomes of a document, and what it says in Vault.
+    /// Compares source and target. Returns the outcome and the document to write.
     async fn compare(&self, name: &ListedKey) -> Result<(Outcome, Value), ApiError> {
         if self.kind == Kind::Policies && name.path == "root" {
             return Ok((Outcome::Unchanged, Value::Null));
@@ -114,7 +114,7 @@ impl AuthObjects<'_> {
         Ok((outcome, incoming))
     }
 
-    /// A document in the form in which it is written and compared, and what of it has no equal.
+    /// Reads an object. Returns its normalized document, and the names of the settings that the import cannot copy.
     async fn read(&self, server: &impl VaultApi, name: &str) -> Result<Option<(Value, Vec<&'static str>)>, ApiError> {
         let path = format!("{}{name}", self.path);
         let Some(response) = server.read(&path).await? else { return Ok(None) };
@@ -130,7 +130,7 @@ impl AuthObjects<'_> {
     }
 }
 
-/// What a login gives. Both servers tell the same in several ways; this is one of them.
+/// Normalizes token and secret id settings, which the two servers can express in several equivalent ways.
 fn normalize_grants(response: &Value) -> Value {
     let seconds = |name: &str| response[name].as_u64().filter(|seconds| (1..TTL_SECONDS_MAX).contains(seconds));
     let max_ttl = [seconds("token_max_ttl"), seconds("token_explicit_max_ttl")].into_iter().flatten().min();
@@ -151,13 +151,13 @@ fn normalize_grants(response: &Value) -> Value {
     })
 }
 
-/// One of these policies that a login gives. Without its denials, the others would give more than in Vault.
+/// Finds a rejected policy that the role or user has. Without its deny rules, the other policies would allow more than in Vault.
 fn find_rejected_policy(document: &Value, rejected: &BTreeSet<String>) -> Option<String> {
     let default = (document["token_no_default_policy"] == false).then(|| "default".to_owned());
     string_set(document, "token_policies").into_iter().chain(default).find(|policy| rejected.contains(policy))
 }
 
-/// What would count otherwise here, or not at all.
+/// Lists the settings that would behave differently after the import, or be ignored.
 fn unsupported_settings(response: &Value) -> Vec<&'static str> {
     let networks = ["token_bound_cidrs", "secret_id_bound_cidrs"].map(|name| string_set(response, name));
     let is_set = |name: &str| response[name].as_u64().is_some_and(|count| count > 0);
@@ -171,7 +171,7 @@ fn unsupported_settings(response: &Value) -> Vec<&'static str> {
     unsupported.into_iter().filter_map(|(applies, name)| applies.then_some(name)).collect()
 }
 
-/// Names or networks; one address stands without its `/32`.
+/// Reads a list of names or CIDRs, and strips any trailing `/32` or `/128`.
 fn string_set(response: &Value, name: &str) -> BTreeSet<String> {
     let values = response[name].as_array().into_iter().flatten().filter_map(Value::as_str);
     values.map(|text| text.trim_end_matches("/32").trim_end_matches("/128").to_owned()).collect()

@@ -1,4 +1,4 @@
-//! Settings of Vault whose meaning would change in an import.
+//! Detects Vault settings that an import would not preserve.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ const STOCK_RULES: [(&str, &str); 19] = [
     ("sys/wrapping/lookup", "update"),
     ("sys/wrapping/unwrap", "update"),
 ];
-/// So many of the first stock rules are in every release.
+/// How many of the leading `STOCK_RULES` every release has.
 const ALWAYS_PRESENT: usize = 5;
 
 /// Whether the policy `default` has no added, changed or removed rules.
@@ -40,7 +40,7 @@ pub(super) fn is_stock_default(text: &str) -> bool {
         && STOCK_RULES[..ALWAYS_PRESENT].iter().all(|(path, _)| rules.contains_key(path))
 }
 
-/// The words in the block of each path, in HCL or JSON. This only has to tell a stock rule from any other.
+/// Collects the words in each path's block, from HCL or JSON. This only has to distinguish a stock rule from any other.
 fn scan_rules(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
     let lines = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.starts_with('#') && !line.starts_with("//"));
     let words = lines.flat_map(|line| line.split(|character: char| character.is_whitespace() || "\"=[],:".contains(character)));
@@ -60,7 +60,8 @@ fn scan_rules(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
     rules
 }
 
-/// The limits of an auth mount in Vault that the mount here lacks. `ours` is null for one that the import creates with them.
+/// Describes the limits of a Vault auth mount that the Holdfast mount lacks. `target` is null if the import will create the
+/// mount, which copies all but the lockout settings.
 pub(super) fn compare_auth_mount(path: &str, source: &Value, target: &Value) -> Option<String> {
     let differs = |name: &&str| {
         let value = &source["config"][*name];
@@ -72,7 +73,7 @@ pub(super) fn compare_auth_mount(path: &str, source: &Value, target: &Value) -> 
     (!names.is_empty()).then(|| format!("its {} is different here. Set it with `vault auth tune {path}`", names.join(", ")))
 }
 
-/// The settings of a KV secret or mount that Holdfast cannot have.
+/// Describes the settings of a KV secret or mount that Holdfast does not support.
 pub(super) fn unsupported_kv_settings(source: &Value, versions_max: u64) -> Vec<String> {
     let too_many = source["max_versions"].as_u64().filter(|count| *count > versions_max);
     let too_many = too_many.map(|count| format!("max_versions is {count}, and Holdfast keeps {versions_max} versions at most"));

@@ -1,27 +1,27 @@
-//! What is known of a secret besides its values, as Vault and Holdfast both tell it, and how the two compare.
+//! Parses KV v2 metadata, and compares the version histories in Vault and Holdfast.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-/// Versions of one secret that Holdfast keeps at most.
+/// Maximum number of versions that Holdfast keeps per secret.
 pub(super) const VERSIONS_MAX: u64 = 100;
-/// Versions that are gone in Vault, and whose numbers are filled for those after them to keep theirs.
+/// Maximum number of fillers to write for versions that Vault has pruned, so that later versions keep their numbers.
 const FILLERS_MAX: u64 = 10_000;
 
-/// How a version stands.
+/// The state of one version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum VersionState {
     Live,
-    /// Its value is there, and cannot be read.
+    /// Soft-deleted: the value exists, but cannot be read.
     Deleted,
     Destroyed,
 }
 
 impl VersionState {
     fn parse(version: &Value, now: Timestamp) -> VersionState {
-        // A version that is to be deleted later has the time already.
+        // A version that is scheduled for deletion has a `deletion_time` in the future.
         let is_past = |text: &str| text.parse::<Timestamp>().is_ok_and(|time| time <= now);
         match version["deletion_time"].as_str().is_some_and(is_past) {
             _ if version["destroyed"] == true => VersionState::Destroyed,
@@ -31,18 +31,18 @@ impl VersionState {
     }
 }
 
-/// A secret without its values.
+/// The metadata of a KV v2 secret. In comparisons, `self` is Vault's and `target` is Holdfast's.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct KvMetadata {
-    /// 0: it has no version.
+    /// The current version number, or 0 if there is none.
     pub(super) newest: u64,
-    /// Those that are kept.
+    /// The retained versions.
     pub(super) versions: BTreeMap<u64, VersionState>,
-    /// What is said of it, as it is written.
+    /// The normalized settings, in the form that is written.
     pub(super) settings: Value,
-    /// Live versions that are deleted at a later time, with that time.
+    /// Live versions that are scheduled for deletion, with the deletion time.
     pub(super) expiring: BTreeMap<u64, Timestamp>,
-    /// Settings that Holdfast cannot have.
+    /// Descriptions of the settings that Holdfast does not support.
     pub(super) unsupported: Vec<String>,
 }
 
@@ -68,7 +68,7 @@ impl KvMetadata {
         }
     }
 
-    /// One that is there with its first version, and nothing said of it.
+    /// Returns metadata with no versions and default settings.
     pub(super) fn empty() -> KvMetadata {
         KvMetadata { settings: kv_settings(&Value::Null), ..KvMetadata::default() }
     }
@@ -77,19 +77,19 @@ impl KvMetadata {
         self.versions.get(&number) == Some(&VersionState::Live)
     }
 
-    /// The newest version that has a value on both sides, or otherwise here.
+    /// Returns the newest version that is live on both sides, or else the newest that is live in `target`.
     pub(super) fn version_to_compare(&self, target: &KvMetadata) -> Option<u64> {
         let live = || target.versions.keys().copied().filter(|number| target.is_live(*number));
         live().filter(|number| self.is_live(*number)).max().or_else(|| live().max())
     }
 
-    /// Versions of ours that are hidden in Vault by now, with how they stand there.
+    /// Returns the versions that are live in `target` but deleted or destroyed in Vault, with their state there.
     pub(super) fn removed_versions<'a>(&'a self, target: &'a KvMetadata) -> impl Iterator<Item = (u64, VersionState)> + 'a {
         let removed = self.versions.iter().filter(|(number, state)| **state != VersionState::Live && target.is_live(**number));
         removed.map(|(number, state)| (*number, *state))
     }
 
-    /// Why these versions cannot follow each other in Holdfast as they do in Vault.
+    /// Returns why Vault's version numbers cannot be reproduced in `target`.
     pub(super) fn version_conflict(&self, target: &KvMetadata) -> Option<String> {
         if target.newest > self.newest {
             return Some(format!("it has {} versions here, and {} in Vault", target.newest, self.newest));
@@ -98,14 +98,14 @@ impl KvMetadata {
         (pruned > FILLERS_MAX).then(|| format!("Vault no longer has its first {pruned} versions: write its value manually"))
     }
 
-    /// Versions that come without their value.
+    /// Returns the versions still to be imported that are soft-deleted, so that their values cannot be read.
     pub(super) fn unreadable(&self, target: &KvMetadata) -> Vec<u64> {
         let pending = self.versions.range(target.newest + 1..);
         pending.filter(|(_, state)| **state == VersionState::Deleted).map(|(number, _)| *number).collect()
     }
 }
 
-/// The settings of a secret or of a mount, in one form.
+/// Normalizes the settings of a KV secret or mount.
 pub(super) fn kv_settings(response: &Value) -> Value {
     let custom = response["custom_metadata"].as_object().cloned().unwrap_or_default();
     let delete_after = response["delete_version_after"].as_str().filter(|text| !text.starts_with('-')).unwrap_or("0s");

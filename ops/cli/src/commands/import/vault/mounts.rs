@@ -1,4 +1,4 @@
-//! Which mounts Vault has, and where what is in them belongs here.
+//! Discovers Vault's mounts, maps them to Holdfast mounts, and creates the missing ones.
 
 use serde_json::{Value, json};
 
@@ -15,28 +15,28 @@ use crate::{
     transfer::join_truncated,
 };
 
-/// What one mount has, or the policies, which have none.
+/// The kind of data in a section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Content {
-    /// Secrets with versions.
+    /// KV version 2 secrets.
     KvV2,
-    /// Secrets without.
+    /// KV version 1 secrets, which have no versions.
     KvV1,
     Auth(Kind),
 }
 
-/// Things of one kind that are imported one after the other.
+/// One unit of an import: a KV mount, the roles or users of an auth mount, or the policies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Section {
     pub(super) content: Content,
-    /// Where they stand on both sides: `secret/`, `auth/approle/role/`.
+    /// The API path on both servers, such as `secret/` or `auth/approle/role/`.
     pub(super) path: String,
-    /// The mount, where there is none here yet.
+    /// The path of the mount to create, if Holdfast does not have it yet.
     missing: Option<String>,
 }
 
 impl Section {
-    /// Whether its mount was here before this import.
+    /// Whether its mount existed in Holdfast before this import.
     pub(super) fn in_target(&self) -> bool {
         self.missing.is_none()
     }
@@ -51,17 +51,17 @@ impl Section {
     }
 }
 
-/// What Vault has.
+/// What can and cannot be imported from Vault.
 pub(super) struct ImportPlan {
-    /// In the order in which one may need the other.
+    /// The sections to import, in dependency order.
     pub(super) sections: Vec<Section>,
-    /// What is not taken, and why.
+    /// What is not imported, each with the reason.
     pub(super) omissions: Vec<(String, String)>,
-    /// The environment that `secret/` is, where it is not the one for clients that name none.
+    /// The environment that `secret/` is imported into, unless it is the default for Vault clients.
     pub(super) environment: Option<String>,
 }
 
-/// What else Vault may have: where it is listed, what it is, and what to do about it.
+/// Other Vault objects, which are not imported: the path that lists them, their name, and a hint.
 const NOT_IMPORTED: [(&str, &str, &str); 5] = [
     ("sys/namespaces", "namespaces", "import each one separately: --vault-namespace NAME -e ENVIRONMENT"),
     ("auth/token/roles", "token roles", "write them again: vault write auth/token/roles/NAME"),
@@ -70,7 +70,7 @@ const NOT_IMPORTED: [(&str, &str, &str); 5] = [
     ("sys/quotas/rate-limit", "quotas", "set rate limits with the nodes' limits.* settings"),
 ];
 
-/// Finds all that can be brought, and all that cannot.
+/// Compares the mounts of both servers, and plans the import.
 pub(super) async fn discover(source: &Source, target: &Target, environment: Option<String>) -> Result<ImportPlan, Failure> {
     let vault = list_mounts(source, "set VAULT_TOKEN, or log in there with `vault login`").await?;
     let holdfast = list_mounts(target, "`holdfast login` gets a token; or set HOLDFAST_TOKEN").await?;
@@ -106,7 +106,7 @@ pub(super) async fn discover(source: &Source, target: &Target, environment: Opti
         plan.add_section(path, mapped);
     }
     for (api_path, what, why) in NOT_IMPORTED {
-        // What may not be seen, or is not there in this release, says nothing.
+        // Ignore errors: the token may lack permission, or this Vault release may lack the endpoint.
         let names = source.list(api_path).await.unwrap_or_default();
         if !names.is_empty() {
             plan.omissions.push((format!("{what} {}", join_truncated(&names)), why.to_owned()));
@@ -115,7 +115,7 @@ pub(super) async fn discover(source: &Source, target: &Target, environment: Opti
     Ok(plan)
 }
 
-/// The settings of a KV mount that [`make`] will not copy.
+/// Describes the settings of a KV mount that [`ensure_mount`] will not copy.
 async fn config_differences(source: &Source, target: &Target, section: &Section) -> Vec<String> {
     let api_path = format!("{}config", section.path);
     let Ok(Some(vault)) = source.read(&api_path).await else {
@@ -159,7 +159,7 @@ async fn list_mounts(server: &impl VaultApi, hint: &str) -> Result<Value, Failur
     }
 }
 
-/// Whether this environment is another than `secret/` is for clients that name none.
+/// Whether environment `name` differs from the one that `secret/` maps to by default. Fails if it does not exist.
 fn is_non_default(name: &str, holdfast: &Value) -> Result<bool, Failure> {
     let environment_at = |path: &str| environment_of(&holdfast["secret"][path]);
     match environment_at(&format!("{name}/")) {
@@ -174,7 +174,7 @@ fn is_non_default(name: &str, holdfast: &Value) -> Result<bool, Failure> {
     }
 }
 
-/// What identifies the environment that a mount shows. Earlier releases name it only in the description.
+/// Identifies the environment that a mount maps to. Earlier releases name it only in the description.
 fn environment_of(mount: &Value) -> Option<&str> {
     mount["environment"].as_str().or(mount["description"].as_str())
 }
@@ -183,7 +183,8 @@ fn kv_version(mount: &Value) -> Content {
     if mount["options"]["version"] == "2" { Content::KvV2 } else { Content::KvV1 }
 }
 
-/// Where the secrets of a mount belong; none where it holds nothing to bring.
+/// Maps a secrets engine mount to a section. Returns `None` for built-in mounts, and an error with the reason if it cannot be
+/// imported.
 fn kv_section(path: &str, mount: &Value, holdfast: &Value) -> Result<Option<Section>, String> {
     match mount["type"].as_str().unwrap_or_default() {
         "kv" | "generic" => {}
@@ -213,7 +214,7 @@ fn kv_section(path: &str, mount: &Value, holdfast: &Value) -> Result<Option<Sect
     }
 }
 
-/// Where the roles or users of a way to log in belong.
+/// Maps an auth mount to the section for its roles or users.
 fn auth_section(path: &str, mount: &Value, holdfast: &Value) -> Result<Option<Section>, String> {
     let (kind, part) = match mount["type"].as_str().unwrap_or_default() {
         "approle" => (Kind::Roles, "role/"),
@@ -227,7 +228,8 @@ fn auth_section(path: &str, mount: &Value, holdfast: &Value) -> Result<Option<Se
     Ok(Some(Section { content: Content::Auth(kind), path: format!("auth/{path}{part}"), missing }))
 }
 
-/// Makes the mount of an area where it is missing, with the settings that Vault's has.
+/// Creates a section's mount with Vault's settings if it is missing. Also copies the KV v2 configuration, if Holdfast's is the
+/// default.
 pub(super) async fn ensure_mount(source: &Source, target: &Target, section: &Section) -> Result<(), ApiError> {
     if let Some(path) = &section.missing {
         let mount = source.read(&format!("sys/internal/ui/mounts/{path}")).await?.unwrap_or_default();
@@ -244,7 +246,7 @@ pub(super) async fn ensure_mount(source: &Source, target: &Target, section: &Sec
             settings["config"]["token_type"] = mount["config"]["token_type"].clone();
         }
         match target.write(api_path.trim_end_matches('/'), &settings).await {
-            // The answer to the request before was lost.
+            // An earlier attempt succeeded, but its response was lost.
             Err(ApiError::Refused(why)) if why == format!("path is already in use at {}", path.trim_start_matches("auth/")) => {}
             result => result?,
         }
@@ -253,7 +255,7 @@ pub(super) async fn ensure_mount(source: &Source, target: &Target, section: &Sec
         return Ok(());
     }
     let api_path = format!("{}config", section.path);
-    // Who may read secrets may not always read this; then what is said here holds.
+    // A token that can read secrets may be unable to read the configuration. Holdfast's settings then stay as they are.
     let Ok(Some(vault)) = source.read(&api_path).await else { return Ok(()) };
     let holdfast = target.read(&api_path).await?.unwrap_or_default();
     if kv_settings(&vault) != kv_settings(&holdfast) && kv_settings(&holdfast) == kv_settings(&Value::Null) {

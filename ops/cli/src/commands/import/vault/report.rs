@@ -1,4 +1,4 @@
-//! What becomes of everything, counted; and what is not taken, told as soon as that is known.
+//! Counts import outcomes, and prints each skipped item as soon as it is known.
 
 use std::{
     cell::{Cell, RefCell},
@@ -13,16 +13,16 @@ use crate::{
     output::{Output, mask::sanitize, table},
 };
 
-/// What becomes of one secret, policy, role or user; before anything is written, what would.
+/// The outcome for one secret, policy, role or user. In the preview pass, it is a prediction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// It was not there.
+    /// It did not exist in Holdfast.
     New,
-    /// It was there, and has changed in Vault.
+    /// It existed, and is updated from Vault.
     Updated,
-    /// It is there already.
+    /// Nothing needs to be written.
     Unchanged,
-    /// It is not taken, or not all of it, and why.
+    /// It is not imported, or only in part, for this reason.
     Skipped(String),
 }
 
@@ -41,7 +41,7 @@ impl Counts {
     }
 }
 
-/// The counts of one look over everything, or of one import.
+/// The progress and counts of one pass: the preview or the import.
 pub(super) struct Report<'a> {
     out: &'a Output,
     bar: ProgressBar,
@@ -54,12 +54,12 @@ impl<'a> Report<'a> {
         Report { out, bar, sections: RefCell::default(), omissions: Cell::default() }
     }
 
-    /// What follows is about this.
+    /// Starts a new section, under which the following outcomes are counted.
     pub(super) fn begin(&self, name: String) {
         self.sections.borrow_mut().push(Counts { name, ..Counts::default() });
     }
 
-    /// So many more are to come.
+    /// Adds `count` items to the progress bar's total.
     pub(super) fn add_pending(&self, count: usize) {
         self.bar.inc_length(count as u64);
     }
@@ -74,7 +74,7 @@ impl<'a> Report<'a> {
             Outcome::Unchanged => section.unchanged += 1,
             Outcome::Skipped(why) => {
                 section.skipped += 1;
-                // Secrets have their mount before their path.
+                // A KV section is named by its mount path, which prefixes the secret's path.
                 let separator = if section.name.ends_with('/') { "" } else { ": " };
                 let label = format!("{}{separator}{name}", section.name);
                 drop(sections);
@@ -84,13 +84,13 @@ impl<'a> Report<'a> {
         Ok(())
     }
 
-    /// Tells of something that is not taken and is in no tally.
+    /// Reports something that is not imported and is not counted in any section.
     pub(super) fn omit(&self, what: &str, why: &str) -> Result<(), Failure> {
         self.omissions.set(self.omissions.get() + 1);
         self.print_skipped(what, why)
     }
 
-    /// How many things [`Ledger::lacks`] has reported.
+    /// The number of omissions reported with [`Self::omit`].
     pub(super) fn omissions(&self) -> u64 {
         self.omissions.get()
     }
@@ -100,22 +100,22 @@ impl<'a> Report<'a> {
         self.bar.suspend(|| self.out.show_item(&json!({ "not_taken": what, "why": why }), &line))
     }
 
-    /// How many there are.
+    /// The number of recorded items.
     pub(super) fn total(&self) -> u64 {
         self.sections.borrow().iter().map(Counts::total).sum()
     }
 
-    /// How many are written.
+    /// The number of new and updated items.
     pub(super) fn written(&self) -> u64 {
         self.sections.borrow().iter().map(|section| section.new + section.updated).sum()
     }
 
-    /// How many are not taken.
+    /// The number of items that were skipped, fully or in part.
     pub(super) fn skipped(&self) -> u64 {
         self.sections.borrow().iter().map(|section| section.skipped).sum()
     }
 
-    /// Shows the counts; `step` names them for programs.
+    /// Prints the counts. `step` is their key in JSON output.
     pub(super) fn show(&self, step: &str) -> Result<(), Failure> {
         self.bar.finish_and_clear();
         let sections = self.sections.borrow();

@@ -1,4 +1,4 @@
-//! Secrets with their versions, from one mount to the one of the same name.
+//! Copies KV secrets with their versions from a Vault mount to the Holdfast mount at the same path.
 
 use std::{cell::RefCell, collections::BTreeSet};
 
@@ -14,28 +14,28 @@ use super::{
 };
 use crate::transfer::join_truncated;
 
-/// How often a secret is begun again that somebody else has changed meanwhile.
+/// Maximum number of attempts for a secret that is modified concurrently (a check-and-set conflict).
 const ATTEMPTS_MAX: usize = 4;
 
-/// One mount.
+/// Imports the secrets of one KV mount.
 pub(super) struct KvImporter<'a> {
     pub(super) source: &'a Source,
     pub(super) target: &'a Target,
-    /// Its path, which ends in `/`.
+    /// The mount path, ending in `/`.
     pub(super) mount: &'a str,
-    /// Whether Vault's value is put where another one stands.
+    /// Whether Vault's value replaces a different existing one.
     pub(super) overwrite: bool,
-    /// Collects the overwritten secrets, whose version numbers mean other values than in Vault.
+    /// Collects the overwritten secrets. Their version numbers refer to other values than in Vault.
     pub(super) renumbered: &'a RefCell<BTreeSet<String>>,
 }
 
-/// What an import would do with a secret, and what of it would not come along.
+/// The predicted outcome for an item, and any part of it that would not be imported.
 pub(super) struct Preview {
     pub(super) outcome: Outcome,
     pub(super) omission: Option<String>,
 }
 
-/// How the versions here relate to those in Vault.
+/// How the versions in Holdfast relate to those in Vault.
 enum Comparison {
     Same,
     /// An interrupted import has not destroyed the placeholder with this number.
@@ -43,13 +43,14 @@ enum Comparison {
     Different(String),
 }
 
-/// What takes the number of a version whose value is refused. An empty value could not be told from one that a user has written.
+/// The value that reserves the number of a rejected version. An empty value would be indistinguishable from one that a user
+/// wrote.
 fn placeholder() -> Value {
     json!({ "holdfast_import": "placeholder for a refused value" })
 }
 
 impl KvImporter<'_> {
-    /// Looks at what is known of a secret on both sides; no value is read.
+    /// Predicts the outcome from the secret's metadata on both servers. Reads no values.
     pub(super) async fn preview(&self, name: &ListedKey) -> Result<Preview, ApiError> {
         let unchanged = Preview { outcome: Outcome::Unchanged, omission: None };
         let Some(source) = self.metadata(self.source, &name.path).await? else { return Ok(unchanged) };
@@ -80,7 +81,7 @@ impl KvImporter<'_> {
         Ok(Preview { outcome, omission: (!omissions.is_empty()).then(|| omissions.join("; ")) })
     }
 
-    /// Brings a secret to where it stands in Vault.
+    /// Imports a KV v2 secret, and retries on check-and-set conflicts.
     pub(super) async fn import(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
         let (mut name, mut attempts) = (name.clone(), 1);
         loop {
@@ -112,13 +113,13 @@ impl KvImporter<'_> {
         }
         let first = target.newest + 1;
         if target.newest == 0 && source.expiring.contains_key(&first) {
-            // A version gets its expiry from the settings that it is written under.
+            // A version's expiry comes from the settings in effect when it is written.
             self.write("metadata", path, &source.settings).await?;
         }
         if target.newest == 0 && source.newest > 0 {
             refused.extend(self.add_version(path, first, &source).await?);
         }
-        // How many versions are kept has to be known before there are many.
+        // Set `max_versions` before the remaining versions are written.
         let writes_metadata = source.settings != target.settings || (is_new && source.newest == 0);
         if writes_metadata {
             self.write("metadata", path, &source.settings).await?;
@@ -148,7 +149,7 @@ impl KvImporter<'_> {
         Ok(response.map(|response| KvMetadata::parse(&response, Timestamp::now())))
     }
 
-    /// The value of a version, where it can be read.
+    /// Reads the value of a version. Returns `None` if the server has none.
     async fn value(&self, server: &impl VaultApi, path: &str, number: u64) -> Result<Option<Value>, ApiError> {
         let response = server.read_version(&format!("{}data/{path}", self.mount), number).await?;
         Ok(response.map(|mut response| Some(response["data"].take()).filter(|data| !data.is_null()).unwrap_or_else(|| json!({}))))
@@ -170,7 +171,7 @@ impl KvImporter<'_> {
             Some(incoming) if incoming == existing => Comparison::Same,
             _ if existing == placeholder() || (is_pruned && existing == json!({})) => Comparison::Placeholder(number),
             Some(_) => Comparison::Different(format!("version {number} has a different value here")),
-            // An interrupted import has left it. `hide` destroys it.
+            // An empty filler from an interrupted import. `remove_version` destroys it.
             None if existing == json!({}) => Comparison::Same,
             None => Comparison::Different(format!(
                 "version {number} is here, and cannot be compared: Vault does not show its value any more"
@@ -178,8 +179,8 @@ impl KvImporter<'_> {
         })
     }
 
-    /// Puts a version under its number. If its value is unreadable or refused, another one takes the number and is destroyed at once.
-    /// Returns why Holdfast refuses the value, where it does.
+    /// Writes a version under its original number. If its value is unreadable or rejected, a filler takes the number and is
+    /// destroyed at once. Returns the reason if Holdfast rejected the value.
     async fn add_version(&self, path: &str, number: u64, source: &KvMetadata) -> Result<Option<String>, ApiError> {
         let put = |value: Value| json!({ "data": value, "options": { "cas": number - 1 } });
         let value = if source.is_live(number) { self.value(self.source, path, number).await? } else { None };
@@ -202,14 +203,14 @@ impl KvImporter<'_> {
         Ok(refusal)
     }
 
-    /// Hides a version that was live when it came.
+    /// Deletes or destroys a version that is live in Holdfast but not in Vault. An empty value is always destroyed.
     async fn remove_version(&self, path: &str, number: u64, state: VersionState) -> Result<(), ApiError> {
         let is_empty = self.value(self.target, path, number).await? == Some(json!({}));
         let operation = if state == VersionState::Destroyed || is_empty { "destroy" } else { "delete" };
         self.write(operation, path, &json!({ "versions": [number] })).await
     }
 
-    /// Puts Vault's newest value after what stands here.
+    /// Writes Vault's latest value as a new version on top of the existing ones, unless it is already current.
     async fn replace(&self, path: &str, source: &KvMetadata, target: &KvMetadata) -> Result<Outcome, ApiError> {
         let value = if source.is_live(source.newest) { self.value(self.source, path, source.newest).await? } else { None };
         let Some(value) = value else {
@@ -223,12 +224,12 @@ impl KvImporter<'_> {
         Ok(Outcome::Updated)
     }
 
-    /// As `look`, where secrets have no versions: then only their values tell.
+    /// Like `preview`, for KV v1. There is no metadata, so the values are compared.
     pub(super) async fn preview_v1(&self, name: &ListedKey) -> Result<Preview, ApiError> {
         Ok(Preview { outcome: self.compare_v1(name).await?.0, omission: None })
     }
 
-    /// As `bring`, where secrets have no versions.
+    /// Like `import`, for KV v1.
     pub(super) async fn import_v1(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
         let (outcome, value) = self.compare_v1(name).await?;
         if matches!(outcome, Outcome::New | Outcome::Updated) {
@@ -237,7 +238,7 @@ impl KvImporter<'_> {
         Ok(outcome)
     }
 
-    /// What becomes of a secret, and its value in Vault.
+    /// Compares a KV v1 secret. Returns the outcome and its value in Vault.
     async fn compare_v1(&self, name: &ListedKey) -> Result<(Outcome, Value), ApiError> {
         let path = format!("{}{}", self.mount, name.path);
         let Some(source) = self.source.read(&path).await? else { return Ok((Outcome::Unchanged, Value::Null)) };

@@ -1,4 +1,5 @@
-//! The Vault or OpenBao that everything comes from, and how it is found: by its own variables, where no flag names it.
+//! The client for the source Vault or OpenBao. It is configured by flags, or else by the `BAO_*` and `VAULT_*` environment
+//! variables.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -15,14 +16,14 @@ use super::api::{RawResponse, VaultApi, root_cause};
 use crate::{exit::Failure, input, settings::EnvLookup};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:8200";
-/// How long one answer may take: a folder with very many names takes a while.
+/// Timeout for one request. Listing a large folder can be slow.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Where `vault login` and `bao login` keep the token.
 const TOKEN_FILE: &str = ".vault-token";
-/// Nodes that do not lead may send callers to the one that does.
+/// Standby nodes may redirect to the active node.
 const REDIRECTS_MAX: usize = 3;
 
-/// Where it is and who asks.
+/// Connection flags for the source Vault: address, token, CA and namespace.
 #[derive(Args, Debug, Default)]
 pub(super) struct SourceArgs {
     /// Address of Vault or OpenBao (default: BAO_ADDR, VAULT_ADDR, or https://127.0.0.1:8200).
@@ -39,11 +40,11 @@ pub(super) struct SourceArgs {
     vault_namespace: Option<String>,
 }
 
-/// A connection to it.
+/// An HTTP client for the source server.
 pub(super) struct Source {
     http: Client,
     pub(super) address: String,
-    /// Whether others on the way can read what it sends.
+    /// Whether it uses plain HTTP to a host other than loopback.
     pub(super) is_insecure: bool,
 }
 
@@ -118,7 +119,7 @@ fn headers(token: &str, namespace: Option<String>) -> Result<HeaderMap, Failure>
     Ok(headers)
 }
 
-/// As Vault's own clients do it: the token goes along, but never from a protected way to an open one.
+/// Follows redirects with the token, as Vault's own clients do, but never from HTTPS to HTTP.
 fn redirect_policy() -> Policy {
     Policy::custom(|attempt| {
         let was_https = attempt.previous().last().is_some_and(|before| before.scheme() == "https");

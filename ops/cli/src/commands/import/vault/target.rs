@@ -1,4 +1,4 @@
-//! The cluster that everything goes to: its nodes serve Vault's API, and keep mounts, policies and roles as that has them.
+//! The client for the target Holdfast cluster, which the import writes to through its Vault-compatible API.
 
 use std::{
     cell::{Cell, RefCell},
@@ -23,16 +23,16 @@ use crate::{
     settings::Session,
 };
 
-/// Clones ask the same nodes.
+/// A client for the target cluster. Clones share the nodes, the current node and the warnings.
 #[derive(Clone)]
 pub(super) struct Target {
     nodes: Rc<[Client]>,
-    /// Which of them is asked next.
+    /// Selects the node for the next request.
     next: Rc<Cell<usize>>,
     timeout: Duration,
-    /// The environment that `secret/` is; none: the one that it is for clients that name none.
+    /// The environment that `secret/` maps to. `None` means the default for Vault clients.
     environment: Option<String>,
-    /// The warnings in responses to writes, each with its path: something was stored with another meaning.
+    /// The warnings from write responses, each with its path. They mean that something was stored with different semantics.
     warnings: Rc<RefCell<Vec<(String, String)>>>,
 }
 
@@ -42,7 +42,7 @@ impl Target {
         Ok(Target { nodes, next: Rc::default(), timeout: session.timeout, environment: None, warnings: Rc::default() })
     }
 
-    /// The same cluster, as a client sees it that names this environment.
+    /// Returns a client that sends `environment` as its Vault namespace.
     pub(super) fn with_environment(&self, environment: Option<&str>) -> Target {
         Target { environment: environment.map(str::to_owned), ..self.clone() }
     }
@@ -86,13 +86,13 @@ impl VaultApi for Target {
             self.collect_warnings(uri, reply);
         }
         if result.as_ref().map_or(true, |reply| reply.code == 503) && self.next.get() == index {
-            // Another node may do better.
+            // Fail over to the next node.
             self.next.set(index.wrapping_add(1));
         }
         result
     }
 
-    /// Whoever may not write one thing is not to be refused for each of a hundred thousand.
+    /// Treats 403 as fatal, so that a token without permission is not denied once for every remaining item.
     fn classify_error(&self, code: u16, why: String) -> ApiError {
         if code == 403 {
             return ApiError::Fatal(Failure::new(Exit::Denied, "Holdfast refuses it for this token", why));

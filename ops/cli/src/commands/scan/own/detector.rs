@@ -1,4 +1,5 @@
-//! Compares text with an exported index, on this machine.
+//! Finds stored secret values in local text. It computes a tag (keyed hash) of each fixed-size window of the text, and looks it
+//! up in the index that the cluster exported.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +16,7 @@ use storage_crypto::{
 /// The rule id of its findings.
 pub(super) const RULE: &str = "holdfast-stored-value";
 
-/// The entries that matched, by the proof of the matched text in hexadecimal digits. That proof is also the description of its hits.
+/// The matched entries, keyed by the hex-encoded proof (keyed hash) of the matched text. Hits use that key as their description.
 pub(super) type Matches = BTreeMap<String, (Tag, BTreeSet<usize>)>;
 
 pub(super) struct IndexDetector {
@@ -64,7 +65,8 @@ impl Detector for IndexDetector {
         if self.entries.is_empty() {
             return;
         }
-        // Windows lie in runs of printable characters. Checking each from its end skips most text without a hash.
+        // Only windows of printable non-space characters can match. Searching each window backwards for another byte skips most
+        // text without hashing it.
         let (mut at, mut checked) = (0, 0);
         while let Some(unchecked) = text.get(checked..at + WINDOW_BYTES) {
             let (gap, end) = (unchecked.iter().rposition(|byte| !byte.is_ascii_graphic()), at + WINDOW_BYTES);

@@ -1,4 +1,5 @@
-//! What the arguments of `diff` mean. A stored secret or folder comes before a local file or a version of the same name.
+//! Interprets the arguments of `diff`. A stored secret or folder takes precedence over a local file or a version of the same
+//! name.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -26,7 +27,7 @@ pub(super) enum Operand<'a> {
 }
 
 impl<'a> Operand<'a> {
-    /// By its text alone.
+    /// Classifies an argument by its syntax alone.
     pub(super) fn parse(text: &'a str) -> Operand<'a> {
         match (text.rsplit_once('@').map(|(path, version)| (path, numbers::parse_version(version))), FileFormat::from_path(text))
         {
@@ -36,7 +37,7 @@ impl<'a> Operand<'a> {
         }
     }
 
-    /// Asks the cluster only if the text has two meanings.
+    /// Classifies an argument, and queries the cluster only if it is ambiguous.
     pub(super) async fn resolve(session: &Session, client: &Client, text: &'a str) -> Result<Operand<'a>, Failure> {
         let operand = Operand::parse(text);
         let is_stored = match operand {
@@ -59,7 +60,9 @@ async fn has_secrets(session: &Session, client: &Client, text: &str) -> Result<b
     Ok((may_list && !location.list(client, false).await?.is_empty()) || location.resolves_to_folder(client).await?)
 }
 
-/// What the name of an environment means beside a path: the same path there, unless it has those secrets only at its top level.
+/// Resolves an operand that names only an environment, when the `other` operand has a path. Normally returns the same path in
+/// that environment. Returns `environment` unchanged if that path is empty there, and either `other` has no secrets or their
+/// names exist at the environment's top level.
 pub(super) async fn counterpart(client: &Client, environment: Location, other: &Location) -> Result<Location, Failure> {
     if environment.environment == other.environment || other.path.is_empty() {
         return Ok(environment);
@@ -74,7 +77,8 @@ pub(super) async fn counterpart(client: &Client, environment: Location, other: &
     Ok(if wanted.is_empty() || is_at_top_level { environment } else { same })
 }
 
-/// The values of a file, under the names that `import` would give them: `API_KEY` is an existing `api-key`.
+/// Reads a file's values, keyed by the names that `import` would use. For example, `API_KEY` maps to an existing secret
+/// `api-key`.
 pub(super) fn read_file(
     session: &Session,
     file: &str,

@@ -93,7 +93,7 @@ async fn select(session: &Session, client: &Client, request: &v1::TransferReques
     Ok((items, unchanged))
 }
 
-/// Without this, one denied secret would leave a folder half moved.
+/// Checks all permissions in advance, so that one denied secret does not leave a folder half moved.
 async fn check_permissions(client: &Client, request: &v1::TransferRequest, items: &[Item]) -> Result<(), Failure> {
     let (mut at_source, mut at_target) = (Vec::new(), Vec::new());
     for (_, item) in items {
@@ -153,7 +153,7 @@ async fn promote(session: &Session, client: &Client, request: &v1::TransferReque
             return Err(Failure::new(Exit::Conflict, format!("cannot {}", action()), why));
         }
         match promotion.approvals_needed as usize {
-            // A person can have only a few open promotions.
+            // Apply it at once, because a user may have only a few open promotions.
             0 => apply(session, client, promotion.id).await?,
             needed if promotion.approved_by.len() < needed => waiting.push(promotion.id),
             _ => approved.push(promotion.id),

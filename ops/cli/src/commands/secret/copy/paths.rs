@@ -26,7 +26,7 @@ pub(super) struct Paths {
 }
 
 impl Paths {
-    /// Either both are folders, or neither is.
+    /// Resolves the source and the target. Either both are folders, or both are single secrets.
     pub(super) async fn resolve(
         &self,
         session: &Session,
@@ -65,7 +65,8 @@ impl Paths {
         Ok((from, to))
     }
 
-    /// For one secret, a bare name is a path, as in earlier releases. Asked last, because a token may have only one use.
+    /// Warns if the target looks like an environment name. When a single secret is transferred, a bare name is treated as a path,
+    /// as in earlier releases. Call this after the transfer, because its lookup could consume a single-use token.
     pub(super) async fn warn_if_environment(&self, session: &Session, client: &Client, from: &Location) {
         let Some(to) = self.to.as_ref().filter(|to| self.to_env.is_none() && !to.contains(['/', ':'])) else { return };
         let known = resolver::environments(client).await.unwrap_or_default();

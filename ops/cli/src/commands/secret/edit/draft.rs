@@ -1,4 +1,4 @@
-//! Secrets as text for an editor, and the changes that the edited text means.
+//! Renders secrets as text for an editor, and derives the changes from the edited text.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +12,14 @@ use crate::{
     value::Plain,
 };
 
-/// By name below the folder. The name of a single secret is empty.
+/// Values by name relative to the folder. The name of a single secret is empty.
 type Values = BTreeMap<String, Plain>;
 
 pub(super) struct Draft {
     pub(super) text: Zeroizing<Vec<u8>>,
     location: Location,
     layout: Layout,
-    /// What the unedited text reads as. An entry that still reads the same is never written.
+    /// The parsed values of the unedited text. An entry that still parses to the same value is never written.
     original: Values,
 }
 
@@ -32,7 +32,8 @@ pub(super) struct Changes {
 
 #[derive(Clone, Copy)]
 enum Layout {
-    /// One value as it is. Editors end a file with a line break, so a value without one gets one while it is edited.
+    /// A single raw value. Editors add a final line break, so a value without one is padded with it during the edit
+    /// (`is_padded`).
     Text { is_padded: bool },
     /// The fields of one secret, as YAML.
     Fields,

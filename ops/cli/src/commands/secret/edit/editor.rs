@@ -23,7 +23,7 @@ use crate::{
 
 /// Time for the editor to restore the terminal before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
-/// How much the text may grow: four times what one transaction can save, which leaves room for escapes and UTF-16.
+/// How much the text may grow: four times what one transaction can save, to allow for escapes and UTF-16.
 const GROWTH_BYTES_MAX: u64 = 16 << 20;
 /// Vim would keep text in its history, swap, undo and backup files, and obey a modeline in a value.
 const VIM_OPTIONS: [&str; 7] =
@@ -36,7 +36,8 @@ pub(super) struct Editor {
 }
 
 impl Editor {
-    /// From here on, a signal ends the process only within `edit` and `unless_signalled`.
+    /// Selects the editor and installs signal handlers. Afterwards, a signal terminates the process only within `edit` and
+    /// `unless_signalled`.
     pub(super) fn new() -> Result<Editor, Failure> {
         let chosen = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| env::var(name).ok()).find(|text| !text.trim().is_empty());
         let command = chosen.or_else(|| io::stdin().is_terminal().then(|| "vi".to_owned())).ok_or_else(|| {
@@ -88,7 +89,7 @@ impl Editor {
         }
     }
 
-    /// Follows links, because `vi` and `editor` often are Vim.
+    /// Whether the editor is Vim. Resolves symlinks, because `vi` and `editor` often point to it.
     fn is_vim(&self) -> bool {
         let program = self.command.split_whitespace().next().unwrap_or_default();
         let folders = env::var_os("PATH").unwrap_or_default();
@@ -98,7 +99,7 @@ impl Editor {
     }
 }
 
-/// A private folder, in memory if the system has a place for that. It also takes the editor's swap and backup files.
+/// A private temporary folder, on a memory-backed file system if there is one. It also holds the editor's swap and backup files.
 struct Scratch {
     folder: TempDir,
     /// Removes the folder when its standard input closes, which also happens when this process is killed.

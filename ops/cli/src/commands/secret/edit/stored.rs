@@ -1,4 +1,4 @@
-//! What the cluster has where the user edits.
+//! Loads the stored values and versions of the secrets being edited.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,10 @@ use crate::{
     value::Plain,
 };
 
-/// By name: the version that a write expects. Other names must not exist.
+/// The expected version of each secret, for check-and-set. A secret without an entry is expected not to exist.
 pub(super) type Versions = BTreeMap<String, u64>;
 
-/// An expired secret has a version but no value, so that the user can replace it.
+/// Reads the versions and values at `location`. An expired secret gets a version but no value, so that the user can replace it.
 pub(super) async fn load(
     session: &Session,
     client: &Client,
@@ -64,7 +64,8 @@ pub(super) async fn load(
     Ok((versions, values))
 }
 
-/// `get` would return a new secret named `KEY@v1` instead of version 1 of `KEY`.
+/// Rejects a path such as `KEY@v1` that refers to an existing version. Editing it would create a secret with that literal name,
+/// which would shadow the version in `get`.
 async fn check_not_a_version(client: &Client, location: &Location) -> Result<(), Failure> {
     let Some((path, version)) = split_version(&location.path) else { return Ok(()) };
     let secret = Location { environment: location.environment.clone(), path: path.to_owned() };
@@ -77,7 +78,8 @@ async fn check_not_a_version(client: &Client, location: &Location) -> Result<(),
     Err(Failure::usage(format!("cannot edit {location}"), "a version cannot be changed", next))
 }
 
-/// The secrets that are not deleted. A value is read only if the caller may not list it.
+/// Returns the newest version of each live secret. Without list permission on a single secret, reads its value to learn the
+/// version.
 pub(super) async fn current_versions(client: &Client, location: &Location) -> Result<Versions, Failure> {
     if location.is_folder() || has_permission(client, &location.environment, &location.path, "list").await? {
         let listing = location.list(client, false).await?;
@@ -91,7 +93,8 @@ pub(super) async fn current_versions(client: &Client, location: &Location) -> Re
     Ok(Versions::from([(String::new(), version)]))
 }
 
-/// Whether the caller may change any of these secrets, or add one. A rule that allows only certain new names is not found.
+/// Whether the caller may change any of these secrets, or add one. Adding is tested with a placeholder name, so a rule that
+/// allows only specific new names is missed.
 pub(super) async fn is_writable(
     client: &Client,
     location: &Location,
@@ -109,7 +112,7 @@ pub(super) async fn is_writable(
             checks.push((paths.first().unwrap_or(&new).as_str(), capability));
         }
     }
-    // The first question usually settles it, and each one is recorded in the audit log.
+    // The first check usually suffices, and each one is recorded in the audit log.
     let (path, capability) = checks.remove(0);
     Ok(has_permission(client, &location.environment, path, capability).await?
         || test_permissions(client, &location.environment, checks).await?.contains(&true))
@@ -121,7 +124,7 @@ async fn read(client: &Client, location: &Location) -> Result<(u64, Plain), Fail
     Ok((response.version.unwrap_or_default().version, Plain::from(response.value)))
 }
 
-/// From the refusal "PATH v3 expired at …", which needs no list permission.
+/// Parses the version from the error "PATH v3 expired at …", which needs no list permission.
 fn expired_version(failure: &Failure) -> Option<u64> {
     failure.why().split_once(" expired at ")?.0.rsplit_once(" v")?.1.parse().ok()
 }

@@ -1,4 +1,4 @@
-//! `auth/ldap/config`: where a directory is, and how people and groups are found in it.
+//! `auth/ldap/config`: the LDAP server, and how to search it for users and groups.
 
 use super::LdapMount;
 use crate::vault::auth::external::{MOUNTS, ROLES, alias_names, credentials, load_settings, merge_settings, schema};
@@ -19,7 +19,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Map, Value, json};
 
-/// What a setting is, and what it is where nobody has said it.
+/// A setting's type and default value.
 enum DefaultValue {
     Text(&'static str),
     Flag(bool),
@@ -56,13 +56,13 @@ const SETTINGS: [(&str, DefaultValue); 25] = [
     ("username_as_alias", DefaultValue::Flag(false)),
 ];
 
-/// Settings that Vault compares in small letters.
+/// Settings that Vault converts to lower case.
 const LOWERCASED: [&str; 2] = ["url", "userattr"];
 
 /// Versions of TLS, the oldest first.
 const TLS_VERSIONS: [&str; 4] = ["tls10", "tls11", "tls12", "tls13"];
 
-/// Settings that change nothing here, each with the value by which somebody asks for something, and with what holds instead.
+/// Setting values that have no effect: the name, the value, and what applies instead.
 const WITHOUT_EFFECT: [(&str, &str, &str); 5] = [
     ("deny_null_bind", "false", "logins without a password are always refused"),
     ("insecure_tls", "true", "Holdfast always verifies the server's certificate. Give its CA in the parameter certificate"),
@@ -71,7 +71,7 @@ const WITHOUT_EFFECT: [(&str, &str, &str); 5] = [
     ("tls_max_version", "tls11", "nodes use TLS 1.2 or 1.3"),
 ];
 
-/// The settings of the directory itself, each as its kind: those that the request has, and the others as they were `before`.
+/// Returns the typed LDAP settings, each taken from the request, or else from `before`, or else its default.
 fn merge_config(call: &Call, before: &Map<String, Value>) -> Result<Map<String, Value>, Refusal> {
     let setting = |(name, fallback): &(&str, DefaultValue)| {
         let previous = before.get(*name);
@@ -98,7 +98,7 @@ fn merge_config(call: &Call, before: &Map<String, Value>) -> Result<Map<String, 
     SETTINGS.iter().map(setting).collect()
 }
 
-/// Refuses settings that nobody could be let in by.
+/// Refuses an invalid or unsupported configuration.
 fn validate(call: &Call, config: &Map<String, Value>) -> Result<(), Refusal> {
     let text = |name: &str| config.get(name).and_then(Value::as_str).unwrap_or_default();
     match ["client_tls_cert", "client_tls_key"].map(|name| call.nonempty_text(name)) {
@@ -129,7 +129,7 @@ fn validate(call: &Call, config: &Map<String, Value>) -> Result<(), Refusal> {
     ldap::check(&directory(config, None)).map_err(Refusal::invalid)
 }
 
-/// A warning where people are found by something else than the attribute that names them. Clients look for these words.
+/// Returns a warning if `userfilter` does not use `userattr`. Clients match on its text.
 fn filter_warning(config: &Map<String, Value>) -> Option<String> {
     let [filter, attribute] = ["userfilter", "userattr"].map(|name| config.get(name).and_then(Value::as_str).unwrap_or_default());
     let ignores_attribute = !filter.is_empty() && !filter.contains("{{.UserAttr}}") && !filter.contains(attribute);
@@ -140,7 +140,7 @@ fn filter_warning(config: &Map<String, Value>) -> Option<String> {
 
 pub(super) async fn read(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     let config = load_settings(ldap.vault, ldap.call, MOUNTS, ldap.mount.path).await?;
-    // Also for who has said nothing yet: the caller is on record by now.
+    // An unconfigured mount returns the defaults. The read above has already recorded the caller.
     let empty = ldap.call.with_body(Map::new());
     let config = config.map_or_else(|| merge_config(&empty, &Map::new()), Ok)?;
     let (params, warnings) = (ldap.call.with_body(config.clone()), filter_warning(&config).into_iter().collect());
@@ -161,7 +161,8 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     let prefix = ldap.role_prefix();
     vault.authorize(call, "identities", "", prefix.trim_end_matches('.')).await?;
     ldap.check_level()?;
-    // People get what the caller names and what they have by now. Whoever named other policies before may not have been allowed to give them.
+    // Grant only the requested policies, or those already active. An earlier writer may have stored others without permission to
+    // grant them.
     let base_role = ldap.stored_role(&format!("{}/{ALL_USERS_ROLE}", mount.path));
     let before = load_settings(vault, call, MOUNTS, mount.path).await?;
     let before = before.map(|settings| base_role.sanitize(settings)).transpose()?;
@@ -169,7 +170,7 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     validate(call, &config).map_err(Refusal::recorded)?;
     let stored = vault.entry(MOUNTS, mount.path).and_then(|mut mount_entry| mount_entry.remove(AuthMount::TRUST));
     let trust = trust::updated_digest(stored, before.as_ref(), &config);
-    // What is said of tokens stays as it was written.
+    // Token settings are stored as written.
     let token_params = call.with_body(schema::known_fields(call, &[schema::TOKEN], &[]));
     config.extend(merge_settings(&token_params, before).into_iter().filter(|(name, _)| name.starts_with("token_")));
     let settings = call.with_body(config.clone());
@@ -195,7 +196,8 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     if let Some(password) = call.text("bindpass")? {
         credentials::store(call, mount, &settings.text("binddn")?.unwrap_or_default(), &password).await?;
     }
-    // The role is kept before it is in force: whoever changes the settings by other means needs the rights that it gives.
+    // Store the role before activating it. While it is stored, changing the configuration through another API requires the
+    // permissions that the role grants.
     let mut role_entry = entry([("kind", mount.kind.to_owned()), (alias_names::ALIAS_SOURCE, PERSON.to_owned())]);
     role_entry.extend(limits);
     vault.put_entry(call, ROLES, &base_role.storage_key(), role_entry, "{}").await?;

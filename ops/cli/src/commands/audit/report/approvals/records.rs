@@ -1,4 +1,4 @@
-//! The records that the check reads, from a cluster or from an export.
+//! Reads the records for the `change-approvals` check, from a cluster or from an export.
 
 use std::{collections::BTreeMap, ops::Range, sync::LazyLock};
 
@@ -18,7 +18,7 @@ use crate::{
 const PAGE_RECORDS: u32 = 1_000;
 const RULE_SET: &str = "change.rule-set";
 const MOVE: &str = "secret.move";
-/// These are needed from before the period too.
+/// The operations of the approval workflow. Their records from before the period are needed too.
 const APPROVAL_STEPS: [&str; 7] = [
     "change.rule-remove",
     "change.propose",
@@ -68,7 +68,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    /// `None` if the check does not need it.
+    /// Converts an exported record. Returns `None` if the check does not need it.
     pub(crate) fn from_leaf(leaf: &Leaf<'_>) -> Option<Record> {
         let operation = *BY_NUMBER.get(&leaf.operation).filter(|_| leaf.outcome == Outcome::Done)?;
         Some(Record {
@@ -90,13 +90,13 @@ impl Record {
         (self.environment.clone(), self.subject.clone())
     }
 
-    /// The change request or promotion that it is a step of.
+    /// Identifies the change request or promotion that the record belongs to.
     pub(super) fn request_key(&self) -> String {
         if self.operation.starts_with("promotion.") { format!("promotion-{}", self.version) } else { self.subject.clone() }
     }
 }
 
-/// The event of a move has its variant, the environment, both paths and the secret's id.
+/// Returns the target path of a move. The event contains its variant, the environment, both paths and the secret's id.
 fn destination(leaf: &Leaf<'_>) -> Option<String> {
     codec::decode::<(u32, String, String, String, u64)>(Kind::Event, leaf.detail).ok().map(|event| event.3)
 }
