@@ -19,9 +19,9 @@ use std::path::Path;
 use storage::Disk;
 
 pub use node_core::config::HttpConfig;
-pub use node_doors::http::rest_fuzzing as rest;
-pub use node_doors::limits::scan as scan_message;
-pub use node_doors::vault::{password_of_policy, patterns_in_policy};
+pub use node_http::http::rest_fuzzing as rest;
+pub use node_http::limits::scan as scan_message;
+pub use node_http::vault::{password_of_policy, patterns_in_policy};
 pub use node_services::authn::aws_iam::fuzzing as aws_login;
 pub use node_services::connections::proxy_protocol;
 pub use node_services::connections::reverse_proxy::ReverseProxy;
@@ -32,7 +32,7 @@ pub use node_services::{
     vault_policy::duration::parse_ms as parse_duration_ms,
 };
 
-pub use node_doors::vault::{check_identity_template, is_ldap_filter};
+pub use node_http::vault::{check_identity_template, is_ldap_filter};
 
 /// Parses policy rules and converts them back to protobuf.
 ///

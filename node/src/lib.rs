@@ -1,4 +1,4 @@
-//! A Holdfast server node, assembled from `node-core`, `node-services` and `node-doors`.
+//! A Holdfast server node, assembled from `node-core`, `node-services` and `node-http`.
 //!
 //! [`boot::Node::boot`] builds a node from its [`config`] and its [`boot::Platform`]: the real clock, disk and entropy, or a
 //! test's. [`kit`] generates the files of a new cluster, and [`dev`] runs a development cluster.

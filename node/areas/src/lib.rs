@@ -3,7 +3,7 @@
 //! To add one, copy `ssh`, implement `Feature`, and add it to `FEATURES` below: `ops/docs/develop/new-area.md`.
 //!
 //! # This crate never
-//! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-doors`.
+//! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-http`.
 
 mod access;
 mod administration;

@@ -4,7 +4,7 @@
 #[path = "../../../../node/domain/src/policy/acl/pattern.rs"]
 mod pattern;
 #[allow(dead_code)]
-#[path = "../../../../node/doors/src/vault/database/url.rs"]
+#[path = "../../../../node/http/src/vault/database/url.rs"]
 mod url;
 
 use crate::input::read_text;

@@ -75,7 +75,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         ]),
     ),
     (
-        "node-doors",
+        "node-http",
         Some(&[
             "proto",
             "proto-cloud",
@@ -101,7 +101,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
             "node-core",
             "node-services",
             "node-areas",
-            "node-doors",
+            "node-http",
         ]),
     ),
     ("ops-scan", Some(&[])),
@@ -259,8 +259,8 @@ mod tests {
 
     #[test]
     fn features_and_the_http_apis_may_not_use_each_other() {
-        assert_eq!(advice(&package("node-areas", "node/areas", &[("node-doors", true, None)])).len(), 1);
-        assert_eq!(advice(&package("node-doors", "node/doors", &[("node-areas", true, None)])).len(), 1);
+        assert_eq!(advice(&package("node-areas", "node/areas", &[("node-http", true, None)])).len(), 1);
+        assert_eq!(advice(&package("node-http", "node/http", &[("node-areas", true, None)])).len(), 1);
     }
 
     #[test]

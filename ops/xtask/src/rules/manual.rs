@@ -74,7 +74,7 @@ fn lost_tests(workspace: &Workspace) -> Vec<Finding> {
     // Some parameters of the Vault API have five words too.
     let is_parameter = |name: &str| {
         let quoted = format!("\"{name}\"");
-        workspace.product_sources().any(|source| source.path.starts_with("node/doors/") && source.text.contains(&quoted))
+        workspace.product_sources().any(|source| source.path.starts_with("node/http/") && source.text.contains(&quoted))
     };
     let mut findings = Vec::new();
     for path in workspace.files.iter().filter(|path| path.starts_with(PAGES) && path.ends_with(".md")) {

@@ -7,7 +7,7 @@
 use super::wire::{Answer, Caller, delimited, map_entry, number};
 use super::{RestRoute, methods, name_of, rest_routes, start, vault_routes};
 use cluster_tests::processes::ProcessCluster;
-use node_doors::limits::{BATCH, SETTINGS, VALUE, bytes_max, items_max};
+use node_http::limits::{BATCH, SETTINGS, VALUE, bytes_max, items_max};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use std::time::Duration;
