@@ -1,7 +1,7 @@
 //! Applies (folds) events to the state. Nothing here may reject a request: an event that cannot be applied is a bug, and stops
 //! the node.
 
-use super::{EnvironmentMetadata, PathTombstone, Receipt, State};
+use super::{EnvironmentMetadata, Receipt, State};
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::BreakGlassEvent;
 use crate::areas::changes::ChangesEvent;
@@ -9,15 +9,14 @@ use crate::batch::{Batch, Decision, leaves_receipt};
 use crate::event::{Cause, Event};
 use crate::guard::GuardEvent;
 use crate::identity::{IdentityEvent, TokenAttributes};
-use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Revision, RoleName, SecretPath, Stamp};
-use crate::keys::{KeysEvent, tally};
-use crate::limits;
+use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Revision, RoleName, Stamp};
+use crate::keys::KeysEvent;
 use crate::operation::Operation;
 use crate::policy::{GrantsCache, Policy, ROOT, Role};
-use crate::record::{Digest, RecordContext, RowHash};
+use crate::record::{Digest, RecordContext};
 use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
-use crate::secret::{Secret, StoredMetadata, Version, VersionState};
+use crate::secret::VersionState;
 use crate::token::Token;
 use std::sync::Arc;
 
@@ -268,140 +267,6 @@ impl State {
         }
     }
 
-    fn fold_version(&mut self, event: &Event, seq: Revision, stamp: Stamp, actor: PrincipalName) -> Result<(), &'static str> {
-        let Event::SecretVersionAdded {
-            environment,
-            path,
-            secret: id,
-            version,
-            sealed,
-            expires,
-            oldest_kept,
-            about: metadata,
-            ..
-        } = event
-        else {
-            return Err("it adds no version");
-        };
-        let added = Version {
-            number: *version,
-            state: VersionState::Live,
-            created: stamp,
-            created_by: actor,
-            expires: (*expires).into(),
-            seal: sealed.seal.clone(),
-            reuse: sealed.reuse.clone(),
-            index: seq,
-        };
-        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        let first = env.first_version(path);
-        if let Some(lost) = env.reserved.remove(path) {
-            self.digest.subtract(row::RESERVED, &(environment, path, lost));
-        }
-        if !env.secrets.contains_key(path) {
-            if *version != 1 && *version != first {
-                return Err("the first version of a secret is 1, or follows those that its path has had");
-            }
-            if let Some(tombstone) = env.vacated.remove(path) {
-                self.digest.subtract(row::VACATED, &(environment, path, tombstone));
-            }
-            let mut secret = Secret {
-                id: *id,
-                path: path.clone(),
-                about: StoredMetadata::default(),
-                created: stamp,
-                updated: stamp,
-                newest: *version,
-                versions: Box::new([added]),
-                summand: RowHash::default(),
-            };
-            secret.about.apply(metadata);
-            // Its digest contribution is not cached: many secrets never change, and one version is cheap to hash again.
-            self.digest.add(row::SECRET, &(environment, &secret));
-            self.keys.uses.update(environment, &Vec::new(), &tally(&secret));
-            self.reuse.add(environment, &secret);
-            env.insert(Arc::new(secret));
-            self.mount_index.note_change(environment, path);
-            return Ok(());
-        }
-        let (writer, level) = (self.areas.entities.all_logins_of(&added.created_by), self.members.level());
-        self.update_secret(environment, path, |secret| {
-            if secret.id != *id || *version != first.max(secret.newest + 1) {
-                return Err("its version is not the next of its secret");
-            }
-            let skips_numbers = *version > secret.newest + 1;
-            secret.newest = *version;
-            secret.updated = stamp;
-            secret.change_metadata(metadata, level);
-            secret.push_version(added);
-            // Versions are pruned by their numbers, so a jump would remove the value that was current until now.
-            if !skips_numbers || secret.versions.len() > limits::VERSIONS_MAX as usize {
-                secret.prune(*oldest_kept, &writer, stamp);
-            }
-            Ok(())
-        })
-    }
-
-    fn fold_version_states(
-        &mut self,
-        environment: &EnvironmentName,
-        path: &SecretPath,
-        versions: &[u64],
-        state: VersionState,
-        stamp: Stamp,
-    ) -> Result<(), &'static str> {
-        self.update_secret(environment, path, |secret| {
-            secret.updated = stamp;
-            for number in versions {
-                let version = secret.version_mut(*number).ok_or("its version does not exist")?;
-                if version.state == VersionState::Destroyed {
-                    return Err("a destroyed version stays destroyed");
-                }
-                version.state = state;
-            }
-            Ok(())
-        })
-    }
-
-    fn fold_move(
-        &mut self,
-        environment: &EnvironmentName,
-        from: &SecretPath,
-        to: &SecretPath,
-        stamp: Stamp,
-    ) -> Result<PathTombstone, &'static str> {
-        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        if env.secrets.contains_key(to) {
-            return Err("something stands where the secret moves to");
-        }
-        let secret = env.secrets.remove(from).ok_or("its secret does not exist")?;
-        self.digest.subtract_cached(row::SECRET, &(environment, &*secret), &secret.summand);
-        let mut moved = Secret { path: to.clone(), updated: stamp, ..Secret::clone(&secret) };
-        moved.summand = self.digest.add_cached(row::SECRET, &(environment, &moved));
-        env.insert(Arc::new(moved));
-        [from, to].into_iter().for_each(|path| self.mount_index.note_change(environment, path));
-        Ok(PathTombstone { secret: secret.id, newest: secret.newest })
-    }
-
-    fn fold_moved(&mut self, event: &Event, stamp: Stamp) -> Result<(), &'static str> {
-        let (environment, from, to) = match event {
-            // The legacy event, which leaves no tombstone.
-            Event::SecretMoved { environment, from, to, .. } => {
-                return self.fold_move(environment, from, to, stamp).map(drop);
-            }
-            Event::SecretRenamed { environment, from, to, .. } => (environment, from, to),
-            _ => return Err("it moves nothing"),
-        };
-        let tombstone = self.fold_move(environment, from, to, stamp)?;
-        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        if let Some(old) = env.vacated.remove(to) {
-            self.digest.subtract(row::VACATED, &(environment, to, old));
-        }
-        env.vacated.insert(from.clone(), tombstone);
-        self.digest.add(row::VACATED, &(environment, from, tombstone));
-        Ok(())
-    }
-
     /// Updates the metadata of an environment, and the digest.
     pub(crate) fn update_environment(
         &mut self,
@@ -414,28 +279,6 @@ impl State {
         change(metadata)?;
         self.digest.add(row::ENVIRONMENT, &*metadata);
         Ok(())
-    }
-
-    pub(crate) fn update_secret(
-        &mut self,
-        environment: &EnvironmentName,
-        path: &SecretPath,
-        change: impl FnOnce(&mut Secret) -> Result<(), &'static str>,
-    ) -> Result<(), &'static str> {
-        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        let old = &*Arc::clone(env.secrets.get(path).ok_or("its secret does not exist")?);
-        self.digest.subtract_cached(row::SECRET, &(environment, old), &old.summand);
-        self.mount_index.note_change(environment, path);
-        let mut secret = old.clone();
-        // A replay continues after a record that applies only in part, and keeps that part.
-        let outcome = change(&mut secret);
-        secret.summand = self.digest.add_cached(row::SECRET, &(environment, &secret));
-        self.keys.uses.update(environment, &tally(old), &tally(&secret));
-        self.reuse.replace(environment, old, &secret);
-        let secret = Arc::new(secret);
-        env.insert(secret.clone());
-        self.track_credentials(environment, old, &secret);
-        outcome
     }
 
     /// The versions that an event created, changed or checked, with the expiry of new ones. A receipt returns them when the

@@ -26,6 +26,7 @@ mod receipts;
 mod recovery;
 mod replay;
 mod rows;
+mod secrets;
 mod tokens;
 mod vault_mounts;
 mod vault_settings;
