@@ -45,6 +45,16 @@ impl Permission {
         }
     }
 
+    /// Sets whether the recorded `subject` of this operation is a prefix or a connection.
+    fn with_subject_kind(self, operation: Operation, subject: &str) -> Permission {
+        // Listing the contents of one CA requires a permission on that exact path, not on something below it.
+        let is_single_ca = operation == Operation::PkiList && !subject.ends_with('/');
+        let is_prefix = operation.has_prefix_subject() && !is_single_ca;
+        let is_connection =
+            matches!(operation, Operation::ConnectionPut | Operation::ConnectionCheck | Operation::ConnectionDelete);
+        Permission { is_prefix, is_connection, ..self }
+    }
+
     /// Whether the token has this permission.
     #[must_use]
     pub fn is_held(&self, state: &State, access: &AccessContext<'_>) -> bool {
@@ -167,12 +177,7 @@ impl Requirement {
             operation => match operation.capability() {
                 None => Requirement::Nothing,
                 Some(capability) => {
-                    // Listing the contents of one CA requires a permission on that exact path, not on something below it.
-                    let is_single_ca = operation == Operation::PkiList && !subject.ends_with('/');
-                    let is_prefix = operation.has_prefix_subject() && !is_single_ca;
-                    let is_connection =
-                        matches!(operation, Operation::ConnectionPut | Operation::ConnectionCheck | Operation::ConnectionDelete);
-                    Requirement::All(vec![Permission { is_prefix, is_connection, ..permission(capability.singleton()) }])
+                    Requirement::All(vec![permission(capability.singleton()).with_subject_kind(operation, subject)])
                 }
             },
         }

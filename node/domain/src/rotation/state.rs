@@ -129,14 +129,7 @@ impl RotationState {
                 Ok(())
             }
             RotationEvent::RunBegun { environment, secret, beginning: start, .. } => {
-                if self.environment(environment).runs.contains_key(secret) {
-                    return Err("its secret has a rotation already");
-                }
-                self.dequeue(environment, *secret, digest);
-                self.clear_cancellation(environment, *secret, digest);
-                let run = Run::new(ctx.seq.0, *secret, RunStart::clone(start), ctx.stamp);
-                self.upsert(environment, digest, RotationRow::Run(environment.clone(), Arc::new(run)));
-                Ok(())
+                self.begin_run(environment, *secret, start, ctx, digest)
             }
             RotationEvent::RunStepped { environment, secret, run, step, .. } => {
                 if *step == RunStep::Ended && ctx.level >= CONTROLS_LEVEL {
@@ -151,6 +144,24 @@ impl RotationState {
             }
             event => self.fold_emergency(event, ctx, digest),
         }
+    }
+
+    fn begin_run(
+        &mut self,
+        environment: &EnvironmentName,
+        secret: SecretId,
+        start: &RunStart,
+        ctx: &RecordContext<'_>,
+        digest: &mut Digest,
+    ) -> Result<(), &'static str> {
+        if self.environment(environment).runs.contains_key(&secret) {
+            return Err("its secret has a rotation already");
+        }
+        self.dequeue(environment, secret, digest);
+        self.clear_cancellation(environment, secret, digest);
+        let run = Run::new(ctx.seq.0, secret, start.clone(), ctx.stamp);
+        self.upsert(environment, digest, RotationRow::Run(environment.clone(), Arc::new(run)));
+        Ok(())
     }
 
     /// Records that a rotation published its new value as `version`.

@@ -134,11 +134,7 @@ impl State {
                 self.rotation.publish(environment, (*secret, *run), *version, stamp, &mut self.digest)
             }
             Event::SecretMetadataChanged { environment, path, about: metadata, .. } => {
-                self.update_secret(environment, path, |secret| {
-                    secret.change_metadata(metadata, ctx.level);
-                    secret.updated = stamp;
-                    Ok(())
-                })
+                self.fold_metadata(environment, path, metadata, &ctx)
             }
             Event::SecretVersionsDeleted { environment, path, versions, .. } => {
                 self.fold_version_states(environment, path, versions, VersionState::Deleted, stamp)

@@ -5,8 +5,8 @@ use crate::event::Event;
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretPath, Stamp};
 use crate::keys::tally;
 use crate::limits;
-use crate::record::RowHash;
-use crate::secret::{Secret, StoredMetadata, Version, VersionState};
+use crate::record::{RecordContext, RowHash};
+use crate::secret::{MetadataPatch, Secret, StoredMetadata, Version, VersionState};
 use std::sync::Arc;
 
 impl State {
@@ -50,9 +50,6 @@ impl State {
             if *version != 1 && *version != first {
                 return Err("the first version of a secret is 1, or follows those that its path has had");
             }
-            if let Some(tombstone) = env.vacated.remove(path) {
-                self.digest.subtract(row::VACATED, &(environment, path, tombstone));
-            }
             let mut secret = Secret {
                 id: *id,
                 path: path.clone(),
@@ -64,13 +61,7 @@ impl State {
                 summand: RowHash::default(),
             };
             secret.about.apply(metadata);
-            // Its digest contribution is not cached: many secrets never change, and one version is cheap to hash again.
-            self.digest.add(row::SECRET, &(environment, &secret));
-            self.keys.uses.update(environment, &Vec::new(), &tally(&secret));
-            self.reuse.add(environment, &secret);
-            env.insert(Arc::new(secret));
-            self.mount_index.note_change(environment, path);
-            return Ok(());
+            return self.create_secret(environment, path, secret);
         }
         let (writer, level) = (self.areas.entities.all_logins_of(&added.created_by), self.members.level());
         self.update_secret(environment, path, |secret| {
@@ -86,6 +77,35 @@ impl State {
             if !skips_numbers || secret.versions.len() > limits::VERSIONS_MAX as usize {
                 secret.prune(*oldest_kept, &writer, stamp);
             }
+            Ok(())
+        })
+    }
+
+    /// Stores a new secret, which replaces the tombstone at its path.
+    fn create_secret(&mut self, environment: &EnvironmentName, path: &SecretPath, secret: Secret) -> Result<(), &'static str> {
+        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
+        if let Some(tombstone) = env.vacated.remove(path) {
+            self.digest.subtract(row::VACATED, &(environment, path, tombstone));
+        }
+        // Its digest contribution is not cached: many secrets never change, and one version is cheap to hash again.
+        self.digest.add(row::SECRET, &(environment, &secret));
+        self.keys.uses.update(environment, &Vec::new(), &tally(&secret));
+        self.reuse.add(environment, &secret);
+        env.insert(Arc::new(secret));
+        self.mount_index.note_change(environment, path);
+        Ok(())
+    }
+
+    pub(super) fn fold_metadata(
+        &mut self,
+        environment: &EnvironmentName,
+        path: &SecretPath,
+        metadata: &MetadataPatch,
+        ctx: &RecordContext<'_>,
+    ) -> Result<(), &'static str> {
+        self.update_secret(environment, path, |secret| {
+            secret.change_metadata(metadata, ctx.level);
+            secret.updated = ctx.stamp;
             Ok(())
         })
     }
