@@ -113,11 +113,8 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     // A request that names neither policies nor a token role inherits all of the parent's grants.
     let roles = if call.field("policies").is_none() && role.is_none() { parent.roles.clone() } else { Vec::new() };
     let mut policies = choose_policies(vault, call, &role, &parent, attrs.as_ref())?;
-    let is_held = |name: &String| {
-        name == DEFAULT || parent.policies.contains(name) || TokenDetails::load(vault, &parent).policies.contains(name)
-    };
     let has_role_policies = role.limits_policies(call);
-    if acl_sudo == Some(false) && !has_role_policies && parent.roles.is_empty() && !policies.iter().all(is_held) {
+    if acl_sudo == Some(false) && !has_role_policies && parent.roles.is_empty() && !holds_all(vault, &parent, &policies) {
         let why = "child policies must be subset of parent";
         return Err(Refusal::invalid(why).with_denial(crate::vault::reply::Denial::for_request("grant", why)));
     }
@@ -161,6 +158,14 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
         envelope.warnings.extend(has_custom_id.then(|| GUESSABLE.to_owned()));
     }
     Ok(reply)
+}
+
+/// Whether each of `policies` is `default`, or belongs to the parent or its entity.
+fn holds_all(vault: &Vault, parent: &v1::Token, policies: &[String]) -> bool {
+    let is_held = |name: &String| {
+        name == DEFAULT || parent.policies.contains(name) || TokenDetails::load(vault, parent).policies.contains(name)
+    };
+    policies.iter().all(is_held)
 }
 
 /// Refuses the options that need `sudo` if the caller lacks it.

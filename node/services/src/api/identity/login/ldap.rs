@@ -11,7 +11,7 @@ use node_adapters::ldap::{Directory, LdapUser};
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::identity::{Attributes, IssuerKeys, JwtLogin, LdapLogin, LoginCommand, LoginFailure, ProviderAssertion};
+use node_domain::identity::{Attributes, Issuer, IssuerKeys, JwtLogin, LdapLogin, LoginCommand, LoginFailure, ProviderAssertion};
 use node_domain::ids::IdentityName;
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::vault_settings::{NO_DEFAULT_POLICY, TOKEN_USES};
@@ -112,28 +112,10 @@ impl ServiceContext {
         let version = existing.map_or(0, |existing| existing.version);
         let (custom, settings) = self.read_setting(&view, &request.settings).await?.unwrap_or_default();
         let case_sensitive = custom.contains_key(CASE_SENSITIVE);
-        let refused = |cause| {
-            if view.state.members().level() < RECOVERY_LEVEL {
-                return LoginCommand::JwtRefused { issuer: issuer.clone(), version, cause };
-            }
-            LoginCommand::DirectoryRefused {
-                issuer: issuer.clone(),
-                version,
-                cause,
-                name: normalize_name(request.subject(), case_sensitive),
-            }
-        };
-        // Roles of `team/ldap` and of `team.ldap` have the same names. One mount's directory must not authenticate the other's
-        // users.
-        if existing.is_some_and(|existing| existing.keys != IssuerKeys::for_ldap(&request.mount)) {
-            return Ok((CheckedLogin::plain(refused(LoginFailure::Keys)), LdapAccount::default()));
-        }
+        let refused = |cause| refusal_command(&view, &issuer, version, normalize_name(request.subject(), case_sensitive), cause);
         let settings: Map<String, Value> =
             settings.get("text").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-        // A configuration that was overwritten as a secret would change who logs in, unseen by the two-person rule.
-        let has_other_url =
-            existing.is_some_and(|existing| settings.get("url").and_then(Value::as_str) != Some(existing.url.as_str()));
-        if custom.get(AuthMount::TRUST).is_some_and(|stored| has_other_url || *stored != trust::digest(&settings)) {
+        if !is_trusted(existing, &request.mount, &settings, custom.get(AuthMount::TRUST)) {
             return Ok((CheckedLogin::plain(refused(LoginFailure::Keys)), LdapAccount::default()));
         }
         let secret = self.read_setting(&view, &request.secret).await?.and_then(|(_, mut fields)| fields.remove("password"));
@@ -193,6 +175,25 @@ impl ServiceContext {
         let listed = self.read_setting(view, &path).await?.and_then(|(mut settings, _)| settings.remove(LOCAL_GROUPS));
         Ok(listed.unwrap_or_default().split_terminator(',').map(str::to_owned).collect())
     }
+}
+
+/// Whether the mount's directory may authenticate the users of `issuer`.
+fn is_trusted(issuer: Option<&Issuer>, mount: &str, settings: &Map<String, Value>, stored_digest: Option<&String>) -> bool {
+    // Roles of `team/ldap` and of `team.ldap` have the same names. One mount's directory must not authenticate the other's users.
+    if issuer.is_some_and(|issuer| issuer.keys != IssuerKeys::for_ldap(mount)) {
+        return false;
+    }
+    // A configuration that was overwritten as a secret would change who logs in, unseen by the two-person rule.
+    let has_other_url = issuer.is_some_and(|issuer| settings.get("url").and_then(Value::as_str) != Some(issuer.url.as_str()));
+    stored_digest.is_none_or(|stored| !has_other_url && *stored == trust::digest(settings))
+}
+
+/// The command that records a failed login, with the account's `name` if the feature level allows it.
+fn refusal_command(view: &View, issuer: &IdentityName, version: u64, name: String, cause: LoginFailure) -> LoginCommand {
+    if view.state.members().level() < RECOVERY_LEVEL {
+        return LoginCommand::JwtRefused { issuer: issuer.clone(), version, cause };
+    }
+    LoginCommand::DirectoryRefused { issuer: issuer.clone(), version, cause, name }
 }
 
 /// `is_alias_username` is the mount's `username_as_alias`.
