@@ -4,10 +4,12 @@
 
 mod bootstrap;
 mod components;
+mod member;
 mod self_repair;
 mod tasks;
 
 use crate::serve::{self, ClientApi};
+use member::{Member, PeerPort};
 use node_core::backups::BackupManager;
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
@@ -18,31 +20,26 @@ use node_core::data_dir::{LocalNode, NodeStores, open_local, open_stores};
 use node_core::engine::PublishedView;
 use node_core::engine::digests::Digests;
 use node_core::engine::materializer::Materializer;
-use node_core::engine::proposer::{self, Proposer, Submission};
 use node_core::engine::stores::Stores;
 use node_core::failover::{Promoter, Restart};
 use node_core::gate::Gate;
 use node_core::leadership;
 use node_core::members::KeyringProof;
-use node_core::members::greetings::Greetings;
 use node_core::members::liveness::Outages;
-use node_core::members::standby::Standbys;
 use node_core::network;
 use node_core::paused_archiver::PausedArchiver;
 use node_core::platform::boot_error;
 pub use node_core::platform::{BootError, Platform};
-use node_core::repair::peers::RepairPeers;
 use node_core::restore::{promote, undo_promotion};
 use node_core::seal::kms::SealKms;
 use node_core::seal::manager::read_seal;
-use node_core::seal::peers::Peers;
 use node_core::seal::unseal::auto_unseal;
-use node_core::seal::{Rotation, SealManager, SealStore, Unsealed};
+use node_core::seal::{SealManager, SealStore, Unsealed};
 use node_services::api::Services;
 use node_services::health::Health;
 use node_services::health::endpoints::HealthState;
 use node_services::tasks::KeyTaskContext;
-use raft::transport::grpc::{GrpcTransport, PeerChannels, PeerListener, PeerTrust};
+use raft::transport::grpc::PeerChannels;
 use raft::{Replica, Role};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -51,7 +48,6 @@ use storage::journal::Journal;
 use storage::journal_index::Indexer;
 use storage::wal::Wal;
 use tokio::net::TcpListener;
-use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -91,11 +87,9 @@ struct Writers {
 
 /// A node's listeners, TLS material, peer connections, clock and seal manager.
 struct Ports {
-    peer_listener: PeerListener,
+    peer: PeerPort,
     client_listener: TcpListener,
     certificates: Arc<Certificates>,
-    trust: PeerTrust,
-    channels: PeerChannels,
     /// The clock for record timestamps.
     clock: Arc<AgreedClock>,
     seal: Arc<SealManager>,
@@ -155,7 +149,8 @@ impl Node {
         });
         let (local, opened, trust, channels) = open_task.await.map_err(boot_error("open the data directory"))??;
         let platform = Platform { clock: clock.clone(), ..platform };
-        let ports = Ports { peer_listener, client_listener, certificates, trust, channels, clock, seal };
+        let peer = PeerPort { listener: peer_listener, trust, channels };
+        let ports = Ports { peer, client_listener, certificates, clock, seal };
         let zone = config.node.zone.clone();
         let node = Self::assemble(config, platform, local, opened, ports).await?;
         tracing::info!(node = node.id(), %zone, client = %node.client_address, "node started");
@@ -169,40 +164,21 @@ impl Node {
         opened: NodeStores,
         ports: Ports,
     ) -> Result<Node, BootError> {
-        let Ports { peer_listener, client_listener, certificates, trust, channels, clock, seal: seal_mgr } = ports;
-        let (id, published, outages) = (local.owner.node, opened.published.clone(), Arc::<Outages>::default());
-        let replica_config = config.replication.replica(&storage_crypto::hex::encode(&local.owner.cluster));
-        let transport = GrpcTransport::new(channels.clone(), opened.epoch.clone());
-        let (ack_tracker, awaited) = (transport.ack_tracker().clone(), transport.awaited_commits().clone());
-        let replica = Replica::start_grpc(id, replica_config, opened.wal.clone(), opened.fold.clone(), transport).await;
-        let replica = replica.map_err(boot_error("start replication"))?;
-        let (queue, submissions) = mpsc::channel::<Submission>(proposer::QUEUE_MAX);
+        let Ports { peer, client_listener, certificates, clock, seal: seal_mgr } = ports;
+        let (published, outages) = (opened.published.clone(), Arc::<Outages>::default());
         let (stop_clients, stop_peers) = (CancellationToken::new(), CancellationToken::new());
-        let (gate, mut jobs, mut clients) = (Gate::new(id), JoinSet::new(), JoinSet::new());
-        let proposer = Proposer::new(replica.clone(), published.clone(), clock.clone(), awaited.clone());
-        tasks::start_proposer(proposer, submissions, &mut jobs);
-        tasks::watch_storage(&mut jobs, &opened.materializer, &opened.stores);
-        let backups = components::open_backups(&config, &platform, &local, &opened, &replica, &channels)?;
-        let greetings = Greetings::new((&config, &platform.disk, &published), &local.barrier, &clock, &replica, &channels);
-        let (keys, standbys) = (components::node_keys(&local, &opened), Standbys::new(&replica, &published, &channels));
-        let promoter = components::promoter(&config, &platform, &opened, &replica, &channels, &gate);
-        let routes =
-            components::peer_routes((&greetings, &standbys), &queue, (&keys, seal_mgr.kms()), &opened, &backups, &promoter);
-        components::serve_peers(&mut jobs, peer_listener, trust, routes, stop_peers.clone());
-        let forwarder = components::forwarder(&replica, &channels, &published, queue, tasks::track_contact(&replica, &mut jobs));
-        let repairers = RepairPeers::new(channels.clone(), replica.clone());
-        let ctx = components::service_context(&config, &platform, &local, &opened, (forwarder, repairers), &gate, &backups);
-        ctx.authn.set_client_tls(certificates.client());
-        components::start_fencing((&config, &platform), (&opened, &ctx), (&replica, &channels, &promoter), &mut jobs).await?;
-        bootstrap::init_if_new(&config, &platform, &local, &replica, &ctx, &mut jobs, &stop_peers)?;
-        let (peers, engine) = (Peers::new(replica.clone(), channels), ctx.engine.clone());
-        let rotation = Arc::new(Rotation::new(keys, peers, replica.clone(), engine.clone(), seal_mgr.kms().clone()));
-        tasks::watch_logs(&config, &platform, &replica, (ack_tracker, engine.clone()), &mut jobs);
-        node_services::tasks::start_key_tasks(
-            KeyTaskContext::new(&engine, &replica, &rotation, &config),
+        let (mut jobs, mut clients) = (JoinSet::new(), JoinSet::new());
+        let Member { replica, gate, ctx, greetings, standbys, awaited, promoter, backups, rotation } = member::start(
+            (&config, &platform),
+            (&local, &opened),
+            peer,
+            (&certificates, &clock, &seal_mgr),
             &mut jobs,
-            &stop_clients,
-        );
+            &stop_peers,
+        )
+        .await?;
+        let key_tasks = KeyTaskContext::new(&ctx.engine, &replica, &rotation, &config);
+        node_services::tasks::start_key_tasks(key_tasks, &mut jobs, &stop_clients);
         tasks::start_peer_sync(&config, &platform, greetings.clone(), &clock, &mut jobs, &stop_peers);
         let features = tasks::start_features(&config, (&platform, &local), &replica, &ctx, &mut jobs, &stop_peers)?;
         let backup = components::backup_manager(&config, &local, backups, &ctx);
@@ -213,7 +189,7 @@ impl Node {
             (&greetings, &standbys, &backup),
             &certificates,
         );
-        tasks::watch_standbys(&standbys, awaited, &engine, &mut jobs, &stop_peers);
+        tasks::watch_standbys(&standbys, awaited, &ctx.engine, &mut jobs, &stop_peers);
         tasks::start_maintenance(&platform, &replica, &ctx, (&health, &outages), &mut jobs, &stop_peers);
         tasks::watch_certificates(&certificates, &platform, &ctx, &mut jobs, &stop_peers);
         self_repair::start(&config, &platform, (&opened, &ctx), &replica, &mut jobs, &stop_peers);

@@ -136,10 +136,7 @@ async fn serve_phases(
         };
         failed_promotion.take().into_iter().for_each(|why| node.promoter().fail(why));
         sealed.close().await;
-        health.state.set(Some(node.health()));
-        notify(&format!("node {} answers clients at https://{}", node.id(), node.client_address()));
-        let outcome = run(&mut node, read_node, &seal, &mut stop).await;
-        health.state.set(None);
+        let outcome = run(&mut node, read_node, &seal, &health.state, &mut stop, &notify).await;
         let members = MemberList::new(&config, &*platform.disk, Some(node.replica())).snapshot();
         match outcome {
             RunOutcome::Promoted(restart) => {
@@ -186,14 +183,26 @@ enum RunOutcome {
     Promoted(Restart),
 }
 
-async fn run(node: &mut Node, read_node: Option<&ReadNode>, seal: &SealManager, stop: impl Future<Output = ()>) -> RunOutcome {
+/// Announces the node, and reports its health until this run ends.
+async fn run(
+    node: &mut Node,
+    read_node: Option<&ReadNode>,
+    seal: &SealManager,
+    health_state: &HealthState,
+    stop: impl Future<Output = ()>,
+    notify: &impl Fn(&str),
+) -> RunOutcome {
+    health_state.set(Some(node.health()));
+    notify(&format!("node {} answers clients at https://{}", node.id(), node.client_address()));
     let promoter = node.promoter();
-    tokio::select! {
+    let outcome = tokio::select! {
         () = stop => RunOutcome::Stopped(Ok(())),
         reason = wait_for_failure(node, read_node) => RunOutcome::Stopped(Err(reason)),
         () = seal.seal_requested() => RunOutcome::Sealed,
         restart = promoter.restart() => RunOutcome::Promoted(restart),
-    }
+    };
+    health_state.set(None);
+    outcome
 }
 
 /// Replaces this process by a new run of the same program, with the same arguments and process id. Returns only if that fails.

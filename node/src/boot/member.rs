@@ -1,0 +1,83 @@
+//! Starts what makes a node a member of its cluster: replication, the peer services and the engine.
+
+use super::{bootstrap, components, tasks};
+use node_core::backups::Backups;
+use node_core::certificates::Certificates;
+use node_core::clock::agreed::AgreedClock;
+use node_core::config::Config;
+use node_core::data_dir::{LocalNode, NodeStores};
+use node_core::engine::proposer::{self, Proposer, Submission};
+use node_core::failover::Promoter;
+use node_core::gate::Gate;
+use node_core::members::greetings::Greetings;
+use node_core::members::standby::Standbys;
+use node_core::platform::{BootError, Platform, boot_error};
+use node_core::repair::peers::RepairPeers;
+use node_core::seal::peers::Peers;
+use node_core::seal::{Rotation, SealManager};
+use node_services::request::ServiceContext;
+use raft::Replica;
+use raft::transport::AwaitedCommits;
+use raft::transport::grpc::{GrpcTransport, PeerChannels, PeerListener, PeerTrust};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+/// The connections from and to other nodes.
+pub(super) struct PeerPort {
+    pub(super) listener: PeerListener,
+    pub(super) trust: PeerTrust,
+    pub(super) channels: PeerChannels,
+}
+
+/// The components of a node that replicates, but does not serve clients yet.
+pub(super) struct Member {
+    pub(super) replica: Replica,
+    pub(super) gate: Gate,
+    pub(super) ctx: Arc<ServiceContext>,
+    pub(super) greetings: Greetings,
+    pub(super) standbys: Arc<Standbys>,
+    pub(super) awaited: AwaitedCommits,
+    pub(super) promoter: Arc<Promoter>,
+    pub(super) backups: Arc<Backups>,
+    pub(super) rotation: Arc<Rotation>,
+}
+
+/// Starts replication, and serves other nodes until `stop_peers`. Fails if this node is superseded.
+pub(super) async fn start(
+    (config, platform): (&Config, &Platform),
+    (local, opened): (&LocalNode, &NodeStores),
+    PeerPort { listener, trust, channels }: PeerPort,
+    (certificates, clock, seal): (&Arc<Certificates>, &Arc<AgreedClock>, &Arc<SealManager>),
+    jobs: &mut JoinSet<Result<(), String>>,
+    stop_peers: &CancellationToken,
+) -> Result<Member, BootError> {
+    let (id, published) = (local.owner.node, opened.published.clone());
+    let replica_config = config.replication.replica(&storage_crypto::hex::encode(&local.owner.cluster));
+    let transport = GrpcTransport::new(channels.clone(), opened.epoch.clone());
+    let (ack_tracker, awaited) = (transport.ack_tracker().clone(), transport.awaited_commits().clone());
+    let replica = Replica::start_grpc(id, replica_config, opened.wal.clone(), opened.fold.clone(), transport).await;
+    let replica = replica.map_err(boot_error("start replication"))?;
+    let (queue, submissions) = mpsc::channel::<Submission>(proposer::QUEUE_MAX);
+    let gate = Gate::new(id);
+    let proposer = Proposer::new(replica.clone(), published.clone(), clock.clone(), awaited.clone());
+    tasks::start_proposer(proposer, submissions, jobs);
+    tasks::watch_storage(jobs, &opened.materializer, &opened.stores);
+    let backups = components::open_backups(config, platform, local, opened, &replica, &channels)?;
+    let greetings = Greetings::new((config, &platform.disk, &published), &local.barrier, clock, &replica, &channels);
+    let (keys, standbys) = (components::node_keys(local, opened), Standbys::new(&replica, &published, &channels));
+    let promoter = components::promoter(config, platform, opened, &replica, &channels, &gate);
+    let routes = components::peer_routes((&greetings, &standbys), &queue, (&keys, seal.kms()), opened, &backups, &promoter);
+    components::serve_peers(jobs, listener, trust, routes, stop_peers.clone());
+    let forwarder = components::forwarder(&replica, &channels, &published, queue, tasks::track_contact(&replica, jobs));
+    let repairers = RepairPeers::new(channels.clone(), replica.clone());
+    let ctx = components::service_context(config, platform, local, opened, (forwarder, repairers), &gate, &backups);
+    ctx.authn.set_client_tls(certificates.client());
+    components::start_fencing((config, platform), (opened, &ctx), (&replica, &channels, &promoter), jobs).await?;
+    bootstrap::init_if_new(config, platform, local, &replica, &ctx, jobs, stop_peers)?;
+    let (peers, engine) = (Peers::new(replica.clone(), channels), ctx.engine.clone());
+    let rotation = Arc::new(Rotation::new(keys, peers, replica.clone(), engine.clone(), seal.kms().clone()));
+    tasks::watch_logs(config, platform, &replica, (ack_tracker, engine), jobs);
+    Ok(Member { replica, gate, ctx, greetings, standbys, awaited, promoter, backups, rotation })
+}
