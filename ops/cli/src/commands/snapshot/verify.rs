@@ -145,6 +145,17 @@ pub(super) async fn verify(
         ));
     }
     let error_count = found.iter().filter(|found| found.error.is_some()).count() + set.invalid.len() + set.orphans().len();
+    ensure_intact(location, &set, &restorable, error_count, only_audit_fails)
+}
+
+/// Fails, with advice, if files are unusable or the backup cannot be restored completely.
+fn ensure_intact(
+    location: &str,
+    set: &BackupSet,
+    restorable: &Restorable,
+    error_count: usize,
+    only_audit_fails: bool,
+) -> Result<(), Failure> {
     if error_count == 0 && restorable.problem.is_none() {
         return Ok(());
     }
@@ -156,7 +167,7 @@ pub(super) async fn verify(
     Err(Failure::new(
         Exit::Integrity,
         format!("{location} is incomplete or damaged"),
-        failure_reason(error_count, &set, &restorable),
+        failure_reason(error_count, set, restorable),
     )
     .hint(next))
 }
