@@ -118,7 +118,6 @@ impl State {
         let ctx = RecordContext { seq, stamp, actor, level: self.members.level() };
         self.fold_offboarding(event, &ctx)?;
         self.fold_exposures(event, &ctx);
-        let actor = || actor.cloned().ok_or("it changes something without an actor");
         match event {
             Event::ClusterFounded { cluster } => self.fold_bootstrap(*cluster, stamp),
             Event::EnvironmentCreated { name, id, description, wrapped_key, .. } => self.fold_environment(EnvironmentMetadata {
@@ -129,7 +128,7 @@ impl State {
                 keys: vec![(self.first_key_version(name), wrapped_key.clone())],
             }),
             Event::SecretVersionAdded { environment, secret, version, cause, .. } => {
-                self.fold_version(event, seq, stamp, actor()?)?;
+                self.fold_version(event, &ctx)?;
                 let Cause::Rotation { run } = cause else { return Ok(()) };
                 self.rotation.publish(environment, (*secret, *run), *version, stamp, &mut self.digest)
             }

@@ -2,7 +2,7 @@
 
 use super::{PathTombstone, State, row};
 use crate::event::Event;
-use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretPath, Stamp};
+use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::keys::tally;
 use crate::limits;
 use crate::record::{RecordContext, RowHash};
@@ -10,13 +10,7 @@ use crate::secret::{MetadataPatch, Secret, StoredMetadata, Version, VersionState
 use std::sync::Arc;
 
 impl State {
-    pub(super) fn fold_version(
-        &mut self,
-        event: &Event,
-        seq: Revision,
-        stamp: Stamp,
-        actor: PrincipalName,
-    ) -> Result<(), &'static str> {
+    pub(super) fn fold_version(&mut self, event: &Event, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         let Event::SecretVersionAdded {
             environment,
             path,
@@ -34,12 +28,12 @@ impl State {
         let added = Version {
             number: *version,
             state: VersionState::Live,
-            created: stamp,
-            created_by: actor,
+            created: ctx.stamp,
+            created_by: ctx.actor.cloned().ok_or("it changes something without an actor")?,
             expires: (*expires).into(),
             seal: sealed.seal.clone(),
             reuse: sealed.reuse.clone(),
-            index: seq,
+            index: ctx.seq,
         };
         let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
         let first = env.first_version(path);
@@ -54,8 +48,8 @@ impl State {
                 id: *id,
                 path: path.clone(),
                 about: StoredMetadata::default(),
-                created: stamp,
-                updated: stamp,
+                created: ctx.stamp,
+                updated: ctx.stamp,
                 newest: *version,
                 versions: Box::new([added]),
                 summand: RowHash::default(),
@@ -70,12 +64,12 @@ impl State {
             }
             let skips_numbers = *version > secret.newest + 1;
             secret.newest = *version;
-            secret.updated = stamp;
+            secret.updated = ctx.stamp;
             secret.change_metadata(metadata, level);
             secret.push_version(added);
             // Versions are pruned by their numbers, so a jump would remove the value that was current until now.
             if !skips_numbers || secret.versions.len() > limits::VERSIONS_MAX as usize {
-                secret.prune(*oldest_kept, &writer, stamp);
+                secret.prune(*oldest_kept, &writer, ctx.stamp);
             }
             Ok(())
         })
