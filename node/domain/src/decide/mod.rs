@@ -295,7 +295,7 @@ fn decide_system_command(state: &State, context: &Context, system_command: &Syst
         SystemCommand::Recovery(system_command) => recovery::system_command(state, context, system_command),
         SystemCommand::Repair(system_command) => repair::system_command(state, system_command),
         SystemCommand::Members(system_command) => members::system_command(state, context, system_command),
-        SystemCommand::Area(system_command) => areas::upkeep(state, context, system_command),
+        SystemCommand::Area(system_command) => areas::system_command(state, context, system_command),
         SystemCommand::Rotation(system_command) => rotation::system_command(state, context, system_command),
     }
 }
