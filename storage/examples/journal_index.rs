@@ -32,15 +32,16 @@ fn stamp_us(seq: u64) -> u64 {
 
 /// What a record is about, by its number: a few programs read a few secrets again and again, others read many seldom.
 fn leaf(seq: u64, chance: &SeededEntropy) -> Bytes {
-    let [draw, more]: [u64; 2] = [u64::from_be_bytes(random(chance)), u64::from_be_bytes(random(chance))];
-    let (actor, secret) = if draw % 10 < 7 { (draw / 10 % 60, more % 80) } else { (100 + draw / 10 % 900, 1000 + more % 20_000) };
-    let is_refused = draw % 997 == 0;
+    let [sample, more]: [u64; 2] = [u64::from_be_bytes(random(chance)), u64::from_be_bytes(random(chance))];
+    let (actor, secret) =
+        if sample % 10 < 7 { (sample / 10 % 60, more % 80) } else { (100 + sample / 10 % 900, 1000 + more % 20_000) };
+    let is_refused = sample % 997 == 0;
     let leaf = Leaf {
         cluster: OWNER.cluster,
         epoch: 1,
         seq,
         stamp_us: stamp_us(seq),
-        operation: if draw % 50 == 0 { 10 } else { 12 },
+        operation: if sample % 50 == 0 { 10 } else { 12 },
         outcome: if is_refused { Outcome::Denied } else { Outcome::Done },
         version: 1 + more % 3,
         secret: if is_refused { 0 } else { secret + 1 },

@@ -2,8 +2,8 @@
 
 /// Defines an enum with a name (`word`) for each variant, and a parser. `Rejection` has to be in scope.
 macro_rules! words {
-    ($(#[$about:meta])* $name:ident, $what:literal { $($(#[$doc:meta])* $variant:ident $word:literal,)* }) => {
-        $(#[$about])*
+    ($(#[$attribute:meta])* $name:ident, $label:literal { $($(#[$doc:meta])* $variant:ident $word:literal,)* }) => {
+        $(#[$attribute])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         pub enum $name { $($(#[$doc])* $variant,)* }
 
@@ -24,7 +24,7 @@ macro_rules! words {
             pub fn parse(word: &str) -> Result<$name, Rejection> {
                 $name::ALL.iter().copied().find(|known| known.word() == word).ok_or_else(|| {
                     let words: Vec<_> = $name::ALL.iter().map(|known| known.word()).collect();
-                    Rejection::invalid(format!("{} must be one of {}", $what, words.join(", ")))
+                    Rejection::invalid(format!("{} must be one of {}", $label, words.join(", ")))
                 })
             }
         }

@@ -2,16 +2,16 @@
 
 macro_rules! service {
     (
-        $(#[$about:meta])* $name:ident as $generated:ident, raw $raw:ident;
-        calls { $( $(#[$doc:meta])* $method:ident($request:ident) -> $answer:ident; )* }
-        streams { $( $(#[$stream_doc:meta])* $stream:ident($stream_request:ident) -> $stream_answer:ident; )* }
+        $(#[$attribute:meta])* $name:ident as $generated:ident, raw $raw:ident;
+        calls { $( $(#[$doc:meta])* $method:ident($request:ident) -> $response:ident; )* }
+        streams { $( $(#[$stream_doc:meta])* $stream:ident($stream_request:ident) -> $stream_response:ident; )* }
     ) => {
-        $(#[$about])*
+        $(#[$attribute])*
         #[derive(Clone, Copy, Debug)]
         pub struct $name<'a>(pub(crate) &'a Client);
 
         impl Client {
-            $(#[$about])*
+            $(#[$attribute])*
             #[must_use]
             pub fn $raw(&self) -> $name<'_> {
                 $name(self)
@@ -24,9 +24,9 @@ macro_rules! service {
                 ///
                 /// # Errors
                 /// When the cluster refuses, or nobody answers in time.
-                pub async fn $method(&self, request: v1::$request) -> Result<v1::$answer, ClientError> {
+                pub async fn $method(&self, request: v1::$request) -> Result<v1::$response, ClientError> {
                     if let Some(method) = self.0.observed_edit(stringify!($generated), stringify!($method)) {
-                        let mut answer = v1::$answer::default();
+                        let mut answer = v1::$response::default();
                         let mut decode = |payload: &[u8]| prost::Message::merge(&mut answer, payload).is_ok();
                         if self.0.apply_edit(method, prost::Message::encode_to_vec(&request), &mut decode).await? {
                             return Ok(answer);
@@ -41,7 +41,7 @@ macro_rules! service {
                 ///
                 /// # Errors
                 /// When the cluster refuses, or nobody answers in time. A stream that breaks later says so in its last item.
-                pub async fn $stream(&self, request: v1::$stream_request) -> Result<Answers<v1::$stream_answer>, ClientError> {
+                pub async fn $stream(&self, request: v1::$stream_request) -> Result<Answers<v1::$stream_response>, ClientError> {
                     let send = |service, request| async move { $raw(service).$stream(request).await };
                     self.0.open(|| request.clone(), send).await.map(Answers::new)
                 }

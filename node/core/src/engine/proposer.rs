@@ -329,10 +329,10 @@ impl Proposer {
                 self.open_batch.waiting.push(PendingReply { reply, index, answer });
                 self.open_batch.decisions.push(decision);
             }
-            Err(misfit) => {
+            Err(error) => {
                 // A bug: the decision does not apply to the head. It was not proposed, so restart from the committed state.
-                tracing::error!(%misfit, "a decided change does not apply to the leader's current state");
-                reply.send(Err(Undecided::NotHappened(misfit.to_string())));
+                tracing::error!(misfit = %error, "a decided change does not apply to the leader's current state");
+                reply.send(Err(Undecided::NotHappened(error.to_string())));
                 self.head = None;
             }
         }

@@ -151,7 +151,7 @@ impl CompiledRule {
         match &self.schema {
             Some(Err(why)) => return Some(why.clone()),
             Some(Ok(schema)) => {
-                if let Some(pointer) = schema.misfit(value) {
+                if let Some(pointer) = schema.first_error(value) {
                     return Some(format!(
                         "the value does not match the schema at {}",
                         if pointer.is_empty() { "/" } else { &pointer }

@@ -61,8 +61,8 @@ impl SealKms {
     }
 
     #[cfg(test)]
-    pub fn for_test(ambient: &Platform) -> SealKms {
-        SealKms::new(ambient, &SealConfig::default())
+    pub fn for_test(platform: &Platform) -> SealKms {
+        SealKms::new(platform, &SealConfig::default())
     }
 
     /// This node's settings.
@@ -237,8 +237,8 @@ mod tests {
 
     fn service() -> (SealKms, Arc<MemoryKms>, Platform) {
         let kms = Arc::new(MemoryKms::new("the key", Arc::new(OsEntropy)));
-        let ambient = Platform { kms: Arc::new(One(kms.clone())), ..Platform::real() };
-        (SealKms::for_test(&ambient), kms, ambient)
+        let platform = Platform { kms: Arc::new(One(kms.clone())), ..Platform::real() };
+        (SealKms::for_test(&platform), kms, platform)
     }
 
     async fn make(service: &SealKms, name: &str) -> Result<SealKey, Refused> {
@@ -287,10 +287,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_node_whose_service_is_away_says_so_and_opens_when_it_is_back() {
-        let (service, kms, ambient) = service();
+        let (service, kms, platform) = service();
         let directory = tempfile::tempdir().unwrap();
         let file = sealed(&service).await;
-        let desk = SealManager::for_test(directory.path(), &ambient, &file);
+        let desk = SealManager::for_test(directory.path(), &platform, &file);
         kms.set_mode(KmsMode::Unreachable);
         let mut unsealing = std::pin::pin!(service.unseal(&desk));
         assert!(futures::poll!(&mut unsealing).is_pending());
@@ -310,9 +310,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_service_opens_a_node_that_was_sealed_on_purpose_only_for_its_own_machine() {
-        let (service, _, ambient) = service();
+        let (service, _, platform) = service();
         let directory = tempfile::tempdir().unwrap();
-        let desk = SealManager::for_test(directory.path(), &ambient, &sealed(&service).await);
+        let desk = SealManager::for_test(directory.path(), &platform, &sealed(&service).await);
         desk.request_seal().unwrap();
         let mut unsealing = std::pin::pin!(service.unseal(&desk));
         assert!(futures::poll!(&mut unsealing).is_pending());

@@ -430,19 +430,19 @@ fn with_seal_details(file: &SealFile, status: v1::SealStatusResponse) -> v1::Sea
 #[cfg(test)]
 impl SealManager {
     /// The manager of a sealed node, for unseal tests.
-    pub fn for_test(directory: &Path, ambient: &Platform, file: &SealFile) -> SealManager {
+    pub fn for_test(directory: &Path, platform: &Platform, file: &SealFile) -> SealManager {
         let path = directory.join("seal.json");
         std::fs::write(&path, file.to_json()).expect("a fresh directory takes a file");
         SealManager {
             node: 1,
             seal_path: path,
             data_dir: directory.to_owned(),
-            platform: ambient.clone(),
+            platform: platform.clone(),
             phase: Mutex::new(sealed_phase(file.clone())),
             attempts: Mutex::new(UnsealLimiter::new(Instant::now())),
             unseal_sender: Some(mpsc::channel(1).0),
             seal_requested: watch::channel(false).0,
-            kms: SealKms::for_test(ambient),
+            kms: SealKms::for_test(platform),
             auto_unseal: watch::channel((true, 0)).0,
         }
     }

@@ -34,7 +34,7 @@ pub enum Refused {
 
 /// Defines `Code` with its gRPC numbers, and a constructor of `Refused::Plain` for each code.
 macro_rules! codes {
-    ($($code:ident = $number:literal, $make:ident;)*) => {
+    ($($code:ident = $number:literal, $constructor:ident;)*) => {
         /// The kind of an error. Names and numbers are those of the gRPC status codes.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Code {
@@ -47,7 +47,7 @@ macro_rules! codes {
         }
 
         impl Refused {
-            $(pub fn $make(why: impl Into<String>) -> Refused {
+            $(pub fn $constructor(why: impl Into<String>) -> Refused {
                 Refused::Plain(Code::$code, why.into())
             })*
         }

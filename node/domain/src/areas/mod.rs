@@ -36,10 +36,10 @@ use crate::operation::Operation;
 use crate::record::{Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 
-/// Passes the list of areas to the macro `$given`, which generates the types here, or the dispatch functions in `decide/areas`.
+/// Passes the list of areas to the macro `$callback`, which generates the types here, or the dispatch functions in `decide/areas`.
 macro_rules! each_area {
-    ($given:ident) => {
-        $given! {
+    ($callback:ident) => {
+        $callback! {
             // `Name field: module::Type;` Records and snapshots store the position, so add new areas at the end.
             Leases leases: leases::Leases;
             Transit transit: transit::Transit;

@@ -72,19 +72,19 @@ impl<T> From<Request<T>> for Call<T> {
 macro_rules! served {
     (
         $module:ident::$contract:ident for $service:ident {
-            $($call:ident($message:ty) -> $answer:ty;)*
+            $($call:ident($message:ty) -> $response:ty;)*
         }
         $(streams {
-            $($streaming:ident($request_type:ty) -> $name:ident = $answers:ty;)*
+            $($streaming:ident($request_type:ty) -> $name:ident = $responses:ty;)*
         })?
     ) => {
         impl proto::v1::$module::$contract for $service {
-            $($crate::request::grpc::method!($service, $call($message) -> $answer, std::convert::identity);)*
+            $($crate::request::grpc::method!($service, $call($message) -> $response, std::convert::identity);)*
 
             $($(
-                type $name = $crate::request::grpc::StatusStream<$answers>;
+                type $name = $crate::request::grpc::StatusStream<$responses>;
 
-                $crate::request::grpc::method!($service, $streaming($request_type) -> $crate::request::grpc::StatusStream<$answers>, $crate::request::grpc::status_stream);
+                $crate::request::grpc::method!($service, $streaming($request_type) -> $crate::request::grpc::StatusStream<$responses>, $crate::request::grpc::status_stream);
             )*)?
         }
     };
@@ -96,11 +96,11 @@ macro_rules! served {
 /// of the node is `Send`, which doubles the time that this crate takes to build.
 #[macro_export]
 macro_rules! method {
-    ($service:ident, $call:ident($message:ty) -> $answer:ty, $wrap:path) => {
+    ($service:ident, $call:ident($message:ty) -> $response:ty, $wrap:path) => {
         fn $call<'service, 'answer>(
             &'service self,
             request: $crate::request::grpc::tonic::Request<$message>,
-        ) -> $crate::request::grpc::ResponseFuture<'answer, $answer>
+        ) -> $crate::request::grpc::ResponseFuture<'answer, $response>
         where
             'service: 'answer,
             Self: 'answer,
@@ -108,7 +108,7 @@ macro_rules! method {
             fn boxed(
                 service: &$service,
                 request: $crate::request::grpc::tonic::Request<$message>,
-            ) -> $crate::request::grpc::ResponseFuture<'_, $answer> {
+            ) -> $crate::request::grpc::ResponseFuture<'_, $response> {
                 Box::pin(async move {
                     let call = $crate::request::Call::from(request);
                     let warnings = call.warnings.clone();

@@ -15,7 +15,7 @@ impl Schema {
         Schema::compile(text).map(drop)
     }
 
-    pub(super) fn misfit(&self, _: &serde_json::Value) -> Option<String> {
+    pub(super) fn first_error(&self, _: &serde_json::Value) -> Option<String> {
         match *self {}
     }
 }

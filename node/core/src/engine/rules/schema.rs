@@ -24,7 +24,7 @@ impl Schema {
     }
 
     /// Returns the path of the first validation error. The validator's own message would quote the value.
-    pub(super) fn misfit(&self, value: &Value) -> Option<String> {
+    pub(super) fn first_error(&self, value: &Value) -> Option<String> {
         Some(self.0.iter_errors(value).next()?.instance_path().to_string())
     }
 }

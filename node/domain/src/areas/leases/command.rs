@@ -105,14 +105,14 @@ impl Described for LeasesCommand {
 
 impl Described for LeasesSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        use LeasesSystemCommand as U;
+        use LeasesSystemCommand as C;
         let (operation, environment, lease) = match self {
-            U::Made { environment, lease } => (Operation::CredsMade, environment, lease),
-            U::Abandon { environment, lease, .. } | U::Expire { environment, lease } => {
+            C::Made { environment, lease } => (Operation::CredsMade, environment, lease),
+            C::Abandon { environment, lease, .. } | C::Expire { environment, lease } => {
                 (Operation::LeaseExpire, environment, lease)
             }
-            U::Fail { environment, lease, .. } => (Operation::LeaseFail, environment, lease),
-            U::End { environment, lease } => (Operation::LeaseEnd, environment, lease),
+            C::Fail { environment, lease, .. } => (Operation::LeaseFail, environment, lease),
+            C::End { environment, lease } => (Operation::LeaseEnd, environment, lease),
         };
         (operation, environment.to_string(), lease.to_string())
     }

@@ -187,18 +187,18 @@ impl Described for StoresCommand {
 
 impl Described for StoresSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        use StoresSystemCommand as U;
+        use StoresSystemCommand as C;
         let (operation, environment, subject) = match self {
-            U::LogIn { environment, store, .. } => (Operation::StoreCheck, environment, store_path(store.as_str())),
-            U::SetBreaker { environment, store, error, .. } => {
+            C::LogIn { environment, store, .. } => (Operation::StoreCheck, environment, store_path(store.as_str())),
+            C::SetBreaker { environment, store, error, .. } => {
                 (if error.is_some() { Operation::StoreDown } else { Operation::StoreUp }, environment, store_path(store.as_str()))
             }
-            U::Update { environment, store, updates, .. } => {
+            C::Update { environment, store, updates, .. } => {
                 let operation = updates.first().map_or(Operation::SyncConfirm, |update| update.step.operation());
                 (operation, environment, store_path(store.as_str()))
             }
-            U::Scanned { environment, route, .. } => (Operation::RouteScanned, environment, route_path(route.as_str())),
-            U::Removed { environment, route } => (Operation::RouteRemoved, environment, route_path(route.as_str())),
+            C::Scanned { environment, route, .. } => (Operation::RouteScanned, environment, route_path(route.as_str())),
+            C::Removed { environment, route } => (Operation::RouteRemoved, environment, route_path(route.as_str())),
         };
         (operation, environment.to_string(), subject)
     }

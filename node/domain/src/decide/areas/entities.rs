@@ -15,7 +15,7 @@ pub(in crate::decide) use provider_logins::AuthenticatedUser;
 
 use crate::areas::administration::Grantee;
 use crate::areas::entities::{
-    Change, ENTITIES_FOLDER as ALL, Entities, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, EntityId, Entry, EntryBody,
+    Change, ENTITIES_FOLDER, Entities, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, EntityId, Entry, EntryBody,
 };
 use crate::areas::{AreaEvent, Described as _};
 use crate::decide::policies::{DELEGATE, PROPOSE};
@@ -155,12 +155,12 @@ fn permit_binding(ctx: &RequestContext<'_>, changes: &[Change], entry: &Entry) -
             let new = entry.references().into_iter().filter(|id| !old.contains(id)).filter_map(|id| before.entry(id));
             new.map(|member| subject_of(before, changes, member)).try_for_each(|member| permit(&member))
         }
-        EntryBody::Alias(alias) if alias.is_of_group || permit(ALL).is_ok() => Ok(()),
+        EntryBody::Alias(alias) if alias.is_of_group || permit(ENTITIES_FOLDER).is_ok() => Ok(()),
         EntryBody::Alias(alias) => {
             let old = existing.and_then(|existing| existing.alias());
             let old = old.filter(|old| old.mount == alias.mount && old.name == alias.name);
             if old.is_none() && alias.principals.iter().all(is_federated) {
-                return permit(ALL);
+                return permit(ENTITIES_FOLDER);
             }
             let new = alias.principals.iter().filter(|who| old.is_none_or(|old| !old.principals.contains(who)));
             new.map(identity_of).try_for_each(permit)

@@ -2,7 +2,7 @@
 
 use crate::vault::times::{go_duration, rfc3339};
 use node_domain::ids::SecretId;
-use node_domain::retention::VAULT_FLAGS as MARKS;
+use node_domain::retention::VAULT_FLAGS;
 use node_domain::secret::{Secret, SecretMetadata, Version, VersionState};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ impl KvAttributes {
     /// secret id matches.
     fn parse(metadata: &SecretMetadata, secret: SecretId) -> KvAttributes {
         let mut attrs = KvAttributes { own_retention: metadata.own_retention(), ..KvAttributes::default() };
-        for word in metadata.custom.get(MARKS).into_iter().flat_map(|text| text.split(' ')) {
+        for word in metadata.custom.get(VAULT_FLAGS).into_iter().flat_map(|text| text.split(' ')) {
             match word.split_once('=') {
                 Some(("after", value)) => {
                     let matching = value.split_once('@').filter(|(_, id)| *id == secret.0.to_string());
@@ -43,9 +43,9 @@ impl KvAttributes {
 
     /// Returns `custom` with these attributes embedded.
     pub(super) fn embed(&self, secret: SecretId, mut custom: BTreeMap<String, String>) -> BTreeMap<String, String> {
-        custom.remove(MARKS);
+        custom.remove(VAULT_FLAGS);
         if *self != KvAttributes::default() {
-            custom.insert(MARKS.to_owned(), self.encode(secret));
+            custom.insert(VAULT_FLAGS.to_owned(), self.encode(secret));
         }
         custom
     }
@@ -95,7 +95,7 @@ impl KvSecret {
 
     pub(super) fn custom(&self) -> BTreeMap<String, String> {
         let mut custom = self.secret.about.custom.clone();
-        custom.remove(MARKS);
+        custom.remove(VAULT_FLAGS);
         custom
     }
 
@@ -161,7 +161,7 @@ mod tests {
     use node_domain::ids::{SecretPath, Stamp};
 
     fn marked(text: &str) -> SecretMetadata {
-        SecretMetadata { custom: [(MARKS.to_owned(), text.to_owned())].into(), ..SecretMetadata::default() }
+        SecretMetadata { custom: [(VAULT_FLAGS.to_owned(), text.to_owned())].into(), ..SecretMetadata::default() }
     }
 
     #[test]

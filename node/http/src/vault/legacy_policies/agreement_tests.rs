@@ -336,7 +336,7 @@ fn no_policy_gives_more_than_its_text_says_or_loses_a_denial() {
 
 #[test]
 fn a_path_of_an_engine_takes_what_its_service_asks() {
-    use transit::KeyOperation as D;
+    use transit::KeyOperation;
     let asks = |kind: &str, (path, word): (&str, &str), operation: Operation, subject: &str| {
         let needed = operation.capability().unwrap().word();
         let rights = permissions(&made("pay/", kind, false), path).into_iter();
@@ -346,24 +346,24 @@ fn a_path_of_an_engine_takes_what_its_service_asks() {
     };
     let key = SecretPath::parse("pay/a").unwrap();
     for (path, word, deed) in [
-        ("keys/a", "read", D::Read),
-        ("keys/a", "update", D::Create),
-        ("keys/a", "delete", D::Delete),
-        ("keys/a/config", "update", D::Configure),
-        ("keys/a/rotate", "update", D::Rotate),
-        ("keys/a/import", "update", D::Import),
-        ("encrypt/a", "create", D::CreateByNeed),
-        ("encrypt/a", "update", D::Encrypt),
-        ("decrypt/a", "update", D::Decrypt),
-        ("rewrap/a", "update", D::Rewrap),
-        ("datakey/plaintext/a", "update", D::DataKey),
-        ("datakey/wrapped/a", "update", D::WrappedDataKey),
-        ("sign/a", "update", D::Sign),
-        ("verify/a", "update", D::Verify),
-        ("hmac/a", "update", D::Hmac),
-        ("export/signing-key/a", "read", D::ExportSigningKey),
-        ("backup/a", "read", D::Backup),
-        ("restore/a", "update", D::Restore),
+        ("keys/a", "read", KeyOperation::Read),
+        ("keys/a", "update", KeyOperation::Create),
+        ("keys/a", "delete", KeyOperation::Delete),
+        ("keys/a/config", "update", KeyOperation::Configure),
+        ("keys/a/rotate", "update", KeyOperation::Rotate),
+        ("keys/a/import", "update", KeyOperation::Import),
+        ("encrypt/a", "create", KeyOperation::CreateByNeed),
+        ("encrypt/a", "update", KeyOperation::Encrypt),
+        ("decrypt/a", "update", KeyOperation::Decrypt),
+        ("rewrap/a", "update", KeyOperation::Rewrap),
+        ("datakey/plaintext/a", "update", KeyOperation::DataKey),
+        ("datakey/wrapped/a", "update", KeyOperation::WrappedDataKey),
+        ("sign/a", "update", KeyOperation::Sign),
+        ("verify/a", "update", KeyOperation::Verify),
+        ("hmac/a", "update", KeyOperation::Hmac),
+        ("export/signing-key/a", "read", KeyOperation::ExportSigningKey),
+        ("backup/a", "read", KeyOperation::Backup),
+        ("restore/a", "update", KeyOperation::Restore),
     ] {
         asks("transit", (path, word), deed.operation(), &deed.subject(&key));
     }

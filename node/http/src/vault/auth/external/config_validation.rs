@@ -8,7 +8,7 @@ use crate::vault::reply::Refusal;
 use node_domain::identity::OWN_KEYS;
 use node_services::authn::jwt_rules::ca_pem;
 use node_services::authn::kubernetes::REVIEWER_SET;
-use node_services::authn::oidc::{ENDPOINTS_KEY as FOUND_PLACES, parse_discovery};
+use node_services::authn::oidc::{ENDPOINTS_KEY, parse_discovery};
 use proto::v1;
 use serde_json::{Map, Value};
 
@@ -17,7 +17,7 @@ const ONE_SOURCE: &str = "exactly one of 'jwks_url', 'jwt_validation_pubkeys' or
 /// The OIDC client secret, which is stored separately ([`super::credentials`]).
 pub(super) const CLIENT_SECRET: &str = "oidc_client_secret";
 /// Request fields that are not stored with the configuration: secrets, and values that the node determines itself.
-const NOT_STORED: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND_JWKS_URL, FOUND_ISSUER, FOUND_PLACES];
+const NOT_STORED: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND_JWKS_URL, FOUND_ISSUER, ENDPOINTS_KEY];
 
 /// Validates a mount's configuration, and returns it with the discovered values added.
 pub(super) async fn validate(vault: &Vault, kind: &str, call: &Call) -> Result<Map<String, Value>, Refusal> {
@@ -43,7 +43,7 @@ pub(super) async fn validate(vault: &Vault, kind: &str, call: &Call) -> Result<M
         let invalid = |why: String| Refusal::invalid(format!("error checking oidc discovery URL: {why}"));
         let (metadata, found) = discover(vault, &url, ca_pem(&call.body)).await.map_err(invalid)?;
         if has_client {
-            config.insert(FOUND_PLACES.to_owned(), parse_discovery(&url, &metadata).map_err(invalid)?.into());
+            config.insert(ENDPOINTS_KEY.to_owned(), parse_discovery(&url, &metadata).map_err(invalid)?.into());
         }
         // Tokens carry the issuer's name exactly as its discovery document spells it.
         if let Some(issuer) = metadata.get("issuer").filter(|issuer| **issuer != url) {

@@ -7,7 +7,7 @@ use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
 use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OIDC_ONLY, OWN_KEYS, has_no_identity_claim};
 use node_services::authn::claims::{any_of, as_patterns, parse_bound};
-use node_services::authn::oidc::ENDPOINTS_KEY as FOUND_PLACES;
+use node_services::authn::oidc::ENDPOINTS_KEY;
 use proto::v1;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -104,7 +104,7 @@ fn oidc_issuer(name: String, mount: Option<&Call>, role: &Call, grants: v1::Gran
         return Err(Refusal::invalid("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified."));
     }
     // An earlier release stored the client id without its secret, and did not discover the endpoints.
-    let Some(mount) = mount.filter(|mount| mount.body.contains_key(FOUND_PLACES)) else { return Ok(None) };
+    let Some(mount) = mount.filter(|mount| mount.body.contains_key(ENDPOINTS_KEY)) else { return Ok(None) };
     let (Some(keys), Some(url), Some(audience)) =
         (key_source(mount)?, configured_issuer(mount)?, mount.nonempty_text("oidc_client_id")?)
     else {
@@ -338,7 +338,7 @@ mod tests {
         let (url, keys) = ("https://idp.example.org", "https://idp.example.org/keys");
         let mut mount = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", FOUND_JWKS_URL: keys });
         assert!(put_for_browser(&mount, json!({})).await.unwrap().is_none(), "nobody has said the secret of the client");
-        mount[FOUND_PLACES] = json!({});
+        mount[ENDPOINTS_KEY] = json!({});
         let everybody = put_for_browser(&mount, json!({})).await.unwrap().unwrap();
         assert_eq!((everybody.url.as_str(), everybody.audience.as_str(), everybody.any_subject), (url, "holdfast", false));
         assert_eq!(everybody.bound_claims, BTreeMap::from([(NONCE.to_owned(), OIDC_ONLY.to_owned())]));
