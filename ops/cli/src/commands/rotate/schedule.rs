@@ -72,8 +72,8 @@ impl Selector {
     }
 }
 
-/// The arguments that create or update a schedule: `about` selects the secrets, `when` is the trigger, and `drawn` configures the
-/// value generator.
+/// The arguments that create or update a schedule: `about` selects the secrets, `when` is the trigger, and `generator` configures
+/// new values.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Put {
@@ -113,7 +113,7 @@ pub(crate) struct Put {
     #[arg(long, conflicts_with_all = BY_STORE_CONFLICTS)]
     by_store: bool,
     #[command(flatten)]
-    drawn: GeneratorFlags,
+    generator: GeneratorFlags,
     /// Spelled without `create` or `update`, as in 0.3.0, where it replaced the whole schedule.
     #[arg(skip)]
     pub(crate) has_no_verb: bool,
@@ -126,7 +126,7 @@ impl Put {
         }
         let client = session.client().await?;
         let selector = self.about.resolve(session, &client).await?;
-        let ca = match &self.drawn.ca {
+        let ca = match &self.generator.ca {
             Some(path) => resolve_in(session, &client, &selector.environment, path, Purpose::Lookup).await?,
             None => String::new(),
         };
@@ -144,7 +144,7 @@ impl Put {
             connection: self.connection.unwrap_or_default(),
             user: self.user.unwrap_or_default(),
             second_user: self.second_user.unwrap_or_default(),
-            generator: self.drawn.into_proto(ca),
+            generator: self.generator.into_proto(ca),
             ..Default::default()
         };
         let name = format_scope(&given.path, &given.folder, &given.r#type);
