@@ -5,7 +5,7 @@
 //!     session.json, token, offline-reads/
 //! $XDG_STATE_HOME/holdfast/sessions/ended-ACCESSOR/  an ended one, until the cluster knows of its offline reads and its end
 //! $XDG_STATE_HOME/holdfast/projects/ID/              empty; says that the repository has had a session
-//! $XDG_STATE_HOME/holdfast/warnings/ACCESSOR         files that an expiry left behind, until the user is told
+//! $XDG_STATE_HOME/holdfast/warnings/ACCESSOR         files that an expiry left behind, until the user is warned
 //! $XDG_CACHE_HOME/holdfast/sessions/ACCESSOR         the cache, encrypted with a key derived from the token
 //! ```
 

@@ -77,7 +77,7 @@ impl Fold {
     pub(crate) fn restore_payload(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
         let current = self.current.lock();
         let state = &current.state;
-        // Checked under the lock, so that a concurrently destroyed version is not brought back.
+        // Checked under the lock, so that a concurrently destroyed version is not restored.
         if !can_restore(state, environment, key, &payload) {
             return;
         }

@@ -303,7 +303,7 @@ async fn receive(services: Option<&ServiceContext>, call: &Call, request: Reques
     let needs_token = kind == BodyKind::Stream || matches!(outcome, ReadOutcome::TooLarge);
     let resolved = match services {
         Some(services) => services.recheck_token(call.auth, call.address, needs_token).await,
-        // A client that is told "no valid token" gives up, although another node would accept its token.
+        // A client that receives "no valid token" gives up, although another node would accept its token.
         None if matches!(outcome, ReadOutcome::TooLarge) && parts.headers.contains_key(AUTHORIZATION) => {
             Err(Refused::unavailable("this node is sealed or not ready, so it cannot verify the token: use another node"))
         }

@@ -44,7 +44,7 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, request: &Begin
             run.id
         )));
     }
-    // Check the expiry again by the cluster's clock, whatever the receiving node's said. A run can be evicted once its identity
+    // Check the expiry again by the cluster's clock: the receiving node's may differ. A run can be evicted once its identity
     // token expires, after which a replay would go undetected.
     if identity.expires <= context.clock {
         return Err(Rejection::NotLoggedIn("the identity token has expired".to_owned()));
