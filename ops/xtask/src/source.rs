@@ -66,7 +66,7 @@ impl Source {
 }
 
 /// Test code by its place: a `tests` folder, or a file that is named as tests are.
-fn is_test_path(path: &str) -> bool {
+pub(crate) fn is_test_path(path: &str) -> bool {
     let stem = path.rsplit('/').next().unwrap_or(path).trim_end_matches(".rs");
     path.split('/').any(|part| part == "tests")
         || path.starts_with("cluster-tests/")
