@@ -23,7 +23,7 @@ class Histories(unittest.TestCase):
 
     def test_the_verifier_knows_the_name_of_every_operation(self):
         known = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))["NAMES"]
-        golden = (REPOSITORY / "node/domain/tests/golden/operations.txt").read_text().splitlines()
+        golden = (REPOSITORY / "proto/operations.txt").read_text().splitlines()
         self.assertCountEqual([f"{name}: {number}" for number, name in known.items()], golden)
 
     def test_the_verifier_knows_every_operation_that_changes_a_secret(self):

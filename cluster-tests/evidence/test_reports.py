@@ -28,7 +28,7 @@ def now():
 
 class Catalog(unittest.TestCase):
     def test_every_operation_is_either_in_a_question_or_excluded(self):
-        lines = (REPOSITORY / "node/domain/tests/golden/operations.txt").read_text().splitlines()
+        lines = (REPOSITORY / "proto/operations.txt").read_text().splitlines()
         asked = {name for question in QUESTIONS.values() if "done" in question["outcomes"] for name in question["operations"]}
         excluded = [name for exclusion in CATALOG["excluded"] for name in exclusion["operations"]]
         self.assertCountEqual([*asked, *excluded], [line.split(":")[0] for line in lines])

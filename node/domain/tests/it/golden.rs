@@ -20,7 +20,9 @@ use std::path::PathBuf;
 const CLUSTER: [u8; 16] = [0xC1; 16];
 
 fn file(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("golden").join(format!("{name}.txt"))
+    // Operation numbers are part of the contract, and the CLI embeds them.
+    let folder = if name == "operations" { "../../../proto" } else { "golden" };
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(folder).join(format!("{name}.txt"))
 }
 
 fn read_golden(name: &str) -> Vec<(String, String)> {
@@ -44,12 +46,12 @@ pub(crate) fn assert_golden(name: &str, lines: &[(String, String)]) {
     let golden = read_golden(name);
     for (line, text) in lines {
         let Some((_, released)) = golden.iter().find(|(known, _)| known == line) else {
-            panic!("{line} has no line in golden/{name}.txt: run `cargo xtask bless`")
+            panic!("{line} has no line in {name}.txt: run `cargo xtask bless`")
         };
-        assert_eq!(released, text, "{line} has drifted from what was released (golden/{name}.txt)");
+        assert_eq!(released, text, "{line} has drifted from what was released ({name}.txt)");
     }
     let gone = golden.iter().find(|(known, _)| !lines.iter().any(|(line, _)| line == known));
-    assert_eq!(gone, None, "golden/{name}.txt has a line that nothing stands for any more");
+    assert_eq!(gone, None, "{name}.txt has a line that nothing stands for any more");
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {

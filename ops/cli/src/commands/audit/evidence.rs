@@ -11,7 +11,7 @@ use crate::{exit::Failure, journal::hex, output::time};
 /// Larger than the proof of the largest record.
 const FILE_BYTES_MAX: u64 = 32 << 20;
 /// `name: number` for every operation. A test of the server keeps this file current.
-pub(super) const OPERATIONS: &str = include_str!("../../../../../node/domain/tests/golden/operations.txt");
+pub(super) const OPERATIONS: &str = include_str!("../../../../../proto/operations.txt");
 
 /// The claim that a verified file proves, as text and as JSON.
 pub(crate) struct VerifiedClaim {
