@@ -2,10 +2,10 @@
 
 use crate::merkle::Hash;
 use crate::text::{self, Invalid, invalid};
+use proto_record::hex;
+use proto_record::signature::PublicKey;
 use sha2::{Digest, Sha256};
 use std::fmt;
-use storage_crypto::hex;
-use storage_crypto::signing::PublicKey;
 
 /// The signature type of Ed25519 in a signed note.
 pub(crate) const ED25519: u8 = 1;

@@ -2,9 +2,9 @@
 
 use crate::checkpoint::{Checkpoint, ED25519, NodePublicKey, parse_node_id};
 use crate::text::{self, Invalid, invalid};
+use proto_record::hex;
 use std::collections::BTreeSet;
 use std::fmt;
-use storage_crypto::hex;
 
 const FORMAT: &str = "holdfast/audit-keys@v1";
 

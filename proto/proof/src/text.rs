@@ -2,8 +2,8 @@
 
 use crate::merkle::Hash;
 use base64::{Engine, engine::general_purpose::STANDARD};
+use proto_record::hex;
 use sha2::{Digest, Sha256};
-use storage_crypto::hex;
 
 /// Why a checkpoint, proof or key file is not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,8 +3,8 @@
 use crate::checkpoint::{Checkpoint, Signature, TreeHead, key_id};
 use crate::merkle::Hash;
 use crate::text::{self, Invalid, invalid};
-use storage_crypto::hex;
-use storage_crypto::signing::PublicKey;
+use proto_record::hex;
+use proto_record::signature::PublicKey;
 
 /// The signature type of timestamped Ed25519 cosignatures.
 const COSIGNATURE: u8 = 4;

@@ -14,7 +14,6 @@ pub mod arena;
 mod bytes_field;
 pub mod entropy;
 pub mod environment_keys;
-pub mod hex;
 mod hex_field;
 pub mod injected_bugs;
 pub mod kdf;
@@ -41,6 +40,7 @@ pub use environment_keys::{VersionedKey, WrappedKey, unwrap_environment_key, wra
 pub use kdf::Kdf;
 pub use key::Key;
 pub use membership::InvalidProof;
+pub use proto_record::hex;
 pub use root_keyring::{Keyring, KeyringError};
 pub use seal_file::{KmsReference, KmsSeal, SealFile, SealFileError, SealKind, SealedWith};
 pub use seal_key::SealKey;

@@ -16,8 +16,8 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     (SHARED, Some(&[])),
     ("proto-cloud", Some(&[])),
     ("proto-client", Some(&["proto", "proto-cloud", "proto-text"])),
-    ("storage-crypto", Some(&[])),
-    ("proto-proof", Some(&["proto-record", "storage-crypto"])),
+    ("proto-proof", Some(&["proto-record"])),
+    ("storage-crypto", Some(&["proto-record"])),
     ("storage", Some(&["storage-crypto", "proto-record"])),
     ("storage-backup", Some(&["proto-cloud", "storage", "storage-crypto"])),
     ("raft", Some(&["storage", "storage-crypto", "proto", "proto-record"])),
@@ -162,7 +162,8 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("bincode", &["proto-record"]),
     ("openraft", &["raft"]),
     ("aes-gcm-siv", &["storage-crypto"]),
-    ("ed25519-dalek", &["storage-crypto"]),
+    // The first signs, the second verifies, and the third signs in its tests.
+    ("ed25519-dalek", &["storage-crypto", "proto-record", "proto-proof"]),
 ];
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {

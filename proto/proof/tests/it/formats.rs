@@ -1,18 +1,20 @@
 //! Who must sign a checkpoint, and what the parsers accept.
 
 use crate::merkle::path;
+use ed25519_dalek::{Signer, SigningKey};
 use proto_proof::merkle::{Hash, consistency_ranges, leaf_hash, root};
 use proto_proof::{Checkpoint, Consistency, KeyFile, NodePublicKey, Origin, Proof, Quorum, TreeHead};
-use storage_crypto::{Key, signing::Signer};
 
 const CLUSTER: [u8; 16] = [0xAB; 16];
 
-fn signer(node: u64) -> Signer {
-    Signer::derive(&Key::from_bytes([7; 32]), "holdfast/v1/test signing", &node.to_be_bytes())
+fn signer(node: u64) -> SigningKey {
+    let mut seed = [7; 32];
+    seed[..8].copy_from_slice(&node.to_be_bytes());
+    SigningKey::from_bytes(&seed)
 }
 
 fn key(node: u64) -> NodePublicKey {
-    NodePublicKey { cluster: CLUSTER, node, public: signer(node).public().0 }
+    NodePublicKey { cluster: CLUSTER, node, public: signer(node).verifying_key().to_bytes() }
 }
 
 fn leaves(size: u64) -> Vec<Hash> {
@@ -21,7 +23,7 @@ fn leaves(size: u64) -> Vec<Hash> {
 
 fn signed(epoch: u64, size: u64, nodes: &[u64]) -> Checkpoint {
     let head = TreeHead { origin: Origin { cluster: CLUSTER, epoch, first: 1 }, size, root: root(&leaves(size)) };
-    let sign = |node: &u64| key(*node).signature(&signer(*node).sign(head.to_string().as_bytes()));
+    let sign = |node: &u64| key(*node).signature(&signer(*node).sign(head.to_string().as_bytes()).to_bytes());
     Checkpoint { head, signatures: nodes.iter().map(sign).collect() }
 }
 

@@ -1,8 +1,8 @@
 //! The tree against the test values that the Certificate Transparency project publishes with its reference code.
 
 use proto_proof::merkle::{Hash, consistency_ranges, inclusion_ranges, is_consistent, is_included, leaf_hash, root};
+use proto_record::hex;
 use std::ops::Range;
-use storage_crypto::hex;
 
 const LEAVES: [&str; 8] = ["", "00", "10", "2021", "3031", "40414243", "5051525354555657", "606162636465666768696a6b6c6d6e6f"];
 const ROOTS: [&str; 9] = [

@@ -1,19 +1,20 @@
 //! Which cosignatures satisfy a witness policy.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use ed25519_dalek::{Signer, SigningKey};
 use proto_proof::merkle::leaf_hash;
 use proto_proof::{Checkpoint, Origin, Signature, TreeHead, WitnessPolicy};
+use proto_record::hex;
 use sha2::{Digest, Sha256};
-use storage_crypto::{Key, hex, signing::Signer};
 
 const GROUPS: &str = "group x 2 w0 w1 w2\n# a comment\n\n\tgroup y  any w3 w4\ngroup both all x y\nquorum both\n";
 
 /// The line of a witness in a policy, and its cosignature at second `100 + number`.
 fn witness(number: u8) -> (String, Signature) {
-    let signer = Signer::derive(&Key::from_bytes([7; 32]), "holdfast/v1/test signing", &[number]);
-    let (name, key) = (format!("w{number}"), [&[4][..], &signer.public().0].concat());
+    let signer = SigningKey::from_bytes(&[number; 32]);
+    let (name, key) = (format!("w{number}"), [&[4][..], &signer.verifying_key().to_bytes()].concat());
     let (hash, time) = (Sha256::digest([name.as_bytes(), b"\n", &key].concat()), 100 + u64::from(number));
-    let signature = signer.sign(format!("cosignature/v1\ntime {time}\n{}", head()).as_bytes());
+    let signature = signer.sign(format!("cosignature/v1\ntime {time}\n{}", head()).as_bytes()).to_bytes();
     let line = format!("witness {name} {name}+{}+{}\n", hex::encode(&hash[..4]), STANDARD.encode(&key));
     (line, Signature { name, bytes: [&hash[..4], &time.to_be_bytes(), &signature].concat() })
 }

@@ -4,5 +4,6 @@
 
 mod chain;
 mod codec;
+mod hex;
 mod leaf;
 mod source;
