@@ -8,6 +8,9 @@ use crate::{
 /// Every package may use this one, which has no dependencies.
 const SHARED: &str = "proto-time";
 
+/// The top folders, lowest first. No package may depend on a later folder, even in tests or if [`ALLOWED`] lists it.
+const FOLDERS: [&str; 7] = ["proto", "storage", "raft", "node", "chaos", "ops", "cluster-tests"];
+
 /// Package → the packages of the workspace it may use. `None`: any.
 const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto", Some(&[])),
@@ -191,8 +194,11 @@ fn edges_of(package: &Package) -> Vec<Advice> {
         return vec![Advice { dependency: "name".to_owned(), text }];
     };
     let judged = package.dependencies.iter().filter_map(|dependency| {
-        let text =
-            if dependency.path.is_some() { inner_edge(package, dependency, *allowed) } else { outer_edge(package, dependency) };
+        let text = if dependency.path.is_some() {
+            inner_edge(package, dependency, *allowed).or_else(|| backward_edge(&package.name, &dependency.name))
+        } else {
+            outer_edge(package, dependency)
+        };
         text.map(|text| Advice { dependency: dependency.name.clone(), text })
     });
     judged.collect()
@@ -204,6 +210,17 @@ fn inner_edge(package: &Package, dependency: &Dependency, allowed: Option<&[&str
         let names = if allowed.is_empty() { "nothing of ours".to_owned() } else { allowed.join(", ") };
         format!("{} may not depend on {}: it may use {names}", package.name, dependency.name)
     })
+}
+
+fn backward_edge(package: &str, dependency: &str) -> Option<String> {
+    (folder_rank(dependency)? > folder_rank(package)?).then(|| {
+        format!("{package} may not depend on {dependency}: a folder may use only those before it in {}", FOLDERS.join(", "))
+    })
+}
+
+/// The position of a package's top folder in [`FOLDERS`]. A package's name starts with that folder.
+fn folder_rank(package: &str) -> Option<usize> {
+    FOLDERS.iter().position(|folder| package.starts_with(*folder))
 }
 
 fn outer_edge(package: &Package, dependency: &Dependency) -> Option<String> {
@@ -256,6 +273,23 @@ mod tests {
         assert_eq!(advice(&storage), ["storage may not depend on raft: it may use storage-crypto, proto-record"]);
         let tests = package("cluster-tests", "cluster-tests", &[("node", true, None)]);
         assert!(advice(&tests).is_empty());
+    }
+
+    #[test]
+    fn a_dependency_on_a_later_top_folder_is_refused() {
+        assert_eq!(advice(&package("proto-proof", "proto/proof", &[("storage-crypto", true, Some("dev"))])).len(), 1);
+        let unrestricted = package("ops-testrunner-features", "ops/testrunner/features", &[("cluster-tests", true, None)]);
+        assert!(advice(&unrestricted)[0].contains("a folder may use only those before it"));
+    }
+
+    #[test]
+    fn the_table_follows_the_order_of_the_top_folders() {
+        for (name, allowed) in ALLOWED {
+            assert!(folder_rank(name).is_some(), "add the folder of {name} to FOLDERS");
+            for used in allowed.unwrap_or_default() {
+                assert_eq!(backward_edge(name, used), None);
+            }
+        }
     }
 
     #[test]
