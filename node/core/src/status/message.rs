@@ -110,6 +110,9 @@ fn format_time(ms: u64) -> String {
 }
 
 /// Rewrites durations such as `86400000 ms` as `1d`.
+///
+/// The domain cannot format them itself: the reason of [`Rejection::AgainstRule`] is stored as text in replicated events and
+/// hashed into the journal, so a new wording or a typed field would change those bytes.
 fn humanize_durations(text: &str) -> String {
     let mut words: Vec<String> = text.split(' ').map(str::to_owned).collect();
     for at in 1..words.len() {
