@@ -1,8 +1,8 @@
-//! Compiles the contract with protox (a compiler in Rust) and keeps the descriptors for reflection.
+//! Generates the gRPC code with protox (a protobuf compiler in Rust) and keeps the descriptors for reflection.
 
 use prost::Message;
 
-/// Folders whose files make up the contract: with clients, and among nodes.
+/// The protobuf packages: the client API and the peer API.
 const FOLDERS: [&str; 2] = ["proto/holdfast/v1", "proto/holdfast/peer/v1"];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -14,7 +14,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         files.extend(entries.collect::<Result<Vec<_>, _>>()?);
     }
     files.retain(|file| file.extension().is_some_and(|extension| extension == "proto"));
-    // The same contract leads to the same program on every disk.
+    // Directory order varies between file systems; sorting keeps the build reproducible.
     files.sort();
     let descriptors = protox::compile(files, ["proto"])?;
     // Only comments are used. The other source locations are most of the descriptors, which a node decodes at each start.
@@ -28,7 +28,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(out.join("descriptor.bin"), embedded.encode_to_vec())?;
     let methods = descriptors.file.iter().flat_map(|file| &file.service).flat_map(|service| &service.method);
     let unary = methods.filter(|method| !method.client_streaming() && !method.server_streaming()).count();
-    // Ordered maps: a message that is encoded again must have the same bytes, or a repeated request would look like another one.
+    // Ordered maps make encoding deterministic. Otherwise a retry would look like a different request.
     tonic_prost_build::configure()
         .bytes(".")
         .btree_map(".")
@@ -55,13 +55,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// How tonic's clients and servers make a call with one message and one answer, and what they do instead. `src/unary.rs` says why.
+/// The unary calls that tonic generates for clients and servers, each with its replacement. `src/unary.rs` says why.
 const UNARY: [(&str, &str); 2] = [
     ("self.inner.unary(req, path, codec)", "crate::unary::ask(&mut self.inner, req, path, codec)"),
     ("grpc.unary(method, req)", "crate::unary::serve(&mut grpc, method, req)"),
 ];
 
-/// The code with `instead` for each `call`, and with the codec of `src/unary.rs` for the one that is made last before it.
+/// Replaces each `call` with `instead`, and the codec created just before it with that of `src/unary.rs`.
 fn untyped(code: &str, call: &str, instead: &str) -> Result<String, &'static str> {
     let mut changed = String::with_capacity(code.len());
     let mut rest = code;
@@ -123,7 +123,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.WrapRequest",
     "holdfast.v1.CreateCredentialsResponse",
     "holdfast.v1.UnwrapResponse",
-    // What is encrypted and signed for others, and keys.
+    // Transit plaintexts and keys.
     "holdfast.v1.PlainText",
     "holdfast.v1.OpenedText",
     "holdfast.v1.SignedText",
@@ -136,7 +136,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.SshCertificate",
     "holdfast.v1.CreateSshPasswordResponse",
     "holdfast.v1.UseSshPasswordRequest",
-    // Keys of certificates.
+    // Private keys of certificates.
     "holdfast.v1.CreatePkiResponse",
     "holdfast.v1.ImportPkiRequest",
     "holdfast.v1.IssuedCertificate",
