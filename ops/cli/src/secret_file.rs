@@ -5,7 +5,7 @@ mod record;
 use std::{
     fs::{self, File, Metadata, Permissions},
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown},
+    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
     path::{Path, PathBuf},
 };
 
@@ -144,6 +144,26 @@ pub(crate) fn write_private(path: &Path, contents: &[u8]) -> Result<(), Failure>
     Destination { path: path.to_owned(), mode: Some(MODE_DEFAULT), owner: None, group: None }.write(contents).map(drop)
 }
 
+/// Writes a file that only this user can read, at a path that the user chose. Unlike [`write_private`], it creates no folder and
+/// does not keep the old owner. With `overwrite` it also replaces a link or a pipe; without, it fails if the path exists.
+pub(crate) fn write_atomically(path: &Path, contents: &[u8], overwrite: bool) -> io::Result<()> {
+    let mut file = NamedTempFile::new_in(parent_dir(path))?;
+    file.write_all(contents)?;
+    file.as_file().sync_all()?;
+    let persisted = if overwrite { file.persist(path) } else { file.persist_noclobber(path) };
+    persisted.map(drop).map_err(|error| error.error)
+}
+
+/// Creates an empty file that only this user can read. Fails if the path exists, even as a dangling link.
+pub(crate) fn create_new(path: &Path) -> io::Result<File> {
+    File::options().write(true).create_new(true).mode(MODE_DEFAULT).open(path)
+}
+
+/// Like [`create_new`], with an error that names the file.
+pub(crate) fn new_private_file(path: &Path) -> Result<File, Failure> {
+    create_new(path).map_err(|error| Failure::io(format!("cannot create {}", path.display()), &error))
+}
+
 fn parse_mode(text: &str) -> Result<u32, String> {
     let digits = text.trim().trim_start_matches("0o");
     let mode = u32::from_str_radix(digits, 8).ok().filter(|mode| *mode <= 0o777 && digits.len() >= 3);
@@ -180,6 +200,19 @@ mod tests {
             [("600", "1"), ("600", "1"), ("600", "2"), ("440", "2")].map(|(mode, text)| file(mode).write(text.as_bytes()));
         assert_eq!(written.map(Result::unwrap), [true, false, true, true]);
         assert_eq!(fs::read_dir(folder.path().join("a")).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_file_is_written_over_only_when_that_is_asked_for_and_nobody_else_may_read_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(".env");
+        write_atomically(&path, b"A=1\n", false).unwrap();
+        assert_eq!(write_atomically(&path, b"A=2\n", false).unwrap_err().kind(), io::ErrorKind::AlreadyExists);
+        assert_eq!(fs::read_to_string(&path).unwrap(), "A=1\n");
+        write_atomically(&path, b"A=2\n", true).unwrap();
+        assert_eq!(fs::read_to_string(&path).unwrap(), "A=2\n");
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
     }
 
     #[test]

@@ -19,6 +19,7 @@ mod timelines;
 mod unquoted;
 
 use std::{
+    io::Write,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
@@ -27,7 +28,7 @@ use std::{
 use proto_client::Token;
 
 pub(crate) use self::client::LONG_TIMEOUT;
-use self::credentials::{TokenOrigin, login_name, read_token, write_private};
+use self::credentials::{TokenOrigin, login_name, read_token};
 pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
     credentials::GRANTS_FOLDER,
@@ -35,7 +36,7 @@ pub(crate) use self::{
     project_file::{PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig},
     unquoted::Unquoted,
 };
-use crate::{exit::Failure, output::Output};
+use crate::{exit::Failure, output::Output, secret_file};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:7100";
 
@@ -113,7 +114,11 @@ impl Session {
         }
         // Write a private file and rename it, so that a concurrent reader sees either the old or the new token.
         let temporary = path.with_extension(format!("new-{}", std::process::id()));
-        write_private(&temporary, text).and_then(|()| std::fs::rename(&temporary, &path)).map_err(failed)?;
+        let mut file = secret_file::create_new(&temporary).map_err(failed)?;
+        writeln!(file, "{text}")
+            .and_then(|()| file.sync_all())
+            .and_then(|()| std::fs::rename(&temporary, &path))
+            .map_err(failed)?;
         Ok(path)
     }
 

@@ -2,10 +2,7 @@
 
 mod all;
 
-use std::{
-    io::{self, Write},
-    path::{Path, PathBuf},
-};
+use std::{io, path::PathBuf};
 
 use clap::{
     Args, ValueEnum,
@@ -27,6 +24,7 @@ use crate::{
     output::Format,
     process::Signals,
     resolver::Purpose,
+    secret_file::write_atomically,
     settings::Session,
     transfer::{FileFormat, join_truncated},
     value::Plain,
@@ -187,7 +185,7 @@ impl Export {
         // Ignore signals while writing: an interrupt would leave the temporary file behind, and the command is about to exit
         // anyway.
         let _ignored = Signals::listen_for_control()?;
-        write_private(&path, text, self.overwrite).map_err(|error| match error.kind() {
+        write_atomically(&path, text.as_bytes(), self.overwrite).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
                 let hint = "give --overwrite to replace it, or choose another name";
                 Failure::usage(format!("cannot write {}", path.display()), "the file already exists", hint)
@@ -195,16 +193,6 @@ impl Export {
             _ => Failure::io(format!("cannot write {}", path.display()), &error),
         })
     }
-}
-
-/// Writes a file that only its owner can read. The write is atomic, so a concurrent reader sees the old or the new contents.
-fn write_private(path: &Path, text: &str, overwrite: bool) -> io::Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().sync_all()?;
-    let persisted = if overwrite { file.persist(path) } else { file.persist_noclobber(path) };
-    persisted.map(drop).map_err(|error| error.error)
 }
 
 type ReadResults = (Vec<(String, Plain)>, Vec<Failure>);
@@ -247,20 +235,6 @@ mod tests {
         };
         assert_eq!(names(false), ["db/key", "x"]);
         assert_eq!(names(true), ["DB_KEY", "X"]);
-    }
-
-    #[test]
-    fn a_file_is_written_over_only_when_that_is_asked_for_and_nobody_else_may_read_it() {
-        use std::os::unix::fs::PermissionsExt;
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join(".env");
-        write_private(&path, "A=1\n", false).unwrap();
-        assert_eq!(write_private(&path, "A=2\n", false).unwrap_err().kind(), io::ErrorKind::AlreadyExists);
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), "A=1\n");
-        write_private(&path, "A=2\n", true).unwrap();
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), "A=2\n");
-        assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
     }
 
     #[test]

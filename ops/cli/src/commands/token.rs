@@ -1,7 +1,6 @@
 //! `holdfast token`.
 
 use std::{
-    fs::OpenOptions,
     io::{self, IsTerminal, Write},
     path::{Path, PathBuf},
 };
@@ -15,6 +14,7 @@ use crate::{
     accessor,
     exit::{ErrorContext, Failure},
     output::{Format, display_names, table, time},
+    secret_file::new_private_file,
     settings::Session,
 };
 
@@ -179,15 +179,6 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
 pub(crate) fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     let mut file = new_private_file(path)?;
     writeln!(file, "{text}").map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))
-}
-
-/// Creates a new file that only its owner can read.
-pub(crate) fn new_private_file(path: &Path) -> Result<std::fs::File, Failure> {
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.open(path).map_err(|error| Failure::io(format!("cannot create {}", path.display()), &error))
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {

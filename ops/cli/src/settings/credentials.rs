@@ -73,17 +73,6 @@ pub(super) fn fallback_token_file(variables: EnvLookup<'_>) -> Option<PathBuf> {
     xdg_dir(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("token")).filter(|path| path.is_file())
 }
 
-pub(super) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
-    use std::io::Write as _;
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(path)?;
-    writeln!(file, "{text}")?;
-    file.sync_all()
-}
-
 /// Returns the first token from: the flag, the environment variables, the stored login, the profile, the fallback file.
 pub(super) fn resolve_token(
     flag: Option<PathBuf>,

@@ -14,10 +14,10 @@ use zeroize::Zeroizing;
 
 use super::status;
 use crate::{
-    commands::token::new_private_file,
     exit::{ErrorContext, Exit, Failure},
     numbers,
     output::{Format, time},
+    secret_file::new_private_file,
     settings::{GRANTS_FOLDER, Session, state_home},
 };
 

@@ -17,12 +17,13 @@ use zeroize::Zeroizing;
 
 use super::kit_node::{KitNode, next_id};
 use crate::{
-    commands::{new_node::NewNode, token::new_private_file, unwrap},
+    commands::{new_node::NewNode, unwrap},
     documents::{deserialize, toml},
     exit::{ErrorContext, Exit, Failure},
     node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS, SETUP_CODE},
     numbers,
     output::{Format, time},
+    secret_file::new_private_file,
     settings::Session,
     ticket::Ticket,
 };

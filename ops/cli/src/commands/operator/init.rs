@@ -11,9 +11,9 @@ use serde_json::json;
 
 use super::{NodeStatus, Seal, fetch_statuses, seal_input};
 use crate::{
-    commands::token::new_private_file,
     exit::{ErrorContext, Exit, Failure},
     nodes,
+    secret_file::new_private_file,
     settings::Session,
 };
 

@@ -1,7 +1,6 @@
 //! Reads unseal shares, passphrases, keys and setup codes, and writes new key files.
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use proto_client::{Client, v1};
@@ -13,6 +12,7 @@ use crate::{
         self,
         terminal::{self, Accept},
     },
+    secret_file::new_private_file,
     settings::Session,
 };
 
@@ -97,9 +97,7 @@ pub(super) struct NewKeyFile {
 
 impl NewKeyFile {
     pub(super) fn create(path: &Path) -> Result<NewKeyFile, Failure> {
-        let file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-        let file = file.map_err(|error| Failure::io(format!("cannot create {}", path.display()), &error))?;
-        Ok(NewKeyFile { file, path: path.to_owned() })
+        Ok(NewKeyFile { file: new_private_file(path)?, path: path.to_owned() })
     }
 
     pub(super) fn write(mut self, text: &str) -> Result<(), Failure> {

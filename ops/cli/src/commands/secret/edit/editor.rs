@@ -4,7 +4,7 @@ use std::{
     env, fs,
     io::{self, IsTerminal, Write},
     os::unix::{
-        fs::{OpenOptionsExt, PermissionsExt},
+        fs::PermissionsExt,
         process::{CommandExt, ExitStatusExt},
     },
     path::PathBuf,
@@ -19,6 +19,7 @@ use crate::{
     exit::Failure,
     input,
     process::{Child, Intent, Signals, exit_like},
+    secret_file::create_new,
 };
 
 /// Time for the editor to restore the terminal before it is killed.
@@ -55,8 +56,7 @@ impl Editor {
         let failed = |error: io::Error| Failure::io("cannot edit a temporary file", &error);
         let scratch = Scratch::create().map_err(failed)?;
         let path = scratch.folder.path().join(file_name);
-        let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
-        file.and_then(|mut file| file.write_all(text)).map_err(failed)?;
+        create_new(&path).and_then(|mut file| file.write_all(text)).map_err(failed)?;
         let mut command = Command::new("/bin/sh");
         // Ctrl-C is the editor's to handle: neither its shell nor this process may exit.
         command.arg("-c").arg(format!("trap : INT QUIT; {} \"$@\"", self.command)).arg("sh");
