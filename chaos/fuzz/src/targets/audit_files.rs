@@ -29,7 +29,7 @@ pub(super) fn run(bytes: &[u8]) {
     if let Some(id) = BaselineId::parse(name) {
         assert_eq!(BaselineId::parse(&id.name()), Some(id), "a name changes when it is written");
         if let Some(decrypted) = Baseline::decrypt(id, &key(), input.0) {
-            let rows: Vec<Bytes> = parse_exported_key.rows().flatten().collect();
+            let rows: Vec<Bytes> = decrypted.rows().flatten().collect();
             assert_eq!(rows, block().leaves, "a changed baseline decrypts");
         }
     }

@@ -3,13 +3,13 @@
 #[path = "../../../../proto/cloud/src/aws/shared_file.rs"]
 mod shared_file;
 
-use crate::input::read_text;
+use crate::input::text;
 
 /// No earlier text changes the meaning of a later profile.
 pub(super) fn run(bytes: &[u8]) {
     for (header, is_credentials) in [("profile last", false), ("last", true)] {
         let mut values = shared_file::Values::new();
-        shared_file::parse(&mut values, &format!("{}\n[{header}]\nregion = eu-west-1", read_text(bytes)), is_credentials);
+        shared_file::parse(&mut values, &format!("{}\n[{header}]\nregion = eu-west-1", text(bytes)), is_credentials);
         assert_eq!(values[&("profile last".to_owned(), "region".to_owned())].as_str(), "eu-west-1");
     }
 }

@@ -1,10 +1,10 @@
 //! The signed request of a login at `auth/aws`, the reply of STS, and ARNs.
 
-use crate::input::read_text;
+use crate::input::text;
 use node::fuzzing::aws_login::{check, samples};
 
 pub(super) fn run(bytes: &[u8]) {
-    let _ = check(read_text(bytes));
+    let _ = check(text(bytes));
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {

@@ -1,6 +1,6 @@
 //! Connection strings, whose user and password a rotation replaces in place, and the search for the credentials in any value.
 
-use crate::input::read_text;
+use crate::input::text;
 
 const PASSWORD: &str = "NewPassw0rd";
 
@@ -10,11 +10,11 @@ pub(super) fn run(bytes: &[u8]) {
         let found = node_core::credentials::fingerprints(bytes, is_structured, &|part| (part.len() as u128).to_le_bytes());
         assert!(!found.primary().is_empty(), "every value has a credential, or is one");
     }
-    if let Some(rotated) = node::fuzzing::rotate(read_text(bytes), PASSWORD, "second") {
+    if let Some(rotated) = node::fuzzing::rotate(text(bytes), PASSWORD, "second") {
         assert!(rotated.contains(PASSWORD), "the new password is missing");
     }
     // Each of these characters ends a value in one of the forms.
-    drop(node::fuzzing::rotate(read_text(bytes), "a;b,c d'e}f&é", "g@h"));
+    drop(node::fuzzing::rotate(text(bytes), "a;b,c d'e}f&é", "g@h"));
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {

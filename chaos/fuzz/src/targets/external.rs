@@ -7,7 +7,7 @@ mod ldap_names;
 #[path = "../../../../node/adapters/src/redis/resp.rs"]
 mod resp;
 
-use crate::input::read_text;
+use crate::input::text;
 use std::task::{Context, Waker};
 
 pub(super) fn redis(mut bytes: &[u8]) {
@@ -21,10 +21,10 @@ pub(super) fn redis_seeds() -> Vec<Vec<u8>> {
 
 /// No user name can add a part to the distinguished name that it is put into.
 pub(super) fn ldap(bytes: &[u8]) {
-    let text = read_text(bytes);
+    let text = text(bytes);
     drop((ldap_names::common_name(text), ldap_names::format_sid(bytes), node::fuzzing::is_ldap_filter(text)));
     if !text.is_empty() {
-        let name = format!("uid={},ou=people", ldap_names::escaped(text));
+        let name = format!("uid={},ou=people", ldap_names::escape(text));
         assert_eq!(ldap_names::rdn_value(&name).as_deref(), Some(text), "a name changes when it is escaped and read");
     }
 }

@@ -5,17 +5,17 @@ use crate::input::{Input, part};
 use bytes::Bytes;
 use std::path::Path;
 use std::sync::Arc;
-use storage::fuzzing::{block_of, body_of, segment};
+use storage::fuzzing::{decode_block, encode_block, segment};
 use storage::{Block, Journal, JournalOptions};
 use storage_crypto::SeededEntropy;
 
 pub(super) fn body(bytes: &[u8]) {
     let mut input = Input(bytes);
     let (first, count) = (input.number(), input.number());
-    let Some(block) = block_of(first, count as u32, input.0) else { return };
+    let Some(block) = decode_block(first, count as u32, input.0) else { return };
     assert_eq!(block.leaves.len() as u64, u64::from(count as u32), "leaves were lost");
     assert_eq!(
-        block_of(first, count as u32, &body_of(&block)),
+        decode_block(first, count as u32, &encode_block(&block)),
         Some(block),
         "a block is another one when it is written and read"
     );
@@ -28,8 +28,8 @@ fn blocks() -> Vec<Block> {
     vec![one, two, Block::new(9, [0; 32], leaves), Block::new(1, [0; 32], Vec::new())]
 }
 
-pub(super) fn split_block() -> Vec<Vec<u8>> {
-    let body = |block: &Block| [&[block.first_seq as u8, block.leaves.len() as u8][..], &body_of(block)].concat();
+pub(super) fn bodies() -> Vec<Vec<u8>> {
+    let body = |block: &Block| [&[block.first_seq as u8, block.leaves.len() as u8][..], &encode_block(block)].concat();
     blocks().iter().map(body).collect()
 }
 
@@ -55,7 +55,7 @@ pub(super) fn segments() -> Vec<Vec<u8>> {
     let blocks = blocks();
     let frame = |block: &Block| {
         let head = [block.leaves.len() as u8, block.first_seq as u8, 1];
-        [&head[..], &part(&body_of(block))].concat()
+        [&head[..], &part(&encode_block(block))].concat()
     };
     let one = |flags| {
         let head = [&[0, 1, 0][..], &part(&start(flags, 1, &[1; 32])), &[2]].concat();

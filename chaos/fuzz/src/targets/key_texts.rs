@@ -1,6 +1,6 @@
 //! Keys as users paste them: SSH public keys, PEM certificates and backups of transit keys.
 
-use crate::input::read_text;
+use crate::input::text;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use node::fuzzing::{SshPublicKey, TransitBackup, pem_certificate};
 use node_services::{authn::jwt, pki};
@@ -9,7 +9,7 @@ use node_services::{authn::jwt, pki};
 pub(super) fn run(bytes: &[u8]) {
     let encoded = STANDARD.encode(bytes);
     let pem = format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n");
-    for text in [read_text(bytes), &encoded, &pem] {
+    for text in [text(bytes), &encoded, &pem] {
         drop((SshPublicKey::parse(text), TransitBackup::parse(text), pem_certificate(text)));
         // The posture check looks for expiry dates in every stored value.
         drop((pki::validity_ms(text), jwt::unverified_claims(text)));

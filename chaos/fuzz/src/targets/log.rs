@@ -29,7 +29,7 @@ pub(super) fn body(bytes: &[u8]) {
     }
 }
 
-pub(super) fn split_block() -> Vec<Vec<u8>> {
+pub(super) fn bodies() -> Vec<Vec<u8>> {
     let entry = |index: u64, payload: &[u8]| [&[1][..], &index.to_be_bytes(), &long(payload)].concat();
     let purge = [&[5][..], &1u64.to_be_bytes(), &long(b"meta")].concat();
     let vote = [&[2][..], &long(b"vote")].concat();
@@ -94,7 +94,7 @@ pub(super) fn files(bytes: &[u8]) {
 }
 
 pub(super) fn segments() -> Vec<Vec<u8>> {
-    let bodies = split_block();
+    let bodies = bodies();
     let frame = |first: u8, watermark: u8, body: &[u8]| [&[1, first, watermark][..], &part(body)].concat();
     let one = [&[0, 1, 0][..], &part(&[]), &[2], &frame(1, 1, &bodies[0]), &frame(0, 2, &bodies[1])].concat();
     let two = [&[0, 2, 3][..], &part(&bodies[1]), &[1], &frame(2, 3, &bodies[4])].concat();

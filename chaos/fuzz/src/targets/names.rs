@@ -1,6 +1,6 @@
 //! Names, paths, patterns, hours and words, as people write them in every request.
 
-use crate::input::read_text;
+use crate::input::text;
 use node_domain::areas::{administration::Grantee, changes::Exception, exposures::ExposureCause};
 use node_domain::guard::{AlertKind, CharacterClasses, Reuse, Severity};
 use node_domain::identity::NameGlob;
@@ -13,7 +13,7 @@ use node_domain::secret::SecretType;
 
 /// Each line by every parser; what reads is written as it was, and what a path can be tested against is.
 pub(super) fn run(bytes: &[u8]) {
-    let lines: Vec<&str> = read_text(bytes).lines().take(8).collect();
+    let lines: Vec<&str> = text(bytes).lines().take(8).collect();
     for line in &lines {
         one(line);
     }

@@ -13,7 +13,7 @@ pub(super) fn run(bytes: &[u8]) {
     match input.byte() % 4 {
         0 => {
             if let Ok(append) = RaftAppend::decode(input.0) {
-                let entries = count_append_entries.entries.len();
+                let entries = append.entries.len();
                 assert!(raft::fuzzing::count_append_entries(append).is_none_or(|read| read == entries), "entries were lost");
             }
         }

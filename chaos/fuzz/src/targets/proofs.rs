@@ -1,18 +1,18 @@
 //! Checkpoints, proofs, key files and witness policies, as auditors receive them.
 
-use crate::input::read_text;
+use crate::input::text;
 use proto_proof::merkle::leaf_hash;
 use proto_proof::{Checkpoint, Consistency, Inclusion, KeyFile, NodePublicKey, Origin, Proof, Quorum, TreeHead, WitnessPolicy};
 
 pub(super) fn run(bytes: &[u8]) {
-    let text = read_text(bytes);
+    let text = text(bytes);
     if let Ok(checkpoint) = Checkpoint::parse(text) {
         assert_eq!(Checkpoint::parse(&checkpoint.to_string()), Ok(checkpoint), "a checkpoint changes when it is read again");
     }
     if let Ok(keys) = KeyFile::parse(text) {
         assert_eq!(KeyFile::parse(&keys.to_string()), Ok(keys), "a key file changes when it is read again");
     }
-    if let Some((policy, checkpoint)) = read_text.split_once('\0')
+    if let Some((policy, checkpoint)) = text.split_once('\0')
         && let (Ok(policy), Ok(checkpoint)) = (WitnessPolicy::parse(policy), Checkpoint::parse(checkpoint))
     {
         assert!(!matches!(policy.verify(&checkpoint), Ok(Some(_))), "a quorum is met although no seed has a real cosignature");

@@ -4,12 +4,12 @@
 #[path = "../../../../ops/cli/src/delivery/reference.rs"]
 mod reference;
 
-use crate::input::read_text;
+use crate::input::text;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reference::Reference;
 
 pub(super) fn run(bytes: &[u8]) {
-    let text = read_text(bytes);
+    let text = text(bytes);
     match Reference::parse(text) {
         Ok(Some(reference)) => {
             assert_eq!(Reference::parse(&written(&reference)), Ok(Some(reference)), "a reference changes when it is read again");

@@ -32,7 +32,7 @@ fn judged(policy: Policy) {
     };
     for (environment, path) in about.iter().take(4) {
         for capability in &capabilities {
-            drop(grants.judge(*capability, environment.as_ref(), path, &at));
+            drop(grants.evaluate(*capability, environment.as_ref(), path, &at));
         }
     }
 }
@@ -106,8 +106,8 @@ pub(super) fn value_seeds() -> Vec<Vec<u8>> {
         [part(&rule.encode_to_vec()), vec![structured], part(value), sink].concat()
     };
     vec![
-        seed(rule("[a-z]{3}[0-9]+|x(?i)y", ""), 0, b"abc12", parse_sink(v1::put_sink_request::To::Webhook(webhook))),
-        seed(rule("", schema), 1, &fields.encode_to_vec(), parse_sink(v1::put_sink_request::To::Smtp(smtp))),
+        seed(rule("[a-z]{3}[0-9]+|x(?i)y", ""), 0, b"abc12", sink(v1::put_sink_request::To::Webhook(webhook))),
+        seed(rule("", schema), 1, &fields.encode_to_vec(), sink(v1::put_sink_request::To::Smtp(smtp))),
         protobuf::message("holdfast.v1.ValueRule", "strong"),
     ]
 }

@@ -2,12 +2,12 @@
 
 use crate::input::{Input, part, text};
 use storage_crypto::seal_key::SealKey;
-use storage_crypto::{Binding, Kdf, Key, PublicKey, Purpose, Ring, SealFile, SecretBytes, SeededEntropy, Share, Shares};
+use storage_crypto::{Binding, Kdf, Key, Keyring, PublicKey, Purpose, SealFile, SecretBytes, SeededEntropy, Share, Shares};
 
 const CLUSTER: [u8; 16] = [1; 16];
 
-fn ring() -> Ring {
-    Ring::generate(&SeededEntropy::new(1))
+fn keyring() -> Keyring {
+    Keyring::generate(&SeededEntropy::new(1))
 }
 
 pub(super) fn file(bytes: &[u8]) {
@@ -32,7 +32,8 @@ pub(super) fn files() -> Vec<Vec<u8>> {
     let (shared, _) = SealKey::split(2, 3, &entropy).expect("2 of 3 can be");
     let costs = Kdf::with_cost(19 * 1024, 2, 1, &entropy);
     let typed = SealKey::from_passphrase(&SecretBytes::from(b"correct horse".to_vec()), &costs).expect("the costs are in bounds");
-    let sealed = |key: &SealKey| SealFile::create(key, &CLUSTER, &ring(), 1, &entropy).expect("a ring can be sealed").to_json();
+    let sealed =
+        |key: &SealKey| SealFile::create(key, &CLUSTER, &keyring(), 1, &entropy).expect("a ring can be sealed").to_json();
     let kms = storage_crypto::KmsReference {
         key_id: "token/key".into(),
         region: None,
@@ -54,7 +55,7 @@ pub(super) fn shares(bytes: &[u8]) {
         }
         if let Ok(share) = Share::parse(line) {
             let again = Share::parse(&share.text()).expect("what was written reads");
-            assert_eq!((again.index(), again.shape()), (share.index(), share.shape()), "a share changes when it is read");
+            assert_eq!((again.index(), again.params()), (share.index(), share.params()), "a share changes when it is read");
         }
     }
     let (set, _) = storage_crypto::shamir::split(&Key::from_bytes([5; 32]), 2, 3, &SeededEntropy::new(2)).expect("2 of 3 can be");

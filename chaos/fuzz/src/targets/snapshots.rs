@@ -3,9 +3,9 @@
 use crate::input::{Input, part, stable};
 use std::path::Path;
 use std::sync::Arc;
-use storage::snapshot::verify;
+use storage::snapshot::check;
 use storage::{Contents, Disk, MemoryDisk, SnapshotHeader, SnapshotReader, SnapshotWriter, StatePoint};
-use storage_backup::{Checked, Entry, Succession};
+use storage_backup::{CheckedSnapshot, Entry, Succession};
 use storage_crypto::{Key, SeededEntropy, Signer};
 
 const PLACE: &str = "/snapshots/one";
@@ -48,7 +48,7 @@ fn written(header: &SnapshotHeader, records: &[&[u8]]) -> MemoryDisk {
 /// Reads everything; how many records, if the snapshot is whole.
 fn read(disk: &MemoryDisk) -> Option<u64> {
     let place = Path::new(PLACE);
-    let checked = verify(disk, place, |_| ());
+    let checked = check(disk, place, |_| ());
     let reader = SnapshotReader::open(disk, place, &key()).ok()?;
     let records = reader.records().take_while(Result::is_ok).count();
     let summary = reader.verify().ok()?;
@@ -124,10 +124,15 @@ pub(super) fn entry(bytes: &[u8]) {
 }
 
 pub(super) fn entries() -> Vec<Vec<u8>> {
-    let checked =
-        |contents| Checked { header: header(b"", contents), bytes: 100, chunks: 1, digest: [9; 32], signer: signer().public() };
+    let checked = |contents| CheckedSnapshot {
+        header: header(b"", contents),
+        bytes: 100,
+        chunks: 1,
+        digest: [9; 32],
+        signer: signer().public(),
+    };
     let increment = Contents::Increment { revision: 4, chain: [8; 32] };
-    let entries = [Entry::of(&checked(Contents::Full), 7), Entry::of(&checked(increment), 9)];
+    let entries = [Entry::new(&checked(Contents::Full), 7), Entry::new(&checked(increment), 9)];
     let whole = entries.iter().map(|entry| entry.sign(&signer()));
     let unsigned = whole.clone().map(|bytes| bytes.split(|byte| *byte == b'\n').next().unwrap_or_default().to_vec());
     whole.chain(unsigned).collect()

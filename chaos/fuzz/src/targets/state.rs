@@ -2,7 +2,7 @@
 
 use super::records::golden;
 use crate::input::{Input, part};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Batch, State};
 use proto_record::codec::{self, Kind};
 
@@ -12,11 +12,11 @@ pub(super) fn run(bytes: &[u8]) {
     let mut state = State::empty([0xC1; 16]);
     while !input.0.is_empty() {
         let bytes = input.part();
-        if let Ok(piece) = codec::decode::<Piece>(Kind::StateRow, bytes) {
-            if let Piece::Head { .. } = chunk {
+        if let Ok(piece) = codec::decode::<StateRow>(Kind::StateRow, bytes) {
+            if let StateRow::Head { .. } = piece {
                 state = State::from_header(piece).expect("a head starts a state");
             } else {
-                drop(state.take(piece));
+                drop(state.load_row(piece));
             }
         } else if let Ok(batch) = codec::decode::<Batch>(Kind::Batch, bytes) {
             // What does not fit stops the node, which says why; it must not end it in the middle of a word.
@@ -26,11 +26,11 @@ pub(super) fn run(bytes: &[u8]) {
         }
     }
     drop(state.check_digest());
-    let pieces: Vec<Piece> = state.pieces().collect();
+    let pieces: Vec<StateRow> = state.rows().collect();
     let mut pieces = pieces.into_iter();
     let again = State::from_header(pieces.next().expect("a state has a head")).map(|state| {
         pieces.fold(state, |mut state, piece| {
-            state.take(piece).expect("the pieces of a state make a state");
+            state.load_row(piece).expect("the pieces of a state make a state");
             state
         })
     });

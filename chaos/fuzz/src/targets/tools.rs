@@ -13,7 +13,7 @@ mod package;
 #[path = "../../../../ops/cli/src/ticket.rs"]
 mod ticket_text;
 
-use crate::input::read_text;
+use crate::input::text;
 use journal::bundle::{Header, Writer, verify};
 use journal::verify::Verifier;
 use package::NodeFiles;
@@ -21,7 +21,7 @@ use proto_record::chain;
 use ticket_text::Ticket;
 
 pub(super) fn bundle(bytes: &[u8]) {
-    let verdict = verify(bytes, |origin| Verifier::new(origin).remember(2)).expect("a slice can always be read");
+    let verdict = verify(bytes, |origin| Verifier::new(origin).capture_link(2)).expect("a slice can always be read");
     assert!(verdict.findings.len() <= verdict.findings_total, "findings were made up");
     assert!(verdict.records <= bytes.len() as u64, "records were made up");
     for finding in &verdict.findings {
@@ -80,7 +80,7 @@ pub(super) fn dotenvs() -> Vec<Vec<u8>> {
 
 /// JSON, YAML and TOML: each text is given to all of them.
 pub(super) fn trees(bytes: &[u8]) {
-    use documents::{json, toml, yaml, yaml_text};
+    use documents::{json, toml, yaml, yaml_writer};
     let Ok(text) = documents::text::decode(bytes) else { return };
     drop(toml::read(&text));
     if let Ok(node) = json::read(&text) {
@@ -106,7 +106,7 @@ pub(super) fn tree_texts() -> Vec<Vec<u8>> {
 
 pub(super) fn ticket(bytes: &[u8]) {
     let Ok(ticket) = Ticket::parse(text(bytes)) else { return };
-    let again = Ticket::parse(&ticket.text()).unwrap_or_else(|_| panic!("what was written does not read"));
+    let again = Ticket::parse(&ticket.encode()).unwrap_or_else(|_| panic!("what was written does not read"));
     assert!(again.addresses == ticket.addresses && again.token == ticket.token, "a ticket changes when it is written and read");
 }
 
@@ -120,7 +120,7 @@ pub(super) fn tickets() -> Vec<Vec<u8>> {
         has_setup_code: false,
         has_public_certificate: false,
     };
-    [None, Some("holdfast")].map(|name| ticket(name).text().as_bytes().to_vec()).into()
+    [None, Some("holdfast")].map(|name| ticket(name).encode().as_bytes().to_vec()).into()
 }
 
 pub(super) fn node_files(bytes: &[u8]) {

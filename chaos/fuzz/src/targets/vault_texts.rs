@@ -7,13 +7,13 @@ mod pattern;
 #[path = "../../../../node/http/src/vault/database/url.rs"]
 mod url;
 
-use crate::input::read_text;
+use crate::input::text;
 use node::fuzzing::{check_identity_template, parse_duration_ms};
 use node_domain::policy::acl::AclRule;
 
 /// The first line is a pattern, and the second a path.
 pub(super) fn patterns(bytes: &[u8]) {
-    let (pattern, path) = read_text(bytes).split_once('\n').unwrap_or_default();
+    let (pattern, path) = text(bytes).split_once('\n').unwrap_or_default();
     if AclRule::new(pattern, &[]).check().is_err() || !pattern::matches(pattern, path) {
         return;
     }
@@ -28,8 +28,8 @@ pub(super) fn pattern_seeds() -> Vec<Vec<u8>> {
 }
 
 pub(super) fn settings(bytes: &[u8]) {
-    let text = read_text(bytes);
-    drop(url::Address::parse(&url::normalize(text.to_owned()), 5432).map(|address| address.show("postgres")));
+    let text = text(bytes);
+    drop(url::Address::parse(&url::normalize(text.to_owned()), 5432).map(|address| address.to_url("postgres")));
     drop((url::unused_options(text, false), url::parse_credentials(text), url::may_hold_password(text)));
     drop((url::normalize(text.to_owned()), parse_duration_ms(text), check_identity_template(text)));
 }
