@@ -137,7 +137,7 @@ impl Drop for Completion {
 
 impl std::fmt::Debug for Completion {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("Done(..)")
+        out.write_str("Completion(..)")
     }
 }
 

@@ -219,7 +219,7 @@ impl Eq for Keyring {}
 impl std::fmt::Debug for Keyring {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let versions: Vec<u32> = self.versions().collect();
-        write!(formatter, "Ring(root versions {versions:?}, current {})", self.current)
+        write!(formatter, "Keyring(root versions {versions:?}, current {})", self.current)
     }
 }
 
@@ -300,6 +300,6 @@ mod tests {
             assert_ne!(other.check_value(), ring.check_value());
             assert_ne!(other, ring);
         }
-        assert_eq!(format!("{ring:?}"), "Ring(root versions [1], current 1)");
+        assert_eq!(format!("{ring:?}"), "Keyring(root versions [1], current 1)");
     }
 }

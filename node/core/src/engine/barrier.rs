@@ -364,7 +364,7 @@ pub fn new_credential(prefix: &str, entropy: &dyn Entropy) -> zeroize::Zeroizing
 
 impl std::fmt::Debug for Barrier {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("Sealing(keys)")
+        formatter.write_str("Barrier(keys)")
     }
 }
 

@@ -57,7 +57,7 @@ fn undescribed(workspace: &Workspace) -> Vec<Finding> {
                     "manual",
                     &source.path,
                     words[6].line,
-                    format!("{name} is in no table of metrics: add it to its feature's metrics.rs or to counted.rs"),
+                    format!("{name} is in no table of metrics: add it to its feature's metrics.rs or to prometheus.rs"),
                 ));
             }
         }

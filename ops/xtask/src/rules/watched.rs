@@ -20,7 +20,7 @@ pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
         for (index, line) in text.lines().enumerate() {
             let mut advice: Vec<String> = metrics_in(line)
                 .filter(|name| !is_counted(name, &counted))
-                .map(|name| format!("{name} is in no table of metrics: add it to its feature's metrics.rs or to counted.rs"))
+                .map(|name| format!("{name} is in no table of metrics: add it to its feature's metrics.rs or to prometheus.rs"))
                 .collect();
             let section = line.split_once("manual: ").map(|(_, section)| section.trim());
             advice.extend(
