@@ -245,7 +245,7 @@ fn targets_secret(operation: u16) -> bool {
 
 /// The token or principal for which to look up the last use.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum UsageKey {
+pub enum UsageSubject {
     Token(Accessor),
     /// Any token of this principal.
     Principal(String),
@@ -253,11 +253,11 @@ pub enum UsageKey {
 
 /// Returns the last use of each key in this node's journal, or `None` if there is none since `since`. A failed lookup also gives
 /// `None`, so that it does not fail a listing.
-pub async fn last_uses(engine: &Engine, usage: Vec<UsageKey>, since: Stamp) -> Vec<Option<Stamp>> {
+pub async fn last_uses(engine: &Engine, usage: Vec<UsageSubject>, since: Stamp) -> Vec<Option<Stamp>> {
     let (index, count) = (engine.index.clone(), usage.len());
     let filter = |usage| match usage {
-        UsageKey::Token(accessor) => RecordFilter { accessor: Some(accessor.0), ..RecordFilter::default() },
-        UsageKey::Principal(name) => RecordFilter { actor: Some(name), ..RecordFilter::default() },
+        UsageSubject::Token(accessor) => RecordFilter { accessor: Some(accessor.0), ..RecordFilter::default() },
+        UsageSubject::Principal(name) => RecordFilter { actor: Some(name), ..RecordFilter::default() },
     };
     let found = raft::offload(move || {
         let from = index.first_since(since.0)?;

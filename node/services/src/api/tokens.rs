@@ -4,7 +4,7 @@ use crate::api::convert;
 use crate::api::identity::check_ttl;
 use crate::request::{Call, Committed, Reply, ServiceContext, served};
 use node_core::engine::barrier::new_token;
-use node_core::journal_index::{UsageKey, last_uses};
+use node_core::journal_index::{UsageSubject, last_uses};
 use node_core::status::Refused;
 use node_domain::command::TokenSpec;
 use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
@@ -20,7 +20,7 @@ pub(crate) struct TokensService(pub(crate) Arc<ServiceContext>);
 
 impl TokensService {
     async fn add_last_uses(&self, tokens: &mut [v1::Token]) {
-        let subjects = tokens.iter().filter_map(|token| Accessor::parse(&token.accessor).ok()).map(UsageKey::Token).collect();
+        let subjects = tokens.iter().filter_map(|token| Accessor::parse(&token.accessor).ok()).map(UsageSubject::Token).collect();
         let created_ms = tokens.iter().map(|token| token.created_at_ms).min().unwrap_or_default();
         let uses = last_uses(&self.0, subjects, Stamp(created_ms * 1000)).await;
         tokens.iter_mut().zip(uses).for_each(|(token, last)| token.last_used_at_ms = convert::ms_or_zero(last));

@@ -23,7 +23,7 @@ const RECORD_RATE: Rate = Rate { burst: 1.0, per_second: 1.0 / 60.0 };
 
 /// The client that a limit applies to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum ClientKey {
+pub(crate) enum ClientId {
     Principal(PrincipalName),
     /// Without a valid token.
     Network(Network),
@@ -40,11 +40,11 @@ pub struct Throttled {
 /// The buckets of one node. Without limits it has none, and costs nothing.
 #[derive(Default)]
 pub struct Throttle {
-    principals: Option<Mutex<Buckets<ClientKey>>>,
+    principals: Option<Mutex<Buckets<ClientId>>>,
     environments: Option<Mutex<Buckets<String>>>,
     /// Limits each caller to half of an environment's rate, so that none can starve the others.
-    shares: Option<Mutex<Buckets<(ClientKey, String)>>>,
-    recorded: Option<Mutex<Buckets<ClientKey>>>,
+    shares: Option<Mutex<Buckets<(ClientId, String)>>>,
+    recorded: Option<Mutex<Buckets<ClientId>>>,
 }
 
 impl Throttle {
@@ -71,7 +71,7 @@ impl Throttle {
             return Ok(());
         }
         let weight = f64::from(u32::try_from(request.weight()).unwrap_or(u32::MAX));
-        let client = ClientKey::for_caller(view, caller);
+        let client = ClientId::for_caller(view, caller);
         if let Some(wait) = self.principals.as_ref().and_then(|buckets| take(buckets, &client, weight)) {
             return Err(self.throttled(&client, format!("{} exceeded the rate limit", client.name()), wait));
         }
@@ -90,7 +90,7 @@ impl Throttle {
         }
     }
 
-    fn throttled(&self, client: &ClientKey, what: String, wait: Duration) -> Box<Throttled> {
+    fn throttled(&self, client: &ClientId, what: String, wait: Duration) -> Box<Throttled> {
         metrics::counter!("holdfast_throttled_total").increment(1);
         let is_recorded = self.recorded.as_ref().is_some_and(|recorded| take(recorded, client, 1.0).is_none());
         let retry_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
@@ -114,20 +114,20 @@ fn take<K: Hash + Eq + Clone>(buckets: &Mutex<Buckets<K>>, key: &K, weight: f64)
     buckets.lock().take(key, weight.max(1.0), Instant::now()).err()
 }
 
-impl ClientKey {
+impl ClientId {
     /// Returns the caller's principal if its token is valid in `view`, or else its network.
-    pub(crate) fn for_caller(view: &View, caller: &Caller) -> ClientKey {
+    pub(crate) fn for_caller(view: &View, caller: &Caller) -> ClientId {
         match caller.token(view) {
-            Ok(token) => ClientKey::Principal(token.principal.clone()),
-            Err(_) => ClientKey::Network(caller.network()),
+            Ok(token) => ClientId::Principal(token.principal.clone()),
+            Err(_) => ClientId::Network(caller.network()),
         }
     }
 
     pub(crate) fn name(&self) -> String {
         match self {
-            ClientKey::Principal(principal) => principal.to_string(),
-            ClientKey::Network(Some(network)) => format!("address {network}"),
-            ClientKey::Network(None) => "an unauthenticated client".to_owned(),
+            ClientId::Principal(principal) => principal.to_string(),
+            ClientId::Network(Some(network)) => format!("address {network}"),
+            ClientId::Network(None) => "an unauthenticated client".to_owned(),
         }
     }
 }

@@ -6,7 +6,7 @@
 use crate::request::Caller;
 use crate::request::change_feed::ChangeFeed;
 use crate::request::quorum_check::QuorumCheck;
-use crate::request::rate_limit::ClientKey;
+use crate::request::rate_limit::ClientId;
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
 use node_domain::Rejection;
@@ -39,7 +39,7 @@ pub struct Streams {
 
 /// One open stream; it is counted until this is dropped.
 pub struct OpenStream {
-    client: ClientKey,
+    client: ClientId,
     weight: usize,
     budget: Budget,
 }
@@ -47,7 +47,7 @@ pub struct OpenStream {
 #[derive(Clone)]
 struct Budget {
     max: usize,
-    open: Arc<Mutex<HashMap<ClientKey, usize>>>,
+    open: Arc<Mutex<HashMap<ClientId, usize>>>,
 }
 
 impl Streams {
@@ -64,19 +64,19 @@ impl Streams {
 
     /// Counts one more stream of the caller, or refuses it.
     pub fn open(&self, view: &View, caller: &Caller) -> Result<OpenStream, Rejection> {
-        self.open_for(ClientKey::for_caller(view, caller))
+        self.open_for(ClientId::for_caller(view, caller))
     }
 
     /// Like `open`, for a watch whose paths use `bytes` of memory.
     pub(crate) fn open_watch(&self, view: &View, caller: &Caller, bytes: usize) -> Result<OpenStream, Rejection> {
-        self.open_watch_for(ClientKey::for_caller(view, caller), bytes)
+        self.open_watch_for(ClientId::for_caller(view, caller), bytes)
     }
 
-    fn open_for(&self, client: ClientKey) -> Result<OpenStream, Rejection> {
+    fn open_for(&self, client: ClientId) -> Result<OpenStream, Rejection> {
         self.common.take(client, 1, "")
     }
 
-    fn open_watch_for(&self, client: ClientKey, bytes: usize) -> Result<OpenStream, Rejection> {
+    fn open_watch_for(&self, client: ClientId, bytes: usize) -> Result<OpenStream, Rejection> {
         match &self.watches {
             Some(watches) => watches.take(client, 1 + bytes / WATCH_BYTES, ""),
             None => self.common.take(client, 1, UNSET_ADVICE),
@@ -85,7 +85,7 @@ impl Streams {
 }
 
 impl Budget {
-    fn take(&self, client: ClientKey, weight: usize, advice: &str) -> Result<OpenStream, Rejection> {
+    fn take(&self, client: ClientId, weight: usize, advice: &str) -> Result<OpenStream, Rejection> {
         let mut open = self.open.lock();
         let count = open.get(&client).copied().unwrap_or(0);
         if count + weight > self.max {
@@ -118,8 +118,8 @@ mod tests {
     use super::*;
     use node_domain::ids::PrincipalName;
 
-    fn principal(name: &str) -> ClientKey {
-        ClientKey::Principal(PrincipalName::parse(name).unwrap())
+    fn principal(name: &str) -> ClientId {
+        ClientId::Principal(PrincipalName::parse(name).unwrap())
     }
 
     #[test]
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn nothing_is_kept_of_who_has_no_stream() {
         let streams = Streams::new(&LimitsConfig::default());
-        drop((streams.open_for(principal("ana")).ok(), streams.open_for(ClientKey::Network(None)).ok()));
+        drop((streams.open_for(principal("ana")).ok(), streams.open_for(ClientId::Network(None)).ok()));
         assert!(streams.common.open.lock().is_empty());
     }
 }

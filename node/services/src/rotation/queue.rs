@@ -22,7 +22,7 @@ const READER_CHECK_MS: u64 = 60 * 1000;
 
 /// A secret that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct DueSecret {
+pub(super) struct DueRotation {
     pub(super) environment: EnvironmentName,
     pub(super) secret: SecretId,
     /// Whether the rotation was requested or is in progress, and so skips the pacing delay.
@@ -72,7 +72,7 @@ impl Queue {
     }
 
     /// Removes and returns the most urgent secret that is due at `now` and not `busy`.
-    pub(super) fn pop(&mut self, now: Stamp, busy: &HashSet<(EnvironmentName, SecretId)>) -> Option<DueSecret> {
+    pub(super) fn pop(&mut self, now: Stamp, busy: &HashSet<(EnvironmentName, SecretId)>) -> Option<DueRotation> {
         let first = |(name, queue): (&EnvironmentName, &EnvironmentQueue)| {
             let due = queue.due.range(..=(now, u64::MAX)).filter(|_| queue.is_unsealed);
             let mut free = due.filter(|(_, id)| !busy.contains(&(name.clone(), SecretId(id.reverse_bits()))));
@@ -83,11 +83,11 @@ impl Queue {
         let queue = self.environments.get_mut(&environment)?;
         queue.remove(secret);
         let has_priority = due <= REQUESTED || queue.rotation.runs.contains_key(&secret);
-        Some(DueSecret { environment, secret, has_priority })
+        Some(DueRotation { environment, secret, has_priority })
     }
 
     /// Queues a secret again for `at`, unless a sync has already queued it.
-    pub(super) fn requeue(&mut self, item: &DueSecret, at: Stamp) {
+    pub(super) fn requeue(&mut self, item: &DueRotation, at: Stamp) {
         if let Some(queue) = self.environments.get_mut(&item.environment)
             && !queue.due_at.contains_key(&item.secret)
         {

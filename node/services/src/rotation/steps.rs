@@ -4,7 +4,7 @@ use super::calendar::Calendar;
 use super::credential::Credential;
 use super::key_steps::{KeyRotation, issuing_account, step_command};
 use super::ownership::credential_user;
-use super::queue::DueSecret;
+use super::queue::DueRotation;
 use super::readers::pending_readers;
 use super::target::{newest_value, read, read_for, with_deadline};
 use super::verification::template_user;
@@ -41,7 +41,7 @@ const OTHER_TARGET: &str = "its schedule now names a different rotation target";
 
 /// The secret being rotated, as of one view of the state.
 pub(super) struct Job<'a> {
-    pub(super) item: &'a DueSecret,
+    pub(super) item: &'a DueRotation,
     pub(super) view: &'a Arc<View>,
     pub(super) env: &'a Environment,
     pub(super) rotation: &'a EnvironmentRotations,
@@ -72,7 +72,7 @@ pub(super) enum StepOutcome {
 
 impl Rotator {
     /// Runs all steps that are currently possible for a secret. Returns when to process it again, unless the state changes first.
-    pub(super) async fn process(&self, item: DueSecret, term: &LeaderTerm) -> (DueSecret, Option<Stamp>) {
+    pub(super) async fn process(&self, item: DueRotation, term: &LeaderTerm) -> (DueRotation, Option<Stamp>) {
         if !item.has_priority {
             tokio::time::sleep(PACING_DELAY).await;
         }

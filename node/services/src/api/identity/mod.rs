@@ -20,7 +20,7 @@ pub(crate) use wrapping::{WrappingService, check_ttl};
 
 use crate::api::convert;
 use crate::request::{RequestScope, ServiceContext};
-use node_core::journal_index::{UsageKey, last_uses};
+use node_core::journal_index::{UsageSubject, last_uses};
 use node_domain::identity::{Grants, IdentityCommand, LoginCommand};
 use node_domain::ids::Stamp;
 use node_domain::{Command, Rejection};
@@ -61,7 +61,7 @@ fn identity(command: IdentityCommand) -> Command {
 /// Returns when each principal last used a token, in milliseconds; 0 for never.
 pub async fn last_used_ms(services: &ServiceContext, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
     let since = Stamp(created_ms.unwrap_or_default().saturating_mul(1000));
-    let uses = last_uses(services, principals.into_iter().map(UsageKey::Principal).collect(), since).await;
+    let uses = last_uses(services, principals.into_iter().map(UsageSubject::Principal).collect(), since).await;
     uses.into_iter().map(convert::ms_or_zero).collect()
 }
 

@@ -23,7 +23,7 @@ use clap::Args;
 use futures::stream::{FuturesUnordered, StreamExt};
 
 use self::{
-    api::{ApiError, ListedKey, VaultApi},
+    api::{ApiError, ListedItem, VaultApi},
     auth_objects::{AuthObjects, Kind},
     mounts::{Content, ImportPlan, Section},
     report::{Outcome, Report},
@@ -97,7 +97,7 @@ impl Vault {
         omissions.iter().try_for_each(|(what, why)| preview.omit(what, why))?;
         for section in &sections {
             preview.begin(section.name());
-            importer.walk(section, &preview, async |name: &ListedKey| importer.preview(section, name, &preview).await).await?;
+            importer.walk(section, &preview, async |name: &ListedItem| importer.preview(section, name, &preview).await).await?;
         }
         preview.show("would")?;
         if self.dry_run {
@@ -113,7 +113,7 @@ impl Vault {
         for section in &sections {
             done.begin(section.name());
             importer
-                .walk(section, &done, async |name: &ListedKey| importer.import(section, name, &done, &new_logins).await)
+                .walk(section, &done, async |name: &ListedItem| importer.import(section, name, &done, &new_logins).await)
                 .await?;
         }
         importer.target.take_warnings().iter().try_for_each(|(what, why)| done.omit(what, why))?;
@@ -155,11 +155,11 @@ impl Importer {
         &self,
         section: &Section,
         report: &Report<'_>,
-        visit: impl AsyncFn(&ListedKey) -> Result<(), Failure>,
+        visit: impl AsyncFn(&ListedItem) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let mut pending = vec![ListedKey { path: String::new(), in_target: section.in_target() }];
+        let mut pending = vec![ListedItem { path: String::new(), in_target: section.in_target() }];
         let mut in_flight = FuturesUnordered::new();
-        let process = async |name: ListedKey| {
+        let process = async |name: ListedItem| {
             if !name.path.is_empty() && !name.path.ends_with('/') {
                 return visit(&name).await.map(|()| Vec::new());
             }
@@ -188,13 +188,13 @@ impl Importer {
 
     /// Lists a folder in Vault, and marks the names that also exist in Holdfast, so that missing items need no lookup of their
     /// own.
-    async fn list_folder(&self, section: &Section, folder: &ListedKey) -> Result<Vec<ListedKey>, ApiError> {
+    async fn list_folder(&self, section: &Section, folder: &ListedItem) -> Result<Vec<ListedItem>, ApiError> {
         let part = if section.content == Content::KvV2 { "metadata/" } else { "" };
         let path = format!("{}{part}{}", section.path, folder.path);
         let names = self.source.list(&path).await?;
         let existing: HashSet<String> =
             if folder.in_target { self.target.list(&path).await?.into_iter().collect() } else { HashSet::new() };
-        let name = |name: String| ListedKey { in_target: existing.contains(&name), path: format!("{}{name}", folder.path) };
+        let name = |name: String| ListedItem { in_target: existing.contains(&name), path: format!("{}{name}", folder.path) };
         Ok(names.into_iter().map(name).collect())
     }
 
@@ -214,7 +214,7 @@ impl Importer {
     }
 
     /// Records the predicted outcome for one item.
-    async fn preview(&self, section: &Section, name: &ListedKey, report: &Report<'_>) -> Result<(), Failure> {
+    async fn preview(&self, section: &Section, name: &ListedItem, report: &Report<'_>) -> Result<(), Failure> {
         let result = match section.content {
             Content::KvV2 => self.secrets(section).preview(name).await,
             Content::KvV1 => self.secrets(section).preview_v1(name).await,
@@ -236,7 +236,7 @@ impl Importer {
     async fn import(
         &self,
         section: &Section,
-        name: &ListedKey,
+        name: &ListedItem,
         report: &Report<'_>,
         new_logins: &RefCell<Vec<(Kind, String)>>,
     ) -> Result<(), Failure> {

@@ -28,7 +28,7 @@ pub(super) enum ApiError {
 
 /// An item or folder listed in Vault.
 #[derive(Clone, Debug)]
-pub(super) struct ListedKey {
+pub(super) struct ListedItem {
     /// The path relative to the section being imported. It ends in `/` for a folder, and is empty for the root.
     pub(super) path: String,
     /// Whether it existed in Holdfast when last checked.

@@ -5,7 +5,7 @@ use std::{cell::RefCell, collections::BTreeSet};
 use serde_json::{Value, json};
 
 use super::{
-    api::{ApiError, ListedKey, VaultApi},
+    api::{ApiError, ListedItem, VaultApi},
     differences::is_stock_default,
     report::Outcome,
     source::Source,
@@ -38,12 +38,12 @@ pub(super) struct AuthObjects<'a> {
 
 impl AuthObjects<'_> {
     /// Predicts the outcome of importing an object.
-    pub(super) async fn preview(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
+    pub(super) async fn preview(&self, name: &ListedItem) -> Result<Outcome, ApiError> {
         Ok(self.compare(name).await?.0)
     }
 
     /// Returns a warning if a role's or user's TTL exceeds Holdfast's maximum.
-    pub(super) async fn ttl_warning(&self, name: &ListedKey) -> Option<String> {
+    pub(super) async fn ttl_warning(&self, name: &ListedItem) -> Option<String> {
         if self.kind == Kind::Policies {
             return None;
         }
@@ -53,7 +53,7 @@ impl AuthObjects<'_> {
         Some(format!("its {field} of more than 32 days: no login lasts longer here"))
     }
 
-    pub(super) async fn import(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
+    pub(super) async fn import(&self, name: &ListedItem) -> Result<Outcome, ApiError> {
         let (outcome, document) = self.compare(name).await?;
         if !matches!(outcome, Outcome::New | Outcome::Updated) {
             return Ok(outcome);
@@ -83,7 +83,7 @@ impl AuthObjects<'_> {
     }
 
     /// Compares source and target. Returns the outcome and the document to write.
-    async fn compare(&self, name: &ListedKey) -> Result<(Outcome, Value), ApiError> {
+    async fn compare(&self, name: &ListedItem) -> Result<(Outcome, Value), ApiError> {
         if self.kind == Kind::Policies && name.path == "root" {
             return Ok((Outcome::Unchanged, Value::Null));
         }

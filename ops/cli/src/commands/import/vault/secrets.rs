@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{
-    api::{ApiError, ListedKey, VaultApi},
+    api::{ApiError, ListedItem, VaultApi},
     metadata::{KvMetadata, VersionState},
     report::Outcome,
     source::Source,
@@ -51,7 +51,7 @@ fn placeholder() -> Value {
 
 impl KvImporter<'_> {
     /// Predicts the outcome from the secret's metadata on both servers. Reads no values.
-    pub(super) async fn preview(&self, name: &ListedKey) -> Result<Preview, ApiError> {
+    pub(super) async fn preview(&self, name: &ListedItem) -> Result<Preview, ApiError> {
         let unchanged = Preview { outcome: Outcome::Unchanged, omission: None };
         let Some(source) = self.metadata(self.source, &name.path).await? else { return Ok(unchanged) };
         let found = if name.in_target { self.metadata(self.target, &name.path).await? } else { None };
@@ -82,7 +82,7 @@ impl KvImporter<'_> {
     }
 
     /// Imports a KV v2 secret, and retries on check-and-set conflicts.
-    pub(super) async fn import(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
+    pub(super) async fn import(&self, name: &ListedItem) -> Result<Outcome, ApiError> {
         let (mut name, mut attempts) = (name.clone(), 1);
         loop {
             match self.try_import(&name).await {
@@ -95,7 +95,7 @@ impl KvImporter<'_> {
         }
     }
 
-    async fn try_import(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
+    async fn try_import(&self, name: &ListedItem) -> Result<Outcome, ApiError> {
         let path = name.path.as_str();
         let Some(source) = self.metadata(self.source, path).await? else { return Ok(Outcome::Unchanged) };
         let found = if name.in_target { self.metadata(self.target, path).await? } else { None };
@@ -225,12 +225,12 @@ impl KvImporter<'_> {
     }
 
     /// Like `preview`, for KV v1. There is no metadata, so the values are compared.
-    pub(super) async fn preview_v1(&self, name: &ListedKey) -> Result<Preview, ApiError> {
+    pub(super) async fn preview_v1(&self, name: &ListedItem) -> Result<Preview, ApiError> {
         Ok(Preview { outcome: self.compare_v1(name).await?.0, omission: None })
     }
 
     /// Like `import`, for KV v1.
-    pub(super) async fn import_v1(&self, name: &ListedKey) -> Result<Outcome, ApiError> {
+    pub(super) async fn import_v1(&self, name: &ListedItem) -> Result<Outcome, ApiError> {
         let (outcome, value) = self.compare_v1(name).await?;
         if matches!(outcome, Outcome::New | Outcome::Updated) {
             self.target.write(&format!("{}{}", self.mount, name.path), &value).await?;
@@ -239,7 +239,7 @@ impl KvImporter<'_> {
     }
 
     /// Compares a KV v1 secret. Returns the outcome and its value in Vault.
-    async fn compare_v1(&self, name: &ListedKey) -> Result<(Outcome, Value), ApiError> {
+    async fn compare_v1(&self, name: &ListedItem) -> Result<(Outcome, Value), ApiError> {
         let path = format!("{}{}", self.mount, name.path);
         let Some(source) = self.source.read(&path).await? else { return Ok((Outcome::Unchanged, Value::Null)) };
         let target = if name.in_target { self.target.read(&path).await? } else { None };
