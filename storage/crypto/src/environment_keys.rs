@@ -77,10 +77,15 @@ fn binding(scope: &ValueScope, version: u32) -> Binding {
 /// The decrypted versions of one environment's key.
 ///
 /// Invariant: the current version is present.
-#[derive(Debug)]
 pub struct VersionedKey {
     versions: BTreeMap<u32, Key>,
     current: u32,
+}
+
+impl std::fmt::Debug for VersionedKey {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("VersionedKey").field("current", &self.current).finish_non_exhaustive()
+    }
 }
 
 impl VersionedKey {

@@ -11,11 +11,17 @@ use serde_json::{Map, Value, json};
 use storage_crypto::secret_bytes::SecretBytes;
 
 /// A decrypted value.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 pub(super) struct Plaintext {
     pub(super) bytes: SecretBytes,
     /// Whether `bytes` are encoded fields.
     pub(super) is_structured: bool,
+}
+
+impl std::fmt::Debug for Plaintext {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Plaintext").field("is_structured", &self.is_structured).finish_non_exhaustive()
+    }
 }
 
 impl Plaintext {
