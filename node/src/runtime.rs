@@ -1,7 +1,26 @@
-//! The async runtime of `holdfastd`. It suspends the worker threads that the load does not need (decision 65).
+//! The async runtime of `holdfastd`. It suspends the worker threads that the load does not need.
 //!
 //! Tokio wakes another worker whenever two tasks are ready. A single request passes through dozens of short tasks, and those wake-ups cost
 //! more than the tasks. A suspended worker blocks inside a task, so Tokio regards it as busy and does not wake it.
+//!
+//! Tokio has no setting against these wake-ups. The woken thread usually finds nothing, or takes the request to a processor with
+//! cold caches.
+//!
+//! A node has one Tokio worker per processor. A supervisor thread measures how many of them are idle. While more than one is, it
+//! suspends one every 100 ms, by giving it a task that blocks. When the remaining workers have been busy for nine tenths of 25
+//! ms, all resume.
+//!
+//! # Cost
+//!
+//! - A burst or a long task can delay other tasks by about 50 ms before the workers resume.
+//! - The supervisor wakes 40 times a second.
+//! - It relies on `block_in_place` making all of a worker's tasks available to the others. A test fails if a new Tokio stops
+//!   doing so.
+//!
+//! # Rejected alternatives
+//!
+//! A fixed single worker would limit a node to one processor, and one long task would stop its heartbeats. A separate runtime for
+//! Raft would add two hand-offs to each request.
 
 use crate::memory::{THREAD_KEEP_ALIVE, trim_if_due};
 use parking_lot::Mutex;

@@ -4,6 +4,10 @@
 //! A hung disk returns no error, so the log's writer is monitored. When one write exceeds
 //! [`ReplicaConfig::disk_stall`](crate::ReplicaConfig::disk_stall), the node transfers leadership to the most up-to-date voter.
 //! It also stops its heartbeats, so that the others hold an election if the transfer fails. It resumes when the disk recovers.
+//!
+//! By default, a write stalls after a second. The node then stops deciding, and tells waiting callers that the outcome is
+//! unknown. A stalled node starts no election, and a stalled follower answers heartbeats with an error, so that it counts as
+//! down. A leader whose disk is only slow stays leader.
 
 use std::time::Duration;
 

@@ -7,6 +7,42 @@
 //! The journal is the source of truth, and is scanned for chapters that are not built yet, lost or corrupt. A chapter is valid
 //! only while its chain hashes match the journal's and all its rows exist. Search hits are read from the journal and checked
 //! against the filter.
+//!
+//! # Design
+//!
+//! Queries such as who read a secret, what a principal has seen, or when a token was last used must be interactive over ten
+//! million records, on nodes that record 13,000 reads per second.
+//!
+//! Each activity also has the time of its last record. Programs repeat the same activities, so a chapter has far fewer activities
+//! than records, and one list serves both searches and counts by any of these fields. Activities are sorted by subject, which
+//! supports folder queries. Request ids have their own list.
+//!
+//! A *term* is a short hash of one of the other fields. Each term has two posting lists: its activities, for counts, and its
+//! records' positions, for searches. A search by several fields intersects the positions and reads no activity.
+//!
+//! - **Indexing is off the request path.** A low-priority thread follows the audit log. A query indexes what that thread has not
+//!   reached, or reads it from the audit log.
+//! - **Corruption is detected.** A missing row is corruption, never an empty result. The scrub rebuilds each chapter and compares
+//!   digests. Queries bypass an invalid chapter until it is rebuilt.
+//! - **Frames are short.** Reading one record decrypts its whole frame, so the audit log joins batches only up to 8 KiB. Older
+//!   audit logs can have frames of up to 1 MiB, where searches for scattered records are slower.
+//! - **Chapters store block offsets,** so that a record in the middle of an old segment is found without reading the whole
+//!   segment.
+//! - **Directories are cached.** A chapter's first row has the offsets of its lists. Those of the newest 512 chapters stay in
+//!   memory.
+//! - **Searches are parallel,** across chapters and records. All searches on a node share seven low-priority threads.
+//!
+//! **Permissions.** `audit` in the system scope allows every query. The readers of *one* secret are checked against its path, so
+//! `production:db/*:audit` lets a team review its own secrets without seeing the rest of the log.
+//!
+//! # Rejected alternatives
+//!
+//! - A row per record and key: sled takes about 20 µs for each of the eight keys, which in total costs as much as the read
+//!   itself.
+//! - Compressed bitmaps per key (`roaring`) support searches but not counts. Delta-encoded positions are as small here, and need
+//!   no dependency.
+//! - A custom file format. sled can lose rows in a power cut, but they are detected and rebuilt, and encryption, hashed keys and
+//!   deletion already exist for it.
 
 mod activity;
 mod activity_row;

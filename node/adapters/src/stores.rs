@@ -3,6 +3,47 @@
 //! [`SecretStore`] is the contract, and `tests/conformance/stores` holds every client to it. The clients are thin REST on one HTTP
 //! client per store. They follow no redirect and no link to another address, read bounded responses, and retry nothing except an
 //! expired login. Back-off belongs to the caller.
+//!
+//! # Design
+//!
+//! The clients use `reqwest` and no vendor SDK. The credential chains and the signer are in `proto/cloud`, where KMS seals and
+//! workload logins use them too.
+//!
+//! The clients add no package to the build, so even the demo has all four. Every request for a secret or a token obeys
+//! `[outgoing]`, has a timeout and a size limit, and follows no redirect. The SDKs fetch credentials with clients of their own,
+//! and retry writes whose outcome is unknown.
+//!
+//! **S3 backups keep the signer and the credentials of `object_store`,** which are no code of ours. It signs its requests itself,
+//! and the command line uses it without linking the server.
+//!
+//! **The seal and the stores read different AWS settings** (`Purpose` in `proto/cloud/src/aws/config.rs`). The seal reads
+//! `~/.aws/config` and `AWS_ENDPOINT_URL`, and prefers a profile to web identity, as the Rust SDK does. A store has its own
+//! region, endpoint and role. One rule for both would change the identity of some nodes in an upgrade.
+//!
+//! **One contract.** Every write is conditional and can be repeated, although only Vault and AWS have a compare-and-swap. At
+//! Azure and Google the client checks before it writes, and returns the versions that others added in between. A version's id
+//! includes its creation time where numbers restart after a purge. `node/adapters/tests/conformance/stores` injects a failure,
+//! and a foreign write, at each request of a write.
+//!
+//! **A credential and the node's identity never combine.** Users who may edit a credential need not be allowed to use the node's
+//! identity or read its files. For the same reason, the address of a transit seal is in the node's settings, and not in
+//! `seal.json`, which is read before it can be authenticated.
+//!
+//! # Cost
+//!
+//! We maintain the token requests, the reader of AWS profiles and the API versions. AWS profiles with SSO or
+//! `credential_process`, and Google's federation from AWS, are not supported.
+//!
+//! # Rejected alternatives
+//!
+//! Times are seconds of compile jobs in a cold test build on two cores (`cargo build --timings`).
+//!
+//! - The AWS SDK: it takes about 130 s: 58 s for `aws-sdk-kms`, and the rest for `aws-config` and its runtime. The seal makes two
+//!   kinds of request.
+//! - `object_store`'s signer and credentials: they read no profile and assume no role. The demo would have to build its S3
+//!   client, and 6 s of dependencies.
+//! - `azure_identity`, `google-cloud-auth`: each adds its vendor's runtime to every build, to replace one file. Their build times
+//!   were not measured.
 
 mod aws;
 mod azure;

@@ -2,6 +2,15 @@
 //!
 //! A leaf of an `imbl::OrdMap` has a fixed size, is often half empty, and stores a key beside each value: about 60 bytes per secret. Here an
 //! item contains its key, and a node is allocated at its exact size. Small nodes waste little, so they are removed when empty, never merged.
+//!
+//! The indexes by path, id and fingerprint use it; with `imbl`, which the other maps use, they would be a third of a large state.
+//! The index by fingerprint keeps 32 bits of each, and a lookup compares the rest in the secret.
+//!
+//! # Cost
+//!
+//! We maintain a small B+ tree. A search in a leaf follows pointers, and a changed secret is replaced in two trees.
+//!
+//! `node/domain/tests/footprint.rs` bounds the bytes per secret.
 
 mod iter;
 

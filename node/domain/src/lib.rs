@@ -3,6 +3,21 @@
 //! `decide` may reject a request and never changes anything; `apply` never rejects what was decided. The leader decides against a
 //! *head* (the committed state plus its uncommitted decisions), and every node applies the result.
 //!
+//! # Layers
+//!
+//! A module uses only modules of its own layer and of lower ones.
+//!
+//! 1. `ids`, `limits`, `rejection`, `token`, `policy`, `operation`, `record`, `secret`, `folder`, `glob`, `prefix_map`, `cached`,
+//!    `retention`, `words`: what every area needs.
+//! 2. `keys`, `identity`, `guard`, `recovery`, `members`, `repair`: commands, events and state of the older areas.
+//! 3. `rotation`, `areas`: commands, events and state of rotation, and of features.
+//! 4. `command`, `event`, `batch`, `redaction`: all commands and all events, one enum each.
+//! 5. `state`: the state, and how events change it.
+//! 6. `decide`: the rules, one file or folder per area: which events a command leads to.
+//! 7. `head`, `replay`, `review`, `detection`: a sequence of decisions; past requests evaluated under another policy; the
+//!    permissions that they did not use; the detector of abuse.
+//! 8. `testing`: entry points for this crate's tests, which are all in `node/domain/tests`.
+//!
 //! # This crate never
 //! awaits, reads a clock, generates random numbers, touches a disk or a socket, or sees a plaintext value.
 

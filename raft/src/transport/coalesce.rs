@@ -6,6 +6,9 @@
 //! - Entries for standbys and read nodes: no commit waits for them, so they get entries in groups unless their own callers wait.
 //!
 //! Voters get every entry at once, so that the fastest majority commits it and one slow disk or link delays nobody.
+//!
+//! Nodes without waiting callers learn of a commit with the next entries: within 10 ms, or within 2 ms if it changes something.
+//! Read nodes get batches within 5 ms or 2 ms for a change, and standbys within 25 ms.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

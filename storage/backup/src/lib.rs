@@ -3,6 +3,14 @@
 //! Each file has a signed manifest, its [`Entry`], which is written last: a file without one is not in the set. [`BackupSet`]
 //! selects the files that restore a given point, and [`Store`] reads and writes them.
 //!
+//! **The cluster signs, and anyone can verify.** A file ends with an Ed25519 signature over the BLAKE3 hash of its contents. The
+//! signing key derives from the identity key, which never rotates, so one public key identifies the cluster
+//! (`holdfast snapshot list` prints it). Without the seal, `holdfast snapshot verify` checks structure, checksums, signature and
+//! continuity. With the seal, it also decrypts everything.
+//!
+//! Two leaders that save at once create two files; there is no shared index to corrupt. A full snapshot is deleted only together
+//! with all incremental ones that need it, and entries are deleted before files.
+//!
 //! # This crate never
 //! decrypts a file unless the caller supplies the key, trusts a manifest with an invalid signature, or deletes a full snapshot
 //! that retained increments need.

@@ -1,4 +1,7 @@
 //! Determines what a backup set can restore, for health checks, drills, verification, restores, pruning and dropping root keys.
+//!
+//! Callers differ only in the faults that they know: missing files, failed checks and missing root keys. A file without an entry
+//! is no gap, because a crash during an upload leaves one.
 
 use crate::entry::{Entry, parse_position};
 use crate::set::{ABANDONED_EXTENSION, BackupSet, PlanError, RestorePlan, RestoreTarget, format_time};

@@ -6,6 +6,9 @@
 //! This is an external merge sort. Rows are encrypted and buffered, spilled as sorted runs to anonymous files beside the
 //! databases, and merged at the end. Memory is bounded, but the rows temporarily take their disk space twice. Two threads each
 //! sort half of the key space.
+//!
+//! A row's key in sled is a keyed hash, so rows arrive in random order. Batches in that order took 18.3 s. The sort buffers 32
+//! MiB, plus 64 KiB of read-ahead per 16 MiB.
 
 mod sorter;
 

@@ -2,6 +2,26 @@
 //!
 //! sled has a cache per database, which never shrinks below 256 pages. So the budget is enforced by closing databases. A closed database
 //! reopens on its next use.
+//!
+//! The cache estimates the pages of each database. A closed database is durable.
+//!
+//! Dividing sled's `cache_capacity` among the databases bounds nothing. Each of a cache's 256 shards keeps one page, so a
+//! database of 3,000 rows is never evicted. A shard also queues 64 accesses before it evicts, so a large database can hold 16,384
+//! pages beyond its capacity.
+//!
+//! Closing solves the first problem. For the second it would stall readers too often, so an access that may have loaded a page is
+//! repeated in proportion to the page's size. That fills the queue, and sled evicts.
+//!
+//! # Cost
+//!
+//! `usage.rs` depends on internals of sled 0.34.7, which is pinned. Snapshots and the scrub reopen every closed database, at
+//! several syncs each.
+//!
+//! # Rejected alternatives
+//!
+//! - One database for all environments: each environment must have its own directory and key.
+//! - Values in append-only files: it needs a new format, compaction, and a way to erase destroyed values.
+//! - A patched sled: we would maintain a fork of a lock-free cache.
 
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -2,6 +2,24 @@
 //! queries about the past need not start at the first record. Like those records, it contains no secret values or keys.
 //!
 //! A baseline has the metadata of every secret, but a replay loads only the secrets that it needs.
+//!
+//! Every node replays each day's records onto its previous baseline, and stores the result encrypted and named by its chain hash.
+//! A question starts at the newest baseline before its period. Baselines move to the backup store with their records.
+//!
+//! # Rejected alternatives
+//!
+//! - A copy of the live state costs no replay. But it would keep wrapped keys for ever, could not be recomputed to verify it, and
+//!   would not exist for history from before an upgrade.
+//! - A record on the log for each baseline would make them a part of the state that must never be lost. As a cache, a missing one
+//!   costs only time.
+//!
+//! # Consequences
+//!
+//! - Every change is applied a second time, in the background. Only the secrets that changed are loaded for that.
+//! - A baseline has the metadata of all secrets, so large ones are further apart: at most 20 bytes per record. The end of the
+//!   archive gets one as soon as the segments since the last are as large as it is.
+//! - A release that replays old records differently must change the version in the file name. Its nodes then read the whole
+//!   history once.
 
 use bytes::Bytes;
 use node_core::archive::{Baseline, BaselineError};

@@ -4,6 +4,26 @@
 //! A round is one request for the voters to sign the Merkle root. A tile is a subtree of `TILE_RECORDS` consecutive records.
 //!
 //! Nothing here runs on the commit path, and nothing is hashed or recorded before the first checkpoint is requested.
+//!
+//! # Design
+//!
+//! The replicated state holds one hash for every 4,096 records (a *tile*). A proof recomputes the lower levels from the records
+//! of one tile.
+//!
+//! - **Not a file on each node.** That would take 64 bytes per record, and need its own recovery, repair and backup. A node that
+//!   joins or is restored would have to fetch the whole archive to rebuild it. In the state, 10 million records take 78 KB, and
+//!   every snapshot has them. The price is that a proof needs its 4,095 neighbours unchanged.
+//! - **Signatures are commands.** A round is a record, each voter submits its signature, and the domain decides when there is a
+//!   majority. This needs no peer service, survives a change of leader, and records a node that disagrees. It costs about five
+//!   records per checkpoint.
+//! - **A node hashes only the records after the last signed tile.** It checks that the stored tiles and its own records lead to
+//!   the previous root, so it never signs a tree that does not extend it.
+//! - **The origin includes the epoch.** A restore can discard signed records, and one origin must never have two trees that
+//!   contradict each other.
+//! - **A checkpoint has exactly a majority of signatures.** Its bytes then never change after they were published. A late
+//!   signature only makes its node's key known.
+//! - **Nothing is hashed before the first checkpoint.** Otherwise a cluster that uses none would read its archive after every
+//!   restart.
 
 mod branch_tree;
 mod checkpoints;

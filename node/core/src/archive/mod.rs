@@ -7,6 +7,39 @@
 //!
 //! Any node that is low on disk space uploads segments itself, whatever their age ([`space`]). A paused node commits them after
 //! it has resumed ([`pending`]).
+//!
+//! # Design
+//!
+//! Every read is a record, so the audit log outgrows any disk. A segment is copied to the backup store as it is on the leader's
+//! disk, encrypted. The node's encrypted identity is appended, so the cluster's seal can decrypt the copy anywhere.
+//!
+//! 1. **The leader uploads the segment** once its last record is `journal.keep_ms` old by log time, and reads the copy back.
+//! 2. **It commits `journal.archived`,** with the first and last record, the link after the last one, and the file's digest.
+//! 3. **Each node deletes its own segment** after it has fetched the copies, verified their digests, and compared the link with
+//!    its own. One link covers all records before it.
+//!
+//! - **A node deletes only what it has verified itself.** A faulty leader or store costs disk space, not records. If a step
+//!   fails, the segment stays, health gives the reason, and the step is retried.
+//! - **Segment boundaries differ between nodes,** so copies may overlap after a leader change. The only gap is where a restored
+//!   cluster started a new audit log.
+//! - **Segments are deleted oldest first,** each durably before the next. An audit log with a gap does not open, and a power cut
+//!   cannot cause one.
+//! - **Missing data is an error, never an empty result.** Each read of archived records fetches their files again and checks them
+//!   against the log. The error names a missing or altered file.
+//! - **The list of copies is part of the state:** about 100 bytes each, without a limit. With segments of 16 MiB, that is 6 MB
+//!   per archived terabyte.
+//!
+//! # Cost
+//!
+//! Every node reads every copy once. The index drops archived records, so searches scan the files in their time range. At most 8
+//! callers per node read from the store at once.
+//!
+//! # Rejected alternatives
+//!
+//! - An index in the store. Queries for old records are rare, and have a time range.
+//! - Deleting copies after some years. Verification from the first record needs all of them, or a signed head in their place.
+//! - A separate archive format. It would be one more format to support, and what the scrub has verified would need verifying
+//!   again.
 
 mod archiver;
 pub(crate) mod backup;

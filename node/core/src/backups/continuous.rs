@@ -2,6 +2,10 @@
 //!
 //! They are not recorded in the journal, so an idle cluster stays idle. Snapshots never build on them: the next one covers the same
 //! records, and they are then deleted (`verification`). Two nodes may write at once, because both copy the same committed log.
+//!
+//! The files are in `continuous/CLUSTER/`. As a separate layer, they can be merged and deleted freely, a long snapshot does not
+//! delay them, and earlier releases still restore the set. The price is that each record is uploaded at least twice. Followers
+//! ask the leader how far they reach.
 
 use super::divergence::snapshot_revision;
 use super::increment::IncrementError;

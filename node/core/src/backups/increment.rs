@@ -1,4 +1,14 @@
 //! Incremental snapshots: the Raft log batches that lead from one state to another.
+//!
+//! An increment contains the payloads as committed. Its header has the revision and chain hash at both ends. Replaying it
+//! recomputes the chain record by record, and the state digest at the end. Batches that were dropped as stale are omitted. A
+//! separate archive would have written every payload a third time on every node. If the log does not reach back far enough, the
+//! next snapshot is a full one and notes why.
+//!
+//! Every node keeps the entries after the newest snapshot in the cluster's backup location, which the state records. Snapshots
+//! that users save elsewhere do not advance that point, because the schedule cannot see those files. At most three quarters of
+//! `replication.log_bytes_max` are retained for this. We therefore purge the log ourselves (`raft/src/compaction.rs`), instead of
+//! openraft.
 
 use super::{BackupError, create_error};
 use crate::engine::View;

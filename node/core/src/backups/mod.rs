@@ -5,6 +5,9 @@
 //!
 //! Between two snapshots the leader uploads changes every few seconds (`continuous`), and checks what the location restores
 //! (`verification`). The rest of the cluster learns the results from the [`BackupTracker`].
+//!
+//! Because a full snapshot is a Raft snapshot, there is one format to write, read and corrupt in tests, and a cluster is restored
+//! from the same kind of file that its nodes start from every day.
 
 mod continuous;
 mod create;

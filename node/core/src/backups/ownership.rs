@@ -4,6 +4,27 @@
 //! in each term, and reads the owner object again before each write. Directories have no conditional write, so two clusters can
 //! briefly both act as the owner. The earlier claimant then takes the location back and marks the other's files as abandoned
 //! (`divergence`), and the later one stops writing.
+//!
+//! Ownership needs no clocks. The leader regularly adds a signed, numbered object with its record and chain hash. An owner is
+//! alive if it holds the directory's lock, or if the newest object changes while it is watched. The files of another history are
+//! hidden by a signed list, and a succession record is withdrawn by a signed revocation. A fenced node restarts as a process
+//! without keys or stores.
+//!
+//! Objects are only added, so it works where nothing can be deleted. Readers need no notion of branches, because listings omit
+//! abandoned files.
+//!
+//! # Cost
+//!
+//! After a crash, a restore on another machine waits 17 s. A clone can write until production's next read of the object, at most
+//! 10 s later. Release 0.3.0 ignores the lists and revocations.
+//!
+//! # Rejected alternatives
+//!
+//! - Conditional writes: directories have none, and a fresh clone would meet the condition.
+//! - A lease with an expiry time: reverted and new machines are the ones with wrong clocks.
+//! - A new epoch or folder after a revert: an epoch needs a restart of all nodes. A folder loses the earlier restore points and
+//!   the archive.
+//! - Any succession record fences: a deleted trial could stop production months later.
 
 use super::{AuditBackup, BackupError, BackupLocation, Takeover};
 use crate::engine::Engine;

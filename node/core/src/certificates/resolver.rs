@@ -1,4 +1,22 @@
 //! Which of a node's certificates a connection to the client port gets.
+//!
+//! Browsers need a certificate from the company's CA. The kit's `client.toml`, tickets and read nodes trust only the cluster's
+//! CA, often at the same host name.
+//!
+//! A node chooses by the TLS hello. Holdfast's own clients add an ALPN name that no server selects: one asks for the kit's
+//! certificate, another for the peer certificate. The latter also works where a company certificate has replaced the kit's. Other
+//! clients get the public certificate for its names.
+//!
+//! # Cost
+//!
+//! A joining read node accepts any peer certificate of the cluster's CA at any address. Other programs that trust only the
+//! cluster's CA must use a name that the public certificate lacks.
+//!
+//! # Rejected alternatives
+//!
+//! - A second port: every firewall, chart and member address would change.
+//! - A reserved server name (SNI): balancers route by it, and older nodes have no certificate for it.
+//! - The certificate in the cluster's state: a sealed node must present it.
 
 use super::{certificates, private_key};
 use crate::platform::{BootError, boot_error};

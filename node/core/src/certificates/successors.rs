@@ -6,6 +6,23 @@
 //!
 //! The key file consists of sections, each with a key and its certificate. Other programs and older releases read only the first
 //! key.
+//!
+//! Renewal must also work on a node that was off for years, and the CA's key must stay out of the cluster (decision 27). The
+//! successors in `peer.key` and `client.key` expire 240 days apart, until the CA expires. A node serves the first that has more
+//! than 60 days left. Each successor is valid for at least a year before its use, so a node whose clock is in the next year stays
+//! reachable. The files keep their names, so tickets, charts and older releases work unchanged.
+//!
+//! # Cost
+//!
+//! Stolen key files are valid until the CA is replaced, not for a year. They alone do not admit anyone to the peer port (decision
+//! 29). The series takes about half of a ticket's 60 KiB, which leaves about 1,400 bytes for host names.
+//!
+//! # Rejected alternatives
+//!
+//! - The CA's key in the cluster's state: every unsealed node, and a backup with its seal, could sign for any name. A sealed
+//!   node, or a new read node with old files, could not renew.
+//! - An intermediate CA for each node: existing CAs allow none, so every client would need a new `ca.pem`.
+//! - One certificate for ten years: Apple's clients refuse more than 825 days, and the key in use would never change.
 
 use super::{certificates, earliest_expiry};
 

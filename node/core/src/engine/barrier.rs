@@ -2,6 +2,9 @@
 //!
 //! The keyring comes from the seal. The active root key version, the sealed environments and the wrapped keys come from the
 //! state, and [`Barrier::sync_keys`] loads them before that state is published.
+//!
+//! **Sealing an environment** is one record. From then on, every node rejects reads, writes and listings there, even for root.
+//! Its keys are removed from memory before that state becomes visible. A root key rotation unwraps them briefly on the leader.
 
 mod key_wrap;
 mod system;

@@ -3,6 +3,8 @@
 //! Values are buffered in memory up to a size or time limit. Most versions of frequently written secrets have been evicted by
 //! then and are never written; the others are written in storage order, and their memory is freed. The rest of the state is in
 //! memory and in snapshots, not in sled. No reply waits for these writes, and log replay restores what a crash loses.
+//!
+//! The limits are 5 s and 16 MiB.
 
 use crate::engine::stores::{DatabaseId, Stores, row};
 use crate::engine::values::{ValueKey, Values};

@@ -2,6 +2,10 @@
 //!
 //! [`Forwarder`] accepts a command on any node and sends it to the leader's [`proposer`], which decides and proposes it. On every
 //! node, [`fold::Fold`] applies committed batches, feeds the journal and the [`materializer`], and publishes a [`View`].
+//!
+//! A batch names the revision that it was decided on, and is dropped if the state has moved. Two rules keep a batch from matching
+//! the revision of a different state by chance. It enters the log only in the term in which its head was built. And a head's
+//! first batch is in flight alone, because an abandoned batch may still commit in its place.
 
 pub mod applied_state;
 pub(crate) mod backup_tracker;

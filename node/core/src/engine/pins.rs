@@ -1,4 +1,7 @@
 //! Prevents the archiver from removing journal segments from disk while a query counts their records.
+//!
+//! Archived segments can leave the disk at any time. A count keeps them with `Engine::journal_pins`. A search may wait for its
+//! client, so it holds no pin, and continues in the archive after `Page::Removed`.
 
 use std::time::Duration;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};

@@ -2,6 +2,15 @@
 //!
 //! A file contains the chain hash, then the [`StateRow`]s, then the encrypted values in the order of the writer's databases.
 //! Writing and reading hold a bounded number of records at a time.
+//!
+//! Writing a snapshot scans the databases in key order and picks the values in the state, so each page is read once. Values that
+//! the scan misses, because they were destroyed or are corrupt, are looked up by key.
+//!
+//! A separate thread decrypts and decodes a snapshot's records. A node whose system database is older than its snapshot reads the
+//! snapshot once, not twice.
+//!
+//! A snapshot captures the state (O(1)), syncs the journal, flushes and syncs sled, writes the state and the encrypted values to
+//! a file, syncs it, renames it, and syncs the directory. Only then may the log be purged.
 
 mod idle;
 mod removals;

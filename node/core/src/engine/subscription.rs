@@ -1,4 +1,12 @@
 //! Lets a background task follow the state without being woken by each read or write of a secret.
+//!
+//! Every request is a new revision, so a subscription delays the records that its task does not act on. The methods of
+//! `PublishedView`:
+//!
+//! - `follow_control` delays reads and new versions of secrets, by up to 1 s. Used by checkpoint signing, alerts, leases,
+//!   rewrapping, the supervisors of stores and audit streams.
+//! - `follow_writes` delays reads of secrets, by up to 50 ms. Used by watches, sync with a store.
+//! - `watch` delays nothing. Used by a client that follows the audit log.
 
 use node_domain::Event;
 use std::time::Duration;

@@ -3,6 +3,25 @@
 //!
 //! A node that differs, even the leader, stops applying entries, marks its data directory, and restarts with another member's
 //! state. It keeps its log and journal, which are the same on all nodes.
+//!
+//! A bug or a bit flip in memory can cause a divergence. The leader asks the other voters with `Repair.Digest`, and counts
+//! itself. Without a majority, nothing is committed and an alert is raised: guessing would be worse than stopping no node.
+//!
+//! # Rejected alternatives
+//!
+//! If the leader committed its own digest, a diverged leader would stop all other nodes one by one, and rebuild them from its
+//! wrong state.
+//!
+//! # Cost
+//!
+//! One small call to each voter every five minutes, and one record, only if something has changed. The digest is updated with
+//! each change in any case. A node remembers the digests of its last 16,384 batches (about 700 KB).
+//!
+//! # Remaining risk
+//!
+//! A diverged node serves requests until the next check. Two of three nodes that diverge in the same way outvote the third. They
+//! ran the same code on the same log, so no comparison can detect that; the audit log, from which the state can be rebuilt, is
+//! then the reference.
 
 use super::values::ValueRepair;
 use super::{Repairs, submit};

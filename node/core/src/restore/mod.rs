@@ -4,6 +4,12 @@
 //! Everything is verified before anything is written: the files' integrity and signatures, and the chain hash and digest of the
 //! resulting state. The node gets a snapshot of that state with the new members, followed by a record of the restore. The other
 //! nodes are empty, vote for it, and catch up like any node that lacks the log.
+//!
+//! **A restore revokes all tokens and wrapped values,** because an attacker who caused the loss may hold one. Users, machines,
+//! passwords and secret ids are kept.
+//!
+//! **A restore point never splits a request.** `--at-revision` and `--at-time` stop before the first request that ends after the
+//! point, so a transaction is restored completely or not at all.
 
 mod attempt;
 mod audit_history;

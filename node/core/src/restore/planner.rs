@@ -1,5 +1,24 @@
 //! The decisions that a restore, a quorum recovery and a forced promotion share: the new epoch, whether it is live, and what it carries
 //! over from later records. Planning writes nothing, so a preview is the same code without the last step.
+//!
+//! A test copy is activated by repeating its command: `--take-over` discards a test copy and plans again. A recovery into a test
+//! copy therefore moves the node's journal aside with its log.
+//!
+//! A node that a recovery or promotion has left behind may join once more under its id. It has never voted in the new epoch, and
+//! replication refuses data of other epochs. While it is empty, the file `rejoined-epoch` keeps the old side from using it.
+//!
+//! # Cost
+//!
+//! A restore does not contact old nodes; it only names the standbys in the backup. After a recovery, the last audit records of a
+//! rejoined node stay on its disk.
+//!
+//! # Rejected alternatives
+//!
+//! - Make a running test copy live: it has trial changes, has lost its sinks and audit streams, and lacks what production has
+//!   revoked since.
+//! - A new command above the three: the released commands must stay, so there would be four. They also run on different machines.
+//! - Rejoin under a new id: that needs a certificate: either the CA's key on the old machine, or a kit, an invitation and a
+//!   ticket for each.
 
 use super::loss::{self, Loss, Reapply, Sources};
 use super::options::epoch_after;

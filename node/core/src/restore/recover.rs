@@ -2,6 +2,13 @@
 //!
 //! Every entry in its log is treated as committed: acknowledged entries were on a majority, and this node has the most complete
 //! log of those left. What neither it nor the backup has is lost.
+//!
+//! **Quorum loss is declared by an operator, never inferred.** `recover` runs offline, with a flag that acknowledges the loss.
+//! The command refuses if another named survivor is further ahead, or if the survivors are a majority. Replaced files are moved
+//! aside first and moved back after an interruption; a marker stops the node from starting in between. The other survivors must
+//! be retired, because two nodes of the old epoch could diverge. Those that come back are fenced
+//! (`ops/docs/reference/backups.md`). They restart as a process that only refuses requests, because that also ends every open
+//! connection to a database or store.
 
 use super::Progress;
 use super::attempt::Attempt;

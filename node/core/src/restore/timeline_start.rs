@@ -1,4 +1,11 @@
 //! Writes the beginning of a timeline into a data directory: a snapshot, and the log that follows it.
+//!
+//! One new node gets a snapshot one term and one entry past the restored one, with the other new members as learners. Its log has
+//! two entries. The first has the record `cluster.restored`, the new root token and an alert. The second makes all members
+//! voters, so nodes that have only the snapshot cannot elect a leader that would drop the first. The restored node wins the
+//! election because the others are empty, and initializes them by Raft's snapshot transfer. The first record is committed and
+//! chained like any other, so every node's audit log starts with the cluster's origin. The epoch increases. Messages between
+//! nodes carry it, and data from another epoch is rejected in both directions. New nodes cannot reuse the old cluster's node ids.
 
 use super::Progress;
 use super::fold::FoldedState;

@@ -2,6 +2,34 @@
 //!
 //! A KMS may be slow or unavailable. A node that cannot open its seal stays sealed, reports why in its seal status, and retries
 //! with backoff. See `node-kms` for what is sent to the KMS.
+//!
+//! The node requests the seal key at every start, and the backoff grows from 1 s to 30 s. A deliberately sealed node does not
+//! retry until `operator unseal` is run. When a seal is created (`operator init`, `operator rekey`), the node decrypts the new
+//! key once before it relies on it.
+//!
+//! A wrong key file is a configuration error, so the node exits at startup. A KMS returns the same errors for temporary and
+//! permanent causes: credentials that are not available yet, a briefly disabled key, a policy in the middle of a change. A node
+//! that exits shows only a restart loop, while one that waits can be queried. The trial decryption costs one request, and finds a
+//! missing permission while the old seal still works.
+//!
+//! **Changing a KMS seal requires the `root` policy,** besides the `keys` capability. Rekeying other seals requires proof of
+//! holding the old one, but this one does not. The holder of the new seal can generate a root token, so `keys` alone would
+//! escalate to every permission. Fetching `seal.json` (`operator adopt`) requires `root` for the same reason, with a KMS or a
+//! passphrase seal: others may be able to use the KMS key, and passphrases can be guessed.
+//!
+//! **Recovery without a root token.** On a node's machine, `holdfastd seal-key` has the KMS decrypt the key and prints it, and
+//! `operator root` accepts it like shares. Anyone who can use the KMS key and read a node's `seal.json` can decrypt everything in
+//! any case.
+//!
+//! **Several seals share one seal key.** Shares, a passphrase or a key file give it directly, and each KMS key encrypts a copy.
+//! Removing a seal therefore generates a new key, and new shares. Independent slots around a fixed key would avoid that, but a
+//! removed holder with an old `seal.json` could then open every later one.
+//!
+//! # Consequences
+//!
+//! Unauthenticated clients see only a summary of why unsealing failed; the node's log has the full error, with key, region and
+//! endpoint. The node's settings override the seal file's region and endpoint, because nodes may be in different networks. The
+//! key id comes only from the seal file. An `init` request names a key, never an endpoint.
 
 use super::manager::SealManager;
 use super::store::Unsealed;

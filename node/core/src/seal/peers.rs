@@ -1,5 +1,14 @@
 //! The server and client with which members exchange seal files. Both sides have proven that they hold the keyring, and the keys
 //! are also encrypted in transit.
+//!
+//! The file is sent as it is on disk. The seal key that accompanies it is encrypted with keys that only unsealed nodes can
+//! derive, from the identity key and a root key that both have. No key is sent unencrypted, even inside mTLS, and none is ever in
+//! the log or a snapshot.
+//!
+//! **Absent nodes catch up.** Each node polls the others every five seconds and fetches a newer file, so an interrupted change
+//! completes by itself. A node that joins with an older copy gets the newer one once it knows the members, provided that they
+//! share a root key (decision 29). If it needs the file earlier (`kit --add` from an old kit, or snapshots encrypted with a newer
+//! root key), it reports that, and `holdfast operator adopt` supplies the file.
 
 use super::kms::SealKms;
 use super::{SealStore, remote_kms};

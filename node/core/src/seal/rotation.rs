@@ -3,6 +3,14 @@
 //! A version is generated once and stored durably in every member's seal file. Only then is it activated, by one record that
 //! rewraps all keys of the state. After a crash before that, the cluster continues with the old version, and the next rotation
 //! reuses the generated one. `ops/docs/develop/decisions/0010-keys.md` explains why two leaders cannot undo each other's work.
+//!
+//! **Dropping old root keys** is a separate step (`operator rotate --drop-old`), and is rejected while the state or a snapshot on
+//! any node needs one. It also keeps what the newest backup or a named snapshot in `backup.to` needs. Other backups are not
+//! checked: keep the matching seal file with them.
+//!
+//! **Former key holders.** A new seal does not lock out people who held the old one and kept a copy of `seal.json`, because that
+//! contains the root key. `operator rotate` rewraps all keys with a new root key, `operator rotate --drop-old` makes the nodes
+//! discard the old one, and `key rotate` gives an environment a key that no old copy can reach. Each command suggests the next.
 
 use super::kms::SealKms;
 use super::peers::{NodeKeys, Peers};

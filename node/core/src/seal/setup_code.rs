@@ -1,5 +1,10 @@
 //! The one-time code that authorizes the initialization of a node. The kit writes it to the node's data directory and beside
 //! `client.toml`. The node deletes its copy once it is initialized.
+//!
+//! `operator init` and `operator adopt` cannot require a token, because no cluster exists yet to check it.
+//! `holdfastd kit --seal none` therefore generates a random code. A node compares the code in constant time, rate-limits
+//! attempts, and durably deletes its copy after the first success. A ticket includes the code. A node whose directory has no code
+//! accepts keys from anyone, and logs a warning.
 
 use crate::config::text;
 use crate::status::Refused;

@@ -2,6 +2,14 @@
 //! time and audit records, independent of the `limits` settings.
 //!
 //! Authenticated callers do not use these budgets, and a successful login is refunded.
+//!
+//! A connection takes one of 768 slots. A call may take 64 KiB, about a thousand fields, and ten seconds. Records of denials are
+//! rate-limited. Each network has a share of each, and a new connection evicts the oldest. A call is read whole, and its token
+//! looked up again, before any of it is decoded (`node/services/src/connections`).
+//!
+//! TLS handshakes run on one low-priority thread (`threads`), and a node works on one unauthenticated call at a time
+//! (`poll_limit`). It reads them 512 bytes at a time, so it can close a connection before it has decoded a burst of calls. A
+//! handshake stays on the worker threads if authenticated callers have recently come from the same network, and on a sealed node.
 
 pub mod known_networks;
 pub mod poll_limit;

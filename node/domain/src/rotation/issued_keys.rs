@@ -4,6 +4,27 @@
 //! Setting a password is idempotent, but issuing a key is not. So each recorded request is sent once, by the leader that recorded
 //! it. A leader that finds a pending request without a value waits until no request is in flight, then revokes any key that the
 //! request created.
+//!
+//! It cannot finish the request, because most vendors show a key's value only once. The id is recorded before the value, so that
+//! a key is still revoked if a value rule or a cancellation keeps its value out.
+//!
+//! A key is revoked only with proof that Holdfast owns it. Each secret has a `KeyLedger` of the keys that it owns: those that the
+//! target returned, those with the ledger's random label, and the working value at the start of a rotation.
+//!
+//! The phase `setting` begins with a recorded request, `undoing` revokes the new key, and `ending` the old one.
+//!
+//! # Cost
+//!
+//! In IAM, a lost reply stops the rotation until a person has looked. A leader change during the request costs one key and a
+//! minute.
+//!
+//! # Rejected alternatives
+//!
+//! - Own every key that appeared after the request: a person may have created one at the same time. Deleting it is an outage that
+//!   cannot be undone.
+//! - Ask CloudTrail who created an IAM key: its events arrive minutes later, and it needs more permissions.
+//! - Revoke the old key first if the target is full: readers would have no working key.
+//! - Take the user from the value, as for passwords: with a placeholder value, a writer could obtain the keys of any user.
 
 use super::ledger::{KeyLedger, ListedKey};
 use super::run::{Phase, Run, RunStep};

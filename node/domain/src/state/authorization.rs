@@ -1,4 +1,12 @@
 //! Authorization: evaluates a token's policies against the state.
+//!
+//! Policies have two languages: native rules, and Vault's, in which the most specific pattern decides alone. `State::policy`
+//! returns a `PolicyView`, `Native` or `Vault`.
+//!
+//! - `State::evaluate` combines both evaluators, and decides whether a request is allowed.
+//! - `State::token_could` and `State::could_access` ask whether a token or principal could be allowed at some time. They use the
+//!   same code, with conditions assumed in their favour.
+//! - `State::evaluate_assuming` tells `node/areas/src/access` who can reach a path, now or in the past.
 
 use super::acl::{Extent, Target};
 use super::{ListFilter, Permit, State};

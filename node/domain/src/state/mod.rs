@@ -1,5 +1,22 @@
 //! The replicated state, folded from all records. It is a persistent data structure, so a head, a view and a snapshot are O(1)
 //! clones.
+//!
+//! # Indexes
+//!
+//! A read, write, list, login or token lookup must not scan things that it does not use. These indexes are in no snapshot or
+//! digest, and clones of a state share them. Each is built at its first use after its source has changed.
+//!
+//! - A token's native and Vault rules for a path: `policy/tree.rs` and `policy/acl/index.rs`, kept in `policy/cache.rs`.
+//!   Reset by a change of any policy or role. Templates and namespace paths are filled in per request.
+//! - The policies that a token inherits: `policy/cache.rs`. Also reset by a change of any entity, alias or group.
+//! - The mount of a stored path, identity or accessor; the role of an issuer: `state/mount_index.rs`. Reset by a change of an entry of
+//!   that kind in the environment `vault`.
+//! - The environment of `secret/`: `state/mount_index.rs`. Reset by a new environment.
+//! - The routes that cover a secret: `areas/stores/environment.rs`. Reset by a changed route of its environment.
+//!
+//! Some scans remain: a write checks each of up to 256 value rules, a certificate login without a role name tries every role, a
+//! denial looks through up to 256 environments for its hint, and creating a token under another name with Vault's `sudo` looks at
+//! every token.
 
 pub mod acl;
 mod alias_mounts;

@@ -3,6 +3,25 @@
 //! It calls the object's own method, so permissions, validation and records exist once. The request path then decides the command on a copy
 //! of the state (`node_services::request::Edit`), and `report` compares the two states. An update is merged into the stored object by
 //! `merge`, and written whole.
+//!
+//! That write requires that no object of its kind was written meanwhile (`node/domain/src/decide/concurrent_edits.rs`). A dry run
+//! is the real decision, so it cannot differ in permissions or validation. Nothing new is stored.
+//!
+//! To add a kind, list its methods in `proto/src/edits.rs`. The compiler then asks for its lookup and its restrictions, and
+//! `ops/cli/e2e/test_edits.py` for a sample. The CLI's tables are in `ops/cli/src/commands/edits`.
+//!
+//! # Cost
+//!
+//! On a follower, an edit adds a `door.catch-up` record. Competing updates of one kind are merged again, and each lost round is
+//! recorded as a conflict.
+//!
+//! # Rejected alternatives
+//!
+//! - A header or a request field for dry runs: a node of an older release would ignore it, and apply the edit.
+//! - Merge in each client: clients cannot read a sink's credentials, and most objects have no version for a conditional write.
+//! - A report in every response: a change of access compares all identities, which would slow down programs that provision
+//!   thousands.
+//! - Refuse to remove the last administrator: released scripts would fail, and a compromised account could not be disabled.
 
 mod fields;
 mod leases;

@@ -1,6 +1,9 @@
 //! Stores Vault-only state: mounts, policy texts and settings. Each entry is a secret of the environment `vault`. Its fields are
 //! that secret's custom metadata, which every node can read locally. Changes are audited like those of any secret, and also
 //! require permission on the object that the entry configures.
+//!
+//! The Vault API finds the mount of a request by the prefixes of its path (`entries_above`). `Vault::entries`, `mounts` and
+//! `auth_mounts` read all entries, so use them only to list or change mounts.
 
 use super::call::Call;
 use super::paths::{to_holdfast, to_vault_strict};

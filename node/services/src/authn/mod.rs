@@ -1,4 +1,12 @@
 //! Authentication: verifies passwords, TOTP codes, certificates and JWTs. The domain decides what a verified credential grants.
+//!
+//! This module does the checks that are expensive or need a secret: passwords (Argon2id, a few at a time, at low priority during
+//! a flood), TOTP codes, client certificates and JWTs. A `LoginCommand` says what was verified, and against which version of the
+//! user or issuer. The decision checks that this version is still current, and everything that depends on the log: lockouts, used
+//! codes, uses of secret ids. If the version has changed, the node verifies again.
+//!
+//! A login with wrong credentials gives the client the same message for every cause, except in a browser. A `LoginFailed` record
+//! holds the kind of cause, and `login.cause` its text.
 
 pub mod aws_iam;
 pub mod certificate;

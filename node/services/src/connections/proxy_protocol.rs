@@ -1,6 +1,8 @@
 //! The PROXY protocol, versions 1 and 2: a TCP load balancer sends the client's address before the TLS handshake.
 //!
 //! The specification is `doc/proxy-protocol.txt` of HAProxy.
+//!
+//! A listed balancer may omit the PROXY header, so that it can be turned on without an outage.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,4 +1,11 @@
 //! Adapts the protocol-independent handlers to gRPC services.
+//!
+//! **Build time.** `served!` boxes each future in a function without bounds. With the bounds that `async_trait` generates, the
+//! compiler proves again for each service that the whole node is `Send`, which doubles their build time. Unary calls share one
+//! copy of tonic's framing (`proto/src/unary.rs`).
+//!
+//! **Streams** are in a service's list of calls, under `streams`. All but one are plain response streams. `Secrets.GetStream`
+//! also reads a stream, as `Messages`. That is an alias of tonic's type, because no other protocol has request streams.
 
 use crate::request::call::Call;
 use crate::request::caller::OneAddress;

@@ -1,7 +1,10 @@
 //! Automatic secret rotation, run by the leader.
 //!
-//! A rotation's progress is derived from the state alone, and [`node_domain::rotation::next`] decides each step, so a new leader
+//! A rotation's progress is derived from the state alone, and [`node_domain::rotation::next_action`] decides each step, so a new leader
 //! resumes where the previous one stopped. Passwords are held in memory for one call and then zeroized.
+//!
+//! The queue follows the changes of the state, so a million secrets cost nothing while nobody writes to them. It works on eight
+//! rotations at a time.
 
 mod access_key;
 pub(crate) mod age_metric;

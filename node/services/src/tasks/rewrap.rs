@@ -1,6 +1,21 @@
 //! The leader's task that rewraps values with the newest key of their environment, and retires unused key versions.
 //!
 //! Progress is derived from the state alone, so a new leader resumes where the previous one stopped.
+//!
+//! A rotation adds a version immediately, and new values use it. The leader rewraps the data keys of older values in bounded
+//! batches.
+//!
+//! - The ciphertext and the value id stay the same. A separate record changes the payload and its digest, and nothing else of the
+//!   version.
+//! - The whole payload passes through the log again. That writes each value once more, but is simpler than combining a partial
+//!   payload with stored bytes inside `apply`.
+//! - The state counts the values of each key version. The count is derived from the secrets, so no digest covers it. An unused
+//!   version is retired after `keys.retire_after_ms`, which is longer than any call can last.
+//! - A reader may have the old state and the new bytes, or the reverse. Bytes with an unexpected digest are accepted if they
+//!   decrypt under the *same value id*, with the key version in their own header. A value id is never reused, so this yields the
+//!   same value or fails.
+//! - A snapshot reads values after it has captured the state. If a value now uses a key that this state lacks, the node restarts
+//!   the snapshot from a newer state.
 
 use super::KeyTaskContext;
 use crate::changes::ChangeWatcher;

@@ -3,6 +3,11 @@
 //! Three servers, each in a network namespace of its own where that is possible; the leader is killed, paused, cut off both ways, cut
 //! off in one direction, and asked to hand over. Writers and readers ask through the client library all the time and remember what they
 //! were told; afterwards every acknowledged write and every answered read has to be on the journal of every node.
+//!
+//! `ops/bench/failover.sh` removes the leader in five ways. For each, it prints the longest time without any acknowledged write,
+//! and that of the slowest single caller. A response that was already in flight does not hide the gap after it. Partitions do not
+//! use packet filters, which some kernels lack: the node's interface is detached from the bridge (both directions), or the node
+//! gets wrong hardware addresses for its peers (outgoing only).
 
 mod checks;
 mod faults;

@@ -1,4 +1,7 @@
 //! `holdfast drill`: tests a backup by restoring it into a temporary local cluster and verifying the result.
+//!
+//! **A drill is a real restore,** with the server's own restore code, three processes and real sockets. The report is signed with
+//! the snapshot key, so anyone with the cluster's public key can verify it.
 
 mod audit_history;
 mod checks;

@@ -1,6 +1,27 @@
 //! `holdfast install`: makes this machine a node. Its files come from a new kit, a ticket, a backup or a directory.
 //!
 //! Every step can be repeated. `machine` tracks an unfinished installation, and refuses to modify any other.
+//!
+//! One command saves editing and moving a kit's files by hand, and leaves no root token behind. It is in the CLI, which has the
+//! client, and runs `holdfastd kit` and `check`.
+//!
+//! **Interruptions.** `/etc/holdfast/installing` names the source until the last step. Only that source resumes; any other needs
+//! a machine without a node. `holdfast.toml` is written last, so data that a node has used is never copied over. Invitations are
+//! saved before the root token is revoked, and shown afterwards. A kill between unwrapping a ticket and saving its files needs a
+//! new ticket.
+//!
+//! **Votes.** `AddLearner` with `auto_promote` records `member.auto-promote`. Any leader then promotes the learner once it has
+//! announced its build and passes the checks of `cluster promote`. A vote, a removal or a standby mark clears the request, so a
+//! demoted node stays a learner.
+//!
+//! # Cost
+//!
+//! The CA's key is on the first server, readable only by root, until the operator moves the kit.
+//!
+//! # Rejected alternatives
+//!
+//! A token in the ticket would give the new machine the inviter's permissions. An `invite` that waits and promotes would need
+//! both machines attended at once.
 
 mod administrators;
 mod backups;

@@ -13,6 +13,37 @@
 //! | `batch`, `job` | run tasks, with one record before and one after each batch |
 //! | `push`, `inspect`, `pull`, `resolve`, `removal` | the tasks |
 //! | `value` | converts and compares values |
+//!
+//! # Conditional writes
+//!
+//! Each secret in each store has a row in the state (`StoreCopy`) with the store's version id. A push is recorded first, as a
+//! read by the store, and is then sent as a write that is conditional on that id. Its outcome is recorded afterwards. Both
+//! records are made for up to 128 secrets at a time, and three batches overlap, so the store sets the pace.
+//!
+//! - The reply is lost, or the leader changes: the same write is repeated. The store either recognizes it or reports a conflict.
+//! - A conflict, or a scan finds an unknown id: the value is read. A keyed hash shows whether it is one that Holdfast has sent;
+//!   otherwise it is drift.
+//! - The store has no conditional write: the client lists the versions after writing, and a foreign one among them is drift.
+//! - Drift is resolved: the losing value is committed as a version before the store is written.
+//!
+//! The hashes are in the state and in no journal leaf. They let a new leader recognize a value whose version has been pruned
+//! meanwhile.
+//!
+//! **Only probes open a circuit breaker.** Counting failed calls would let one secret that always gets a 500 stop a whole store.
+//! A failed call makes the others wait for one probe instead. The breaker's state is recorded, so every node can tell readers how
+//! stale a value is, and a failover follows from it without a decision of its own.
+//!
+//! **Pulled versions are ordinary `secret.put` records** by `store/NAME`. Watches, caches and audit queries need no new case.
+//!
+//! # Rejected alternatives
+//!
+//! Last write wins, as in Vault's sync, loses foreign edits silently. Comparing values at every scan costs a billed and audited
+//! read per secret. An owner tag alone cannot tell an edit from an own write, and anyone with access to the store can change it;
+//! here it warns a second cluster, and is one of the conditions for a deletion.
+//!
+//! # Cost
+//!
+//! A push adds two records per secret and one per batch. Each copy adds a row of a few hundred bytes to memory and snapshots.
 
 mod batch;
 mod inspect;

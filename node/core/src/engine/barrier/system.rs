@@ -1,4 +1,7 @@
 //! The system key, which encrypts the cluster's own small secrets, such as TOTP seeds and webhook keys.
+//!
+//! It has versions, and the root key wraps it. Old versions are kept, because other parts of the state hold the ciphertexts and
+//! would have to rewrap them first. A rotation therefore protects only what is encrypted afterwards.
 
 use super::{Barrier, BarrierError};
 use bytes::Bytes;

@@ -3,6 +3,12 @@
 //! Waiting for them costs a request half a round trip on average, but each further batch costs as much CPU as a dozen decisions.
 //! So the interval between two batches grows with the number of waiting requests. A few overlapping requests hardly wait, while
 //! under heavy load the batch in flight commits first, and batches stay large.
+//!
+//! The next batch follows after 0.5 ms for each request that is in flight or in that batch: 1 ms for two callers, and 32 ms for
+//! 64 callers. By calculation, the wait averages under a fifth of a round trip up to 500 requests a second. From 1,000 a second,
+//! the batch in flight commits first. A fixed interval would shrink batches when CPU is scarcest.
+//!
+//! Up to 32 batches are in flight, or 4 once they take 4 MiB.
 
 use super::FULL_BYTES;
 use std::collections::VecDeque;

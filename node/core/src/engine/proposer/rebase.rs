@@ -1,4 +1,7 @@
 //! Decides when the leader [rebases](Head::rebase) its head on the committed state, so that it does not hold the state twice.
+//!
+//! The head and the committed state both apply each change, so the leader rebuilds the head from the committed state after 512
+//! KiB of changes, or later while much is pending. They then share their memory again.
 
 use super::OpenBatch;
 use bytes::Bytes;

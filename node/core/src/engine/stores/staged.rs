@@ -1,4 +1,25 @@
 //! The encrypted values of a snapshot, kept in an unnamed file until the databases contain them. The file does not outlive the process.
+//!
+//! This lets a node serve while its databases are rebuilt. Once the whole snapshot has verified, lookups use this file, and the
+//! materializer fills the databases from it at low priority. With less than 16 MiB of values, the node waits for the fill.
+//!
+//! During the fill:
+//!
+//! - A value is written, rewrapped, repaired or destroyed: the change takes effect in memory, and reaches the databases after the
+//!   fill. With 8,192 batches queued, applying waits.
+//! - A snapshot is written or installed, or the node stops or is sealed: it waits for the fill.
+//! - A restored cluster has a backup location: its first snapshot waits too, so changes are not saved there yet, and health and
+//!   an alert say so.
+//! - The scrub runs: it checks rows that are not in a database yet in the staged file.
+//! - The node crashes: the position markers are still at 0, so the next start rebuilds again.
+//! - The fill fails: no marker moves, and the node stops as after any failed write.
+//!
+//! Until the fill ends, the values take three times their disk space, and their index takes 48 bytes of memory each.
+//!
+//! # Rejected alternatives
+//!
+//! Reading values from the snapshot itself needs no extra file, but decrypts a chunk of 1 MiB per lookup. Keeping a promoted
+//! standby's databases would not help a restore, and they may hold values that the new epoch lacks.
 
 use crate::engine::values::ValueKey;
 use node_domain::ids::EnvironmentName;

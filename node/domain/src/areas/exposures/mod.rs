@@ -6,6 +6,18 @@
 //!
 //! Reads do not update this state. Instead, the leader searches the audit log when a person leaves (a *leaver*). Before records
 //! are archived, it also stores who read or wrote each value (the value's *holders*).
+//!
+//! Rollback, undelete and restore need no code of their own. Copies are found by fingerprints (decision 69). The leader reads the
+//! archive once after an upgrade.
+//!
+//! A leaver's exposures appear about a second after they leave. Lists and reports wait up to four seconds for them, and then
+//! state the gap.
+//!
+//! # Rejected alternatives
+//!
+//! - Store readers when a read is applied: every read would cost a lookup on every node, and the first would change the digest.
+//!   Reads from before the upgrade would still need the search.
+//! - Search the archive for each leaver: it has no index, and one lost file would block every offboarding.
 
 mod command;
 mod rows;

@@ -8,6 +8,9 @@
 //! than a Vault one: listing names reveals when versions were written, and deleting versions allows undeleting them. A
 //! translation never allows reading or writing a value that the policy text does not. [`warnings()`] reports what it grants
 //! beyond the text, and which paths grant nothing.
+//!
+//! A summary is lossy, and grants no permission. Reports read it, and so do two estimates (`Grants::estimate`): whether a denial
+//! is recorded as a violation, and whether a PDCA cycle spares an unused token as administrative.
 
 mod acl_paths;
 #[cfg(test)]

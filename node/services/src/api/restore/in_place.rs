@@ -3,6 +3,9 @@
 //!
 //! History is preserved: nothing is rewound, and every restored value is a write in the journal. Unchanged values are skipped, so
 //! repeating an interrupted restore resumes it.
+//!
+//! The running state is compared with one replayed from snapshots, and the differences are written as ordinary transactions, so
+//! value rules apply. Each item expects the version that was compared: a concurrent write wins, and the restore reports it.
 
 use crate::api::rotation::warnings;
 use crate::api::write::WriteTarget;

@@ -1,5 +1,38 @@
 //! `holdfast cluster invite`: stores a new node's files with response wrapping, adds it as a learner, and issues a single-use
 //! ticket (join token).
+//!
+//! A new node should join with a single-use ticket (join token) and mTLS, without anyone copying private keys or typing an
+//! address twice.
+//!
+//! The files are generated where the kit is. The CA's key never enters the cluster, so no node can sign a certificate for
+//! another. `cluster invite` packs the files, has the cluster wrap them (`Wrapping.Wrap`), and adds the learner that their
+//! settings name. The ticket contains addresses, the CA certificate and the wrapping token. `cluster join` trusts only that CA,
+//! and unwraps the files. The ticket inherits the properties of response wrapping: encryption with the system key, single use,
+//! expiry, audit records, and an alert on a second attempt.
+//!
+//! **Permissions.** Wrapping needs only a valid token, because callers wrap their own data. An invitation also needs `cluster`,
+//! like `add-learner`. There are no new records or events.
+//!
+//! **Order.** The files are wrapped, then the learner is added, then the ticket is shown. An interruption leaves a wrapped value
+//! whose token nobody has, and which expires. The reverse order would leave a learner that waits forever. An existing learner
+//! with the same id, zone and addresses is accepted, so inviting again fixes any failure. A voter is rejected, because its files
+//! would come back without its data.
+//!
+//! **Checks before the ticket is consumed.** The directory is empty, writable and has enough space; a trusted node responds; the
+//! wrapped value still exists (`Wrapping.Lookup`). The package can name only the files of a new node, and its paths and modes are
+//! not trusted. Links, and directories in which a node has run, are rejected when packing.
+//!
+//! # Cost
+//!
+//! A node's files pass through the log encrypted, at most 60 KiB. With a key-file seal, they include the key file. Like wrapped
+//! tokens, they stay in the log and older snapshots until those are purged, and only the system key, which the seal protects,
+//! decrypts them. During a rolling upgrade, an older node can consume the ticket without returning the files. That did not
+//! justify a feature level, as an upgrade takes minutes.
+//!
+//! # Rejected alternatives
+//!
+//! If the cluster signed the new node's CSR, its private key would never travel, but every node could create members. A ticket
+//! cannot be bound to a machine that has no identity yet.
 
 use std::{
     io::Write,

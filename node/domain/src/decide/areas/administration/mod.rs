@@ -1,4 +1,27 @@
 //! Granting policies and confirming logins. `requests` has the rules for doing so with a second person's approval.
+//!
+//! A grant needs a second person only if it could give the requester more. A caller with every capability grants any policy but
+//! `root`. Others propose the grant as a change request. For a login that does not exist yet, the approval is a delegation: for
+//! one day, the requester may run the ordinary commands for that grantee. A temporary policy is stored on its grantee, and the
+//! leader removes it.
+//!
+//! A new server has one administrator, who can already pass on everything. Invitation links and secret ids must reach only the
+//! requester, so a stored request cannot produce them. Inventories and reports see a temporary policy without knowing about time
+//! limits.
+//!
+//! # Cost
+//!
+//! A temporary grant lasts about a second too long, also after an outage. An unrestricted administrator who controls two invited
+//! logins from before the first protected folder can confirm one with the other; those could already approve each other's
+//! changes.
+//!
+//! # Rejected alternatives
+//!
+//! - Grant any policy that one's own rules cover: a policy can be widened later.
+//! - Tie everyone who ever wrote a login role: renewing a client secret left no approver. Only unconfirmed provider changes tie.
+//! - A capability for granting: its holder could take everything alone.
+//! - Check the time limit in every authorization: compiled permissions are cached, and every reader of grants would have to know
+//!   of it.
 
 mod confirmation;
 mod consequences;

@@ -2,6 +2,27 @@
 //!
 //! `enforcement` rejects unapproved changes. `requests` implements the life cycle that all requests share, and `kinds` dispatches
 //! to the logic specific to each kind of change.
+//!
+//! Rules must apply through every API without slowing other writes. So `enforcement` checks the events of each decision, and
+//! returns at once if no rule exists. Every rule that covers a path must be met. A request stores the steps and the state of each
+//! secret that was reviewed. The steps are decided as ordinary commands twice: as a trial when proposed, and when applied. People
+//! are counted as for promotions.
+//!
+//! # Cost
+//!
+//! Pending values are in each node's memory, up to about 64 MiB. A rejected value stays encrypted in older snapshots and logs
+//! until they are pruned. Control of the connection or store behind a named schedule or route is control of its values.
+//!
+//! # Rejected alternatives
+//!
+//! - Pending values as hidden versions: every reader, watch and retention rule would have to skip them.
+//! - Any two logins with a common creator are two people: an administrator could create both. Users newer than the first rule
+//!   need a confirmation.
+//! - The narrowest rule wins: adding a rule could weaken another.
+//! - Exempting all rotation and pulls: a new schedule or route would replace any value.
+//! - Checking only secrets: replacing a Vault mount gives its clients other values at the same path.
+//! - A root token bypasses rules: the rule would prove nothing. Root can only apply a rule change that nobody has rejected for 72
+//!   hours.
 
 pub(in crate::decide) mod approvers;
 #[deny(clippy::wildcard_enum_match_arm)]
