@@ -19,8 +19,8 @@ use std::path::Path;
 use storage::Disk;
 
 pub use node_core::config::HttpConfig;
-pub use node_http::http::rest_fuzzing as rest;
 pub use node_http::limits::scan as scan_message;
+pub use node_http::service::rest_fuzzing as rest;
 pub use node_http::vault::{password_of_policy, patterns_in_policy};
 pub use node_services::authn::aws_iam::fuzzing as aws_login;
 pub use node_services::connections::proxy_protocol;

@@ -9,7 +9,7 @@ use node_core::config::{Config, HttpConfig, UiConfig, VaultConfig};
 use node_core::failover::Promoter;
 use node_http::in_process::InProcess;
 use node_http::vault::{self, Vault};
-use node_http::{ProtocolRouter, edits, http};
+use node_http::{ProtocolRouter, edits, service};
 use node_services::api::Services;
 use node_services::api::seal::SealService;
 use node_services::connections::ConnectionLimiter;
@@ -103,7 +103,7 @@ pub(crate) async fn clients(
     let (members, member_tls) = (seal.members.clone(), tls.clone());
     let extra_routes = Vault::new(local.clone(), ctx.clone(), seal, vault_config.unauthenticated_shares);
     let extra_routes = vault::running_routes(extra_routes).merge(features.http_routes());
-    let http_routes = http::running_service(local, health_state, ctx.clone(), extra_routes);
+    let http_routes = service::running_service(local, health_state, ctx.clone(), extra_routes);
     let (reporter, probes) = tonic_health::server::health_reporter();
     let routes = with_reflection(routes.add_service(probes));
     let health_task = tokio::spawn(report_health(reporter, health.clone()));
@@ -133,7 +133,7 @@ pub(crate) async fn sealed(
     stop: CancellationToken,
 ) -> Result<(), String> {
     let local = InProcess::new(routes.clone(), None);
-    let http_routes = http::sealed_service(
+    let http_routes = service::sealed_service(
         local.clone(),
         health_state,
         vault::sealed_routes(local, clock).merge(node_areas::web::sealed_routes(ui, &http_config)),

@@ -8,11 +8,13 @@
 #![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
 #![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
 
+mod body;
 mod descriptors;
 pub mod edits;
-pub mod http;
 pub mod in_process;
 pub mod limits;
+mod rest;
+pub mod service;
 pub mod vault;
 
 use futures::FutureExt;
@@ -29,11 +31,11 @@ use tonic::service::Routes;
 #[derive(Clone)]
 pub struct ProtocolRouter {
     grpc: Routes,
-    http: http::HttpService,
+    http: service::HttpService,
 }
 
 impl ProtocolRouter {
-    pub fn new(grpc: Routes, http: http::HttpService) -> ProtocolRouter {
+    pub fn new(grpc: Routes, http: service::HttpService) -> ProtocolRouter {
         ProtocolRouter { grpc: grpc.prepare(), http }
     }
 }

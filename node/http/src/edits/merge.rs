@@ -2,7 +2,7 @@
 
 use super::fields;
 use super::schema::Schema;
-use crate::http::rest::from_json;
+use crate::rest::from_json;
 use node_domain::Rejection;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage, Value};
 use proto::v1;

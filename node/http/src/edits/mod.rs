@@ -30,8 +30,8 @@ mod report;
 mod schema;
 
 use crate::descriptors;
-use crate::http::rest::call::{Rpc, RpcResponse};
 use crate::in_process::{InProcess, Requester};
+use crate::rest::call::{Rpc, RpcResponse};
 use node_core::engine::View;
 use node_domain::Rejection;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
@@ -196,7 +196,7 @@ fn all_warnings((response, mut warnings): RpcResponse) -> Vec<String> {
     let listed = response.get_field_by_name("warnings");
     let listed = listed.as_deref().and_then(prost_reflect::Value::as_list).unwrap_or_default();
     warnings.extend(listed.iter().filter_map(|warning| warning.as_str().map(str::to_owned)));
-    warnings.extend(crate::http::rest::warnings::in_fields(&response, ""));
+    warnings.extend(crate::rest::warnings::in_fields(&response, ""));
     warnings
 }
 

@@ -4,7 +4,7 @@ use super::call::{Call, Verb};
 use super::mounts::{Mount, TRANSIT};
 use super::reply::Refusal;
 use super::{Vault, legacy_policies};
-use crate::http::body;
+use crate::body;
 use crate::limits::{self, BATCH, SETTINGS, VALUE};
 use axum::body::Body;
 use axum::extract::Request;

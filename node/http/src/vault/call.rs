@@ -3,7 +3,7 @@
 use super::fields::FieldUsage;
 use super::reply::Refusal;
 use super::times;
-use crate::http::body;
+use crate::body;
 use crate::in_process::{InProcess, Requester};
 use axum::body::Bytes;
 use axum::extract::Request;

@@ -1,7 +1,7 @@
 //! Responses and errors in Vault's format.
 
 use super::times::rfc3339_ms;
-use crate::http::body::RESPONSE_CAPACITY;
+use crate::body::RESPONSE_CAPACITY;
 use axum::body::{Body, Bytes};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use axum::http::{HeaderName, HeaderValue, StatusCode};

@@ -1,7 +1,7 @@
 //! Streaming responses: newline-delimited JSON, or server-sent events if the client accepts them.
 
 use super::to_json;
-use crate::http::body::HttpError;
+use crate::body::HttpError;
 use axum::body::{Body, Bytes};
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};

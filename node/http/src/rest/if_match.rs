@@ -6,7 +6,7 @@
 use super::call::Rpc;
 use super::edit::{self, EditResponse};
 use super::warnings::subject;
-use crate::http::body::HttpError;
+use crate::body::HttpError;
 use crate::in_process::Requester;
 use node_core::status::REASON;
 use node_services::request::ATTEMPTS_MAX;

@@ -14,7 +14,7 @@ mod stream;
 mod to_json;
 pub(crate) mod warnings;
 
-use super::body::{self, HttpError, RESPONSE_CAPACITY};
+use crate::body::{self, HttpError, RESPONSE_CAPACITY};
 use crate::in_process::{InProcess, Requester, id_as_header};
 use crate::{descriptors, limits};
 use axum::Router;
@@ -56,12 +56,12 @@ static CALLS: LazyLock<Vec<(&'static Operation, Rpc)>> = LazyLock::new(|| {
 });
 
 /// Returns all REST routes.
-pub(super) fn all_routes(in_process: InProcess) -> Router {
+pub(crate) fn all_routes(in_process: InProcess) -> Router {
     routes(in_process, |_| true)
 }
 
 /// Returns only the seal routes, which a node serves in every seal state.
-pub(super) fn seal_routes(in_process: InProcess) -> Router {
+pub(crate) fn seal_routes(in_process: InProcess) -> Router {
     routes(in_process, |operation| operation.path.starts_with(endpoints::SEAL))
 }
 

@@ -1,7 +1,7 @@
 //! Conditional requests. `ETag` carries a version, and `If-Match` and `If-None-Match` state conditions on it.
 
 use super::if_match::IfMatch;
-use crate::http::body::HttpError;
+use crate::body::HttpError;
 use axum::body::Body;
 use axum::http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};

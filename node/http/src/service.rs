@@ -1,12 +1,11 @@
 //! Plain HTTP on the client port: the REST API, health, metrics, and error responses for unknown endpoints.
 
-pub(crate) mod body;
-pub(crate) mod rest;
-
 #[doc(hidden)]
-pub use rest::fuzzing as rest_fuzzing;
+pub use crate::rest::fuzzing as rest_fuzzing;
 
-use super::in_process::{InProcess, Requester, client};
+use crate::body::{self, HttpError};
+use crate::in_process::{InProcess, Requester, client};
+use crate::rest;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
@@ -14,7 +13,6 @@ use axum::http::header::{CACHE_CONTROL, CONNECTION, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use body::HttpError;
 use node_core::status::problem;
 use node_services::health::endpoints::{self, HealthState};
 use node_services::request::ServiceContext;
