@@ -1,5 +1,6 @@
 //! Opens a node's data directory: its identity with the keyring, and its stores with the storage key.
 
+pub mod lost_log;
 pub mod startup_repair;
 
 use crate::config::Config;
@@ -10,7 +11,6 @@ use crate::engine::materializer::Materializer;
 use crate::engine::snapshots::{RestoreOutcome, Snapshots};
 use crate::engine::stores::Stores;
 use crate::engine::{Barrier, PublishedView, Values, View};
-use crate::lost_log;
 use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::Repairs;
 use crate::seal::manager::FIRST_START;

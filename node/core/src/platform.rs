@@ -1,11 +1,13 @@
 //! A node's injectable dependencies: disk, clock, entropy and networks. Only this module and the boot code name the real
 //! implementations.
 
+pub mod kms;
+
 use crate::clock::{Clock, SystemClock};
 use crate::feature_level;
-use crate::key_services::{KeyServices, RealKeyServices};
 use crate::network::{PeerNetwork, TcpNetwork};
 use crate::rotation_targets::{RealTargetConnector, TargetConnector};
+use kms::{KeyServices, RealKeyServices};
 use node_domain::members::Build;
 use proto_text::normalize_newlines;
 use std::path::Path;

@@ -5,6 +5,7 @@ mod admission;
 pub mod auto_promotion;
 mod flapping;
 pub mod greetings;
+pub mod leadership;
 pub mod liveness;
 pub mod moved;
 pub mod placement;

@@ -243,7 +243,7 @@ fn to_refused(prefix: &str, error: &KmsError) -> Refused {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::key_services::KeyServices;
+    use crate::platform::kms::KeyServices;
     use crate::seal::SealSpec;
     use crate::status::Code;
     use node_kms::memory::{KmsMode, MemoryKms};

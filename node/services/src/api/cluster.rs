@@ -4,7 +4,7 @@ use crate::health::Health;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::backups::SettingsBackup;
 use node_core::failover::Promoter;
-use node_core::leadership;
+use node_core::members::leadership;
 use node_core::members::liveness::Outages;
 use node_core::members::{self, placement, standby};
 use node_core::network::check_address;
