@@ -11,7 +11,7 @@ use node_core::network::{self, check_address};
 use node_core::platform::{self, Platform};
 use node_core::seal::manager::load_node_seal;
 use node_core::seal::unseal::open_by_key_file;
-use node_services::file_limit;
+use node_services::connections::file_limit;
 use node_services::health::{Grade, disk_space::DiskSpace, file_permissions};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;

@@ -27,4 +27,4 @@ mod timeline_header;
 pub use node_core::engine::barrier::TOKEN_PREFIX;
 pub use node_core::platform::kms;
 pub use node_core::{clock, config, kit, members, network, ownership, restore, rotation_targets, seal};
-pub use node_services::file_limit;
+pub use node_services::connections::file_limit;

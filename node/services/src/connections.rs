@@ -7,6 +7,8 @@
 
 pub mod admission;
 mod chunks;
+pub(crate) mod evictable_stream;
+pub mod file_limit;
 pub mod forwarding;
 mod plaintext;
 pub mod proxy_protocol;
@@ -14,8 +16,8 @@ mod request_body;
 mod response_body;
 pub mod reverse_proxy;
 
-use crate::evictable_stream::EvictableStream;
-use crate::file_limit::ConnectionLimits;
+use evictable_stream::EvictableStream;
+use file_limit::ConnectionLimits;
 use futures::{Stream, stream};
 use ipnet::IpNet;
 use node_core::certificates::ClientTls;
@@ -404,7 +406,7 @@ impl Connected for Connection {
 impl ClientState {
     /// Creates an unauthenticated connection with its own limiter.
     fn for_test() -> Arc<ClientState> {
-        let limiter = ConnectionLimiter::new(crate::file_limit::ConnectionLimits { connections: 1, waiting: 1 });
+        let limiter = ConnectionLimiter::new(crate::connections::file_limit::ConnectionLimits { connections: 1, waiting: 1 });
         Arc::new(ClientState::new(None, Arc::new(limiter), unauthenticated::slot_pool(1).acquire(None)))
     }
 

@@ -10,14 +10,11 @@
 
 pub mod api;
 pub mod authn;
-pub mod changes;
 pub mod connections;
-pub(crate) mod evictable_stream;
-pub mod file_limit;
 pub mod health;
-pub(crate) mod leases;
 pub mod member_list;
 pub mod outgoing;
+pub mod periodic;
 pub mod pki;
 pub mod prometheus;
 pub mod request;

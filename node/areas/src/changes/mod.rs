@@ -9,8 +9,8 @@ use node_domain::State;
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::changes::{ChangeRequest, ChangesSystemCommand};
 use node_domain::ids::Stamp;
+use node_services::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_services::prometheus::Metric;
-use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use std::time::Duration;
 
 const TASK: PeriodicTask = PeriodicTask {

@@ -2,7 +2,7 @@
 
 use crate::feature::FeatureContext;
 use node_domain::areas::AreaSystemCommand;
-use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use node_services::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use std::time::Duration;
 
 const TASK: PeriodicTask =

@@ -4,7 +4,7 @@ use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::pipelines::PipelinesSystemCommand;
-use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use node_services::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use std::time::Duration;
 
 const EXPIRE: PeriodicTask =

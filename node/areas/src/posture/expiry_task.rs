@@ -11,7 +11,7 @@ use node_domain::areas::posture::{ExpirySettings, ExpiryStep, PostureSystemComma
 use node_domain::ids::SecretId;
 use node_domain::operation::Operation;
 use node_domain::state::Environment;
-use node_services::tasks::periodic::{STEPS_MAX, submit};
+use node_services::periodic::{STEPS_MAX, submit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

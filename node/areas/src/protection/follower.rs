@@ -10,7 +10,7 @@ use node_domain::areas::protection::{Finding, ProtectionSystemCommand, RuleKind}
 use node_domain::detection::Detector;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
-use node_services::tasks::periodic::submit;
+use node_services::periodic::submit;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

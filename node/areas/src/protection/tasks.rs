@@ -7,7 +7,7 @@ use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::protection::{Action, Measure, ProtectionSystemCommand, ROTATE_LOOKBACK_MS};
 use node_domain::ids::Stamp;
 use node_domain::limits::ROTATE_NOW_MAX;
-use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically, submit};
+use node_services::periodic::{PeriodicTask, STEPS_MAX, run_periodically, submit};
 use std::time::Duration;
 
 const NAME: &str = "protection";

@@ -4,7 +4,7 @@ use node_core::engine::{Engine, View};
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::ssh::SshSystemCommand;
 use node_domain::state::Environment;
-use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use node_services::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;

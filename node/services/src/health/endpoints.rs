@@ -4,7 +4,7 @@
 //! returns the report as JSON, with 200 if the node is ready and no indicator fails.
 
 use super::{Grade, Health, Report, gauges, indicators};
-use crate::evictable_stream::EvictableStream;
+use crate::connections::evictable_stream::EvictableStream;
 use crate::prometheus;
 use arc_swap::ArcSwapOption;
 use axum::Router;

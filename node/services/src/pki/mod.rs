@@ -1,6 +1,6 @@
 //! Parses, builds and signs X.509 certificates in memory, using `rcgen` and `aws-lc-rs`.
 //!
-//! Callers supply all times. No function here reads a clock.
+//! Callers supply all times. Only the background task in [`tasks`] reads a clock.
 
 mod chain;
 mod crl;
@@ -10,6 +10,7 @@ mod issuer_urls;
 mod keys;
 mod parse;
 mod signature;
+pub(crate) mod tasks;
 
 pub use chain::chain;
 pub use crl::CrlCache;

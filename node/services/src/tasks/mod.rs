@@ -1,19 +1,19 @@
 //! Background tasks of the built-in services. Most of them work only while this node leads.
 
 pub mod alerts;
+pub mod change_watcher;
 pub mod health_alerts;
-pub mod periodic;
-mod pki;
+pub(crate) mod leases;
 mod rewrap;
 mod seal_sync;
 pub mod snapshots;
-mod transit;
 
-use crate::leases::LeaseRevoker;
 use crate::outgoing::Outgoing;
 use crate::rotation::{Heartbeat, Rotator, age_metric, daily_summary};
+use crate::{pki, transit};
 use alerts::AlertManager;
 use futures::future::BoxFuture;
+use leases::LeaseRevoker;
 use node_core::clock::Clock;
 use node_core::config::HttpConfig;
 use node_core::config::{Config, KeysConfig};
@@ -43,8 +43,8 @@ impl AreaTasks {
         spawn_until(stop, tasks, daily_summary::run(engine.clone(), replica.clone(), clock.clone()));
         spawn_until(stop, tasks, age_metric::run(engine.clone()));
         spawn_until(stop, tasks, Rotator::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone(), heartbeat).run());
-        spawn_until(stop, tasks, transit::run(engine.clone(), replica.clone(), clock.clone()));
-        spawn_until(stop, tasks, pki::run(engine.clone(), replica.clone(), clock.clone()));
+        spawn_until(stop, tasks, transit::tasks::run(engine.clone(), replica.clone(), clock.clone()));
+        spawn_until(stop, tasks, pki::tasks::run(engine.clone(), replica.clone(), clock.clone()));
         // The alert manager handles `stop` itself.
         let alert_task = AlertManager::new(engine, outgoing, http, replica, clock).run(stop.clone());
         tasks.spawn(async move {

@@ -18,7 +18,7 @@
 //!   the snapshot from a newer state.
 
 use super::KeyTaskContext;
-use crate::changes::ChangeWatcher;
+use super::change_watcher::ChangeWatcher;
 use node_core::engine::View;
 use node_core::fault;
 use node_core::seal::rotation::submit;

@@ -13,6 +13,7 @@ mod import;
 mod key;
 mod private_key;
 mod signatures;
+pub(crate) mod tasks;
 
 pub use backup::Backup;
 pub(crate) use backup::BackupVersion;

@@ -5,9 +5,9 @@
 //! user.
 
 use super::{leases, to_proto};
-use crate::leases::system_command;
 use crate::request::{Caller, Committed, Reply, ServiceContext};
 use crate::rotation::target::{open_target, with_deadline};
+use crate::tasks::leases::system_command;
 use node_adapters::generate::{Alphabet, Password, Token};
 use node_adapters::{Login, Privileges, RotationTarget, TargetError};
 use node_core::fault;

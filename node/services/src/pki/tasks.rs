@@ -1,7 +1,7 @@
 //! The leader's periodic CA maintenance: starts the next CRL in time, removes long-expired certificates, and rewraps CA keys with
 //! the newest environment key.
 
-use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use crate::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
 use node_domain::areas::AreaSystemCommand;
@@ -18,7 +18,7 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// Maintains the CAs while this node is the leader.
-pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
+pub(crate) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let task = PeriodicTask { name: "pki", period: PERIOD, failed: "the maintenance of a certificate authority failed" };
     run_periodically(engine, replica, task, move |engine, view| plan(engine, view, clock.times(&view.state))).await;
 }

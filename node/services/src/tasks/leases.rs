@@ -3,7 +3,7 @@
 //! All work is derived from the state, so a new leader resumes where the previous one stopped. A lease's expiry is recorded
 //! before its user is removed. Removal is idempotent, so it is safe to repeat.
 
-use crate::changes::ChangeWatcher;
+use super::change_watcher::ChangeWatcher;
 use crate::outgoing::Outgoing;
 use crate::rotation::target::open_target;
 use futures::StreamExt;

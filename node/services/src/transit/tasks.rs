@@ -1,7 +1,7 @@
 //! Background task that maintains transit keys: rewraps them with their environment's newest key, trims surplus versions, and
 //! rotates keys that are due. It runs on the leader, and derives the remaining work from the state alone.
 
-use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use crate::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use crate::transit::{generate_key, seal_version};
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
@@ -18,7 +18,7 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// Maintains the keys while this node is the leader.
-pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
+pub(crate) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let task = PeriodicTask { name: "transit", period: PERIOD, failed: "the maintenance of a transit key failed" };
     run_periodically(engine, replica, task, move |engine, view| due_commands(engine, view, clock.log_time(&view.state))).await;
 }
