@@ -10,7 +10,7 @@ use node_domain::identity::{Grants, Issuer, IssuerKeys};
 use node_domain::ids::{BadName, IdentityName, Stamp};
 use node_domain::policy::Rule;
 use node_services::api::{policy_rules, value_rules};
-use node_services::authn::{certificate, jwt, key_sets};
+use node_services::authn::{certificate, jwks, jwt};
 use node_services::tasks::alerts::target::Target;
 use proto::v1;
 use proto_record::codec::{self, Kind};
@@ -73,7 +73,7 @@ pub fn parse_sink(request: &v1::PutSinkRequest) -> Result<String, Rejection> {
 /// # Errors
 /// If the key set or the token is invalid.
 pub fn verify_jwt(token: &str, keys: &[u8], claim: &str, wanted: &str, now: Stamp) -> Result<String, String> {
-    let keys = key_sets::parse(keys)?;
+    let keys = jwks::parse(keys)?;
     let issuer = Issuer {
         name: IdentityName::parse("fuzz").map_err(|bad: BadName| bad.to_string())?,
         url: "https://issuer.example.com".to_owned(),
@@ -97,7 +97,7 @@ pub fn verify_jwt(token: &str, keys: &[u8], claim: &str, wanted: &str, now: Stam
 /// Whether `url` is allowed as an issuer's JWKS URL.
 #[must_use]
 pub fn is_jwks_url(url: &str) -> bool {
-    key_sets::check_address(url).is_ok()
+    jwks::check_address(url).is_ok()
 }
 
 /// The names in a client certificate.

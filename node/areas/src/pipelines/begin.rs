@@ -11,7 +11,7 @@ use node_domain::identity::LoginCommand;
 use node_domain::ids::{Accessor, TokenHash};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
-use node_services::authn::job_tokens::Refusal;
+use node_services::authn::pipeline_tokens::Refusal;
 use node_services::authn::queue::AttemptError;
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;

@@ -10,7 +10,7 @@ use node_domain::operation::Operation;
 use node_domain::{Rejection, State, limits};
 use node_services::api::convert;
 use node_services::authn::claims::{alternatives, any_of};
-use node_services::authn::key_sets;
+use node_services::authn::jwks;
 use node_services::request::{Call, Reply};
 use proto::v1;
 use std::collections::BTreeMap;
@@ -92,10 +92,10 @@ fn keys(message: &v1::PutPipelineRequest, provider: Provider, url: &str) -> Resu
     let address = match (message.jwks.as_str(), message.jwks_url.as_str()) {
         ("", "") => provider.keys_url(url).ok_or_else(|| unusable("give a key set (JWKS) or its URL".to_owned()))?,
         ("", address) => address.to_owned(),
-        (json, "") => return key_sets::parse(json.as_bytes()).map(|_| IssuerKeys::Inline(json.to_owned())).map_err(unusable),
+        (json, "") => return jwks::parse(json.as_bytes()).map(|_| IssuerKeys::Inline(json.to_owned())).map_err(unusable),
         _ => return Err(unusable("give a key set or its URL, not both".to_owned())),
     };
-    key_sets::check_address(&address).map_err(unusable)?;
+    jwks::check_address(&address).map_err(unusable)?;
     Ok(IssuerKeys::Url(address))
 }
 

@@ -8,8 +8,8 @@ mod request;
 pub use reply::CallerIdentity;
 pub use request::SignedRequest;
 
-use super::key_sets::{KeySets, check_address};
-use super::providers::RequestError;
+use super::jwks::{KeySets, check_address};
+use super::provider_client::RequestError;
 use super::queue::{Busy, Waiter};
 use proto_cloud::aws::partition::{Partition, service_address};
 use serde_json::{Map, Value};

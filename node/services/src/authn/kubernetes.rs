@@ -6,11 +6,11 @@
 //! | keys only | the signature, and a review with the pod's own token where the API allows that |
 //! | neither | a review with the pod's own token |
 
+use super::jwks::{self, KeySets};
 use super::jwt::{self, JwtError, VerifiedJwt, reject};
-use super::key_sets::{self, KeySets};
-use super::providers::{RequestError, TIMEOUT};
+use super::kubernetes_reviews::{self, ReviewError, check_authenticated, review};
+use super::provider_client::{RequestError, TIMEOUT};
 use super::queue::{Busy, Waiter};
-use super::token_reviews::{self, ReviewError, check_authenticated, review};
 use jsonwebtoken::jwk::JwkSet;
 use node_domain::identity::{ANY_ISSUER, Issuer, IssuerKeys, LoginFailure};
 use node_domain::ids::ClockTime;
@@ -100,9 +100,7 @@ impl Cluster {
             return Err((LoginFailure::Claims, format!("its claim iss is not {}", issuer.url)).into());
         }
         let keys = match &issuer.keys {
-            IssuerKeys::Inline(json) => {
-                Some(Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (LoginFailure::Keys, why))?))
-            }
+            IssuerKeys::Inline(json) => Some(Arc::new(jwks::parse(json.as_bytes()).map_err(|why| (LoginFailure::Keys, why))?)),
             IssuerKeys::Url(_) if self.reviewer.is_some() => None,
             IssuerKeys::Url(url) => sets.fetch((url, &self.ca_pem), key.as_deref(), waiter).await.ok(),
         };
@@ -130,7 +128,7 @@ impl Cluster {
         let credential = self.reviewer.as_ref().map_or(jwt, |reviewer| reviewer.as_str());
         match (review(sets, (&self.host, &self.ca_pem), credential, (jwt, self.audience.as_deref()), deadline).await, signed) {
             (Ok(status), Some(signed)) => Ok(check_authenticated(&status).map(|()| signed)?),
-            (Ok(status), None) => Ok(token_reviews::verify_review(issuer, self.audience.as_deref(), &status, now)?),
+            (Ok(status), None) => Ok(kubernetes_reviews::verify_review(issuer, self.audience.as_deref(), &status, now)?),
             (Err(ReviewError::Forbidden), Some(signed)) if is_optional => unreviewed(signed),
             (Err(ReviewError::Unavailable(cause)), Some(signed)) if is_optional && !is_throttled(&cause) => {
                 tracing::warn!(issuer = %issuer.name, %cause, "the Kubernetes API is unreachable, so tokens of deleted pods are not detected");

@@ -9,8 +9,8 @@ mod exchange;
 pub use exchange::{AuthorizationCode, Client};
 pub(crate) use exchange::{Exchange, OidcAuth, ProviderTokens, merge_userinfo};
 
+use super::jwks::check_discovered_url;
 use super::jwt::{JwtError, reject};
-use super::key_sets::check_discovered_url;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use node_domain::identity::LoginFailure;

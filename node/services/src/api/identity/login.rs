@@ -16,8 +16,8 @@ pub use oidc::OidcLogin;
 
 use super::login_command;
 use crate::api::convert;
+use crate::authn::jwks::{self, FetchError};
 use crate::authn::jwt_rules::JwtRules;
-use crate::authn::key_sets::{self, FetchError};
 use crate::authn::kubernetes::{Failure, check_not_stale};
 use crate::authn::queue::{AttemptError, LOGIN_DEADLINE, Waiter};
 use crate::authn::{certificate, jwt, totp};
@@ -215,7 +215,7 @@ impl LoginService {
         let key = jwt::key_id(text)?;
         let rules = self.0.jwt_rules(issuer).await?;
         let keys = match &issuer.keys {
-            IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (LoginFailure::Keys, why))?),
+            IssuerKeys::Inline(json) => Arc::new(jwks::parse(json.as_bytes()).map_err(|why| (LoginFailure::Keys, why))?),
             IssuerKeys::Url(url) if url == OWN_KEYS => Arc::new(self.0.authn.own_keys(&self.0.view().state)),
             IssuerKeys::Url(url) => self.0.authn.key_sets.fetch((url, &rules.ca_pem), key.as_deref(), waiter).await?,
         };

@@ -2,7 +2,7 @@
 
 use super::{grants_to_proto, identity, parse_grants};
 use crate::api::{convert, warnings};
-use crate::authn::key_sets;
+use crate::authn::jwks;
 use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -58,13 +58,13 @@ pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
     let keys = match message.keys.as_ref().ok_or_else(|| unusable("it is missing".into()))? {
         v1::issuer::Keys::Jwks(json) => {
             check_size(json, limits::KEY_SET_BYTES_MAX)?;
-            key_sets::parse(json.as_bytes()).map_err(unusable)?;
+            jwks::parse(json.as_bytes()).map_err(unusable)?;
             IssuerKeys::Inline(json.clone())
         }
         v1::issuer::Keys::JwksUrl(url) => {
             check_size(url, limits::TEXT_BYTES_MAX)?;
             if url != OWN_KEYS && url != AWS_IAM_KEYS {
-                key_sets::check_address(url).map_err(unusable)?;
+                jwks::check_address(url).map_err(unusable)?;
             }
             IssuerKeys::Url(url.clone())
         }

@@ -1,9 +1,9 @@
 //! Exchanges an authorization code for tokens, and asks the provider's userinfo for the claims that they lack.
 
 use super::{AUTH_METHOD_KEY, AUTH_METHODS, ENDPOINTS, KeyedHash, encode_form, verifier};
+use crate::authn::jwks::{KeySets, check_address};
 use crate::authn::jwt::claim;
-use crate::authn::key_sets::{KeySets, check_address};
-use crate::authn::providers::{RequestError, TIMEOUT};
+use crate::authn::provider_client::{RequestError, TIMEOUT};
 use crate::authn::queue::{AttemptError, Busy, Waiter};
 use crate::authn::rate_limit::{AttemptPermit, LoginLimiter};
 use serde_json::{Map, Value};

@@ -1,6 +1,6 @@
 //! Access tokens for mail servers that take no passwords, by the client credentials grant (RFC 6749, 4.4).
 
-use crate::authn::providers::read_body;
+use crate::authn::provider_client::read_body;
 use crate::outgoing::error_chain;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

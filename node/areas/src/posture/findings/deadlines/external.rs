@@ -12,7 +12,7 @@ use node_domain::policy::vault_settings::{EXTERNAL_AUTH, PROVIDER_SECRETS, VAULT
 use node_domain::rotation::SystemTls;
 use node_domain::secret::Secret;
 use node_domain::vault_paths::to_vault;
-use node_services::authn::own_credentials;
+use node_services::authn::mount_credentials;
 use node_services::pki::validity_ms;
 use proto_text::shell_word;
 
@@ -54,10 +54,16 @@ fn credential(viewer: &Viewer, environment: &EnvironmentName, secret: &Secret) -
     let (state, path) = (viewer.state(), secret.path.as_str());
     path.strip_prefix(PROVIDER_SECRETS).filter(|mount| viewer.may_see(Capability::Identities, &mount.replace('/', ".")))?;
     let found = |severity, detail| {
-        Finding::new(Kind::Credential, severity, &own_credentials::mount_of(path), detail, own_credentials::replace_command(path))
-            .needs("the new credential")
+        Finding::new(
+            Kind::Credential,
+            severity,
+            &mount_credentials::mount_of(path),
+            detail,
+            mount_credentials::replace_command(path),
+        )
+        .needs("the new credential")
     };
-    if let Some(alert) = own_credentials::open_alert(state, path) {
+    if let Some(alert) = mount_credentials::open_alert(state, path) {
         let detail =
             format!("its provider rejected Holdfast's credential; if that was repaired there, acknowledge alert {}", alert.id);
         return Some(Finding { alert: None, ..found(Severity::Critical, detail) });

@@ -11,7 +11,7 @@ use node_domain::limits::TEXT_BYTES_MAX;
 use node_services::api::identity::{AwsIamLogin, LoginService};
 use node_services::authn::aws_iam::{SERVER_ID, SignedRequest, Sts};
 use node_services::authn::claims::{any_of, as_patterns};
-use node_services::authn::key_sets::check_address;
+use node_services::authn::jwks::check_address;
 use proto::v1;
 use proto_cloud::aws::arn::{ArnError, IamPrincipal};
 use serde_json::{Map, Value};

@@ -9,7 +9,7 @@ use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::entry;
 use node_domain::identity::Issuer;
 use node_domain::state::AuthMount;
-use node_services::authn::trust;
+use node_services::authn::trust_digest;
 use proto::v1;
 use serde_json::Value;
 
@@ -26,7 +26,8 @@ pub(super) async fn write_config(vault: &Vault, call: &Call, mount: &Mount<'_>) 
         kind => config_validation::validate(vault, kind, call).await.map_err(Refusal::recorded)?,
     };
     let stored = vault.entry(MOUNTS, mount.path).and_then(|mut fields| fields.remove(AuthMount::TRUST));
-    let trust = if supports_oidc(mount.kind) { trust::updated_digest(stored, before.as_ref(), &config) } else { String::new() };
+    let trust =
+        if supports_oidc(mount.kind) { trust_digest::updated_digest(stored, before.as_ref(), &config) } else { String::new() };
     // Some roles may already use the new configuration, if an earlier request failed partway.
     let configs: Vec<Call> = before.into_iter().chain([config.clone()]).map(|fields| call.with_body(fields)).collect();
     let params = call.with_body(config.clone());
@@ -39,7 +40,7 @@ pub(super) async fn write_config(vault: &Vault, call: &Call, mount: &Mount<'_>) 
     ]);
     let is_first = vault.entry(MOUNTS, mount.path).is_none();
     if supports_oidc(mount.kind) {
-        fields.extend(trust::details(&config));
+        fields.extend(trust_digest::details(&config));
         oidc::store_client_secret(vault, call, mount).await?;
     }
     if mount.kind == "kubernetes" {

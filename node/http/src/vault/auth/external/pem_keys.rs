@@ -39,7 +39,7 @@ fn to_jwk(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_services::authn::key_sets;
+    use node_services::authn::jwks;
     use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
 
     #[test]
@@ -48,7 +48,7 @@ mod tests {
         let (curve, edwards) = (pair(&PKCS_ECDSA_P256_SHA256), pair(&PKCS_ED25519));
         let certificate = CertificateParams::default().self_signed(&curve).unwrap().pem();
         let set = key_set(&[curve.public_key_pem(), edwards.public_key_pem(), certificate]).unwrap();
-        let parsed = key_sets::parse(set.as_bytes()).unwrap();
+        let parsed = jwks::parse(set.as_bytes()).unwrap();
         assert!(parsed.keys[0] == parsed.keys[2] && parsed.keys[0] != parsed.keys[1]);
         assert!(parsed.keys.iter().all(|key| key.common.key_id.is_none()), "each may have signed every token");
         assert!(key_set(&[pair(&PKCS_ECDSA_P384_SHA384).public_key_pem()]).is_ok());

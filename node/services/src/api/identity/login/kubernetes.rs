@@ -1,7 +1,7 @@
 //! Finds the Kubernetes cluster behind an issuer.
 
 use crate::authn::kubernetes::{Cluster, REVIEWER_SET, checks_issuer};
-use crate::authn::{own_credentials, token_reviews};
+use crate::authn::{kubernetes_reviews, mount_credentials};
 use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::Rejection;
@@ -43,7 +43,7 @@ impl ServiceContext {
     /// Reports that the API server refuses the reviewer token of the issuer's mount, if that has one.
     pub(super) async fn report_reviewer(&self, view: &Arc<View>, issuer: &Issuer, why: &str) {
         if let Some((mount, _)) = mount_and_role(view, issuer) {
-            own_credentials::report_rejection(&self.engine, &view.state, &format!("{PROVIDER_SECRETS}{mount}"), why).await;
+            mount_credentials::report_rejection(&self.engine, &view.state, &format!("{PROVIDER_SECRETS}{mount}"), why).await;
         }
     }
 }
@@ -69,7 +69,7 @@ fn mount_and_role(view: &View, issuer: &Issuer) -> Option<(String, String)> {
 fn cluster_from_jwks_url(issuer: &Issuer) -> Option<Cluster> {
     let IssuerKeys::Url(url) = &issuer.keys else { return None };
     Some(Cluster {
-        host: token_reviews::host_of(url)?.to_owned(),
+        host: kubernetes_reviews::host_of(url)?.to_owned(),
         ca_pem: String::new(),
         reviewer: None,
         checks_issuer: issuer.requires_iss(),

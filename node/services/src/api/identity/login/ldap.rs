@@ -2,9 +2,9 @@
 
 use super::{ATTEMPTS_MAX, CheckedLogin, LoginService, NewToken, is_overridden, statement};
 use crate::authn::ldap::{ALL_USERS_ROLE, CASE_SENSITIVE, LOCAL_GROUPS, directory, normalize_name, role_name, role_names};
-use crate::authn::own_credentials;
+use crate::authn::mount_credentials;
 use crate::authn::queue::AttemptError;
-use crate::authn::trust;
+use crate::authn::trust_digest;
 use crate::authn::user_claim::is_reserved_name;
 use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext};
 use node_adapters::ldap::{Directory, LdapUser};
@@ -156,7 +156,7 @@ impl ServiceContext {
             Err(fault) => {
                 tracing::warn!(%issuer, %fault, "an LDAP login could not be checked with the server");
                 if Directory::rejected_own_login(&fault) {
-                    own_credentials::report_rejection(&self.engine, &view.state, &request.secret, &fault.to_string()).await;
+                    mount_credentials::report_rejection(&self.engine, &view.state, &request.secret, &fault.to_string()).await;
                 }
                 let client_error = Refused::unavailable("the LDAP server is not reachable: try again");
                 (
@@ -185,7 +185,7 @@ fn is_trusted(issuer: Option<&Issuer>, mount: &str, settings: &Map<String, Value
     }
     // A configuration that was overwritten as a secret would change who logs in, unseen by the two-person rule.
     let has_other_url = issuer.is_some_and(|issuer| settings.get("url").and_then(Value::as_str) != Some(issuer.url.as_str()));
-    stored_digest.is_none_or(|stored| !has_other_url && *stored == trust::digest(settings))
+    stored_digest.is_none_or(|stored| !has_other_url && *stored == trust_digest::digest(settings))
 }
 
 /// The command that records a failed login, with the account's `name` if the feature level allows it.

@@ -3,7 +3,7 @@
 use super::{ATTEMPTS_MAX, CheckedLogin, LoginService, NO_KEYS, VerifyError, groups, is_overridden, statement};
 use crate::authn::oidc::{self, AuthorizationCode, Client, ENDPOINTS_KEY, Exchange, ProviderTokens};
 use crate::authn::queue::{AttemptError, Waiter};
-use crate::authn::{jwt, own_credentials};
+use crate::authn::{jwt, mount_credentials};
 use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext};
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -203,7 +203,7 @@ impl ServiceContext {
             Ok(Exchange::Tokens(tokens)) => CodeExchange::Token(client, tokens),
             Ok(Exchange::Refused(why)) => CodeExchange::Refusal(why),
             Ok(Exchange::ClientRejected(why)) => {
-                own_credentials::report_rejection(&self.engine, &view.state, &request.secret, &why).await;
+                mount_credentials::report_rejection(&self.engine, &view.state, &request.secret, &why).await;
                 CodeExchange::Refusal(why)
             }
             Err(cause) => {

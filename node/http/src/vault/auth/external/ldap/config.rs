@@ -14,7 +14,7 @@ use node_domain::limits::TEXT_BYTES_MAX;
 use node_domain::policy::vault_settings::{NO_DEFAULT_POLICY, TOKEN_USES};
 use node_domain::state::AuthMount;
 use node_services::authn::ldap::{ALL_USERS_ROLE, CASE_SENSITIVE, DEFAULT_USER_FILTER, directory};
-use node_services::authn::trust;
+use node_services::authn::trust_digest;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Map, Value, json};
@@ -169,7 +169,7 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     let mut config = merge_config(call, &before.clone().unwrap_or_default()).map_err(Refusal::recorded)?;
     validate(call, &config).map_err(Refusal::recorded)?;
     let stored = vault.entry(MOUNTS, mount.path).and_then(|mut mount_entry| mount_entry.remove(AuthMount::TRUST));
-    let trust = trust::updated_digest(stored, before.as_ref(), &config);
+    let trust = trust_digest::updated_digest(stored, before.as_ref(), &config);
     // Token settings are stored as written.
     let token_params = call.with_body(schema::known_fields(call, &[schema::TOKEN], &[]));
     config.extend(merge_settings(&token_params, before).into_iter().filter(|(name, _)| name.starts_with("token_")));
@@ -188,7 +188,7 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
         (NO_DEFAULT_POLICY, encode_flag(no_default?)),
         (CASE_SENSITIVE, encode_flag(case_sensitive?)),
     ]);
-    mount_entry.extend(trust::details(&config));
+    mount_entry.extend(trust_digest::details(&config));
     let name = IdentityName::parse(&format!("{prefix}{ALL_USERS_ROLE}"));
     let name = name.map_err(|_| Refusal::invalid("the path of this mount is too long: use a shorter path").recorded())?;
     ldap.check_may_grant(name.clone(), url.clone(), &wanted).await?;

@@ -1,9 +1,9 @@
 //! Identity tokens of CI jobs.
 
+use super::jwks::FetchError;
 use super::jwt_rules::JwtRules;
-use super::key_sets::FetchError;
 use super::queue::Waiter;
-use super::{Authn, claims, jwt, key_sets};
+use super::{Authn, claims, jwks, jwt};
 use node_domain::areas::pipelines::{IdentityToken, Job, Pipeline};
 use node_domain::identity::{Grants, Issuer, IssuerKeys};
 use serde_json::json;
@@ -30,7 +30,7 @@ impl Authn {
         let key = jwt::key_id(text).map_err(invalid)?;
         check_iss_and_aud(pipeline, text).map_err(Refusal::Invalid)?;
         let keys = match &pipeline.keys {
-            IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(Refusal::Invalid)?),
+            IssuerKeys::Inline(json) => Arc::new(jwks::parse(json.as_bytes()).map_err(Refusal::Invalid)?),
             IssuerKeys::Url(url) => self.key_sets.fetch((url, ""), key.as_deref(), waiter).await.map_err(|why| match why {
                 FetchError::Busy => Refusal::Busy,
                 FetchError::Unreachable => Refusal::KeysUnavailable,

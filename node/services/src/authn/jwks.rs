@@ -1,6 +1,6 @@
 //! Issuers' key sets (JWKS): parsed from the state, or fetched and cached. An unknown key id triggers a new fetch.
 
-use super::providers::{Providers, RequestError, TIMEOUT};
+use super::provider_client::{Providers, RequestError, TIMEOUT};
 use super::queue::{Busy, Waiter};
 use crate::outgoing::Outgoing;
 use jsonwebtoken::jwk::JwkSet;

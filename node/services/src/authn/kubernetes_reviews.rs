@@ -1,8 +1,8 @@
 //! Token reviews: a Kubernetes API server is asked whether a token is valid. Only a review notices that the token's pod was deleted.
 
+use super::jwks::{KeySets, check_address};
 use super::jwt::{JwtError, VerifiedJwt, check_bound, reject};
-use super::key_sets::{KeySets, check_address};
-use super::providers::RequestError;
+use super::provider_client::RequestError;
 use node_domain::identity::{Issuer, LoginFailure};
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value, json};
