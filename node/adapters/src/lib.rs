@@ -10,32 +10,24 @@
 
 #![forbid(unsafe_code)]
 
-mod bounded;
 mod dialer;
-pub mod fake;
 pub mod generate;
-mod key_issuer;
 pub mod ldap;
-mod login_error;
-mod mysql;
 mod panics;
-mod postgres;
-mod redis;
-mod replicas;
-pub mod ssh;
+mod rotation;
+mod rotation_target;
 pub mod stores;
 pub mod syslog;
-mod target;
-pub mod tls;
-mod webhook;
 
-use bounded::BoundedTarget;
-use key_issuer::BoundedIssuer;
+use rotation::bounded::BoundedTarget;
+use rotation::key_issuer::BoundedIssuer;
+use rotation::{mysql, postgres, redis, webhook};
 
-pub use key_issuer::{Key, KeyIssuer, KeyList};
 pub use proto_cloud::http_client;
-pub use target::{Endpoint, Kind, Login, Privileges, RotationTarget, TargetError, TargetFuture, Tls};
-pub use webhook::HttpContext;
+pub use rotation::key_issuer::{Key, KeyIssuer, KeyList};
+pub use rotation::webhook::HttpContext;
+pub use rotation::{fake, ssh, tls};
+pub use rotation_target::{Endpoint, Kind, Login, Privileges, RotationTarget, TargetError, TargetFuture, Tls};
 
 /// Creates a client for `endpoint` that logs in as `administrator`. It does not connect yet: each call opens and closes its own
 /// connections.

@@ -4,7 +4,7 @@
 #[path = "../../../../node/adapters/src/ldap/names.rs"]
 mod ldap_names;
 #[allow(dead_code)]
-#[path = "../../../../node/adapters/src/redis/resp.rs"]
+#[path = "../../../../node/adapters/src/rotation/redis/resp.rs"]
 mod resp;
 
 use crate::input::text;

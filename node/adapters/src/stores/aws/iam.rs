@@ -6,7 +6,7 @@ use reqwest::{Method, Url};
 use super::credentials::keys;
 use super::session::{code, throttled};
 use super::sigv4::Signer;
-use crate::key_issuer::malformed;
+use crate::rotation::key_issuer::malformed;
 use crate::stores::http::{self, Effect, FORM, Http, Response, query};
 use crate::stores::token_cache::Token;
 use crate::stores::{ErrorKind, StoreContext, StoreError};

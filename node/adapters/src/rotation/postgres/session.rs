@@ -8,7 +8,7 @@ use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage, SimpleQueryRow};
 
 use super::{name, text};
 use crate::dialer::Dialer;
-use crate::login_error::LoginError;
+use crate::rotation::login_error::LoginError;
 use crate::{Login, TargetError};
 
 /// The `SSLRequest` message: its length and the code 80877103.

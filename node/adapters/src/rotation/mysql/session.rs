@@ -8,8 +8,8 @@ use super::grants::Grants;
 use super::passwords::{AuthMethod, PARSEC};
 use super::quoting::{literal, quote_account};
 use crate::dialer::Dialer;
-use crate::login_error::LoginError;
-use crate::target::LONG_NAME_ADVICE;
+use crate::rotation::login_error::LoginError;
+use crate::rotation_target::LONG_NAME_ADVICE;
 use crate::{Login, TargetError, panics};
 
 /// Enables backslash escapes and backtick quoting, and limits lock waits. `/*M!` applies only to MariaDB, where a `GRANT` would

@@ -10,7 +10,7 @@ mod topology;
 use std::time::Duration;
 
 use crate::dialer::Dialer;
-use crate::login_error::is_accepted;
+use crate::rotation::login_error::is_accepted;
 use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture};
 use session::Session;
 use topology::ServerRole;

@@ -2,7 +2,7 @@
 
 use storage_crypto::SecretBytes;
 
-use crate::bounded::{REDACT_BYTES_MIN, with_timeout};
+use crate::rotation::bounded::{REDACT_BYTES_MIN, with_timeout};
 use crate::{TargetError, TargetFuture};
 
 /// Maximum number of keys per user. Their ids are recorded before each request.

@@ -5,8 +5,8 @@
 use serde_json::{Value, json};
 
 use super::{Webhook, WebhookReply};
-use crate::bounded::REDACT_BYTES_MIN;
-use crate::key_issuer::malformed;
+use crate::rotation::bounded::REDACT_BYTES_MIN;
+use crate::rotation::key_issuer::malformed;
 use crate::{Key, KeyIssuer, KeyList, TargetError, TargetFuture};
 
 const SCHEMA: &str = "holdfast/v1/keys";

@@ -3,7 +3,7 @@
 use super::Mysql;
 use super::session::Session;
 use crate::dialer::Dialer;
-use crate::replicas::{ReplicaSetMember, Replication};
+use crate::rotation::replicas::{ReplicaSetMember, Replication};
 use crate::{TargetError, TargetFuture};
 
 /// The threads that send the binary log, and whether one receives it. Without `PROCESS` they are not listed.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use storage_crypto::SecretBytes;
 
-use crate::bounded::BoundedTarget;
-use crate::login_error::{LoginError, is_accepted};
+use crate::rotation::bounded::BoundedTarget;
+use crate::rotation::login_error::{LoginError, is_accepted};
 use crate::{Login, Privileges, RotationTarget, TargetError, TargetFuture};
 
 /// A handle to a fake system. Clones share its state.

@@ -5,7 +5,7 @@ use super::Postgres;
 use super::roles::RoleState;
 use crate::TargetFuture;
 use crate::dialer::Dialer;
-use crate::replicas::{ReplicaSetMember, Replication};
+use crate::rotation::replicas::{ReplicaSetMember, Replication};
 
 /// Uses only columns that need no privilege. Logical streams have a database, and backup tools accept no clients.
 const STATUS_QUERY: &str = "SELECT (SELECT count(*) FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) WHERE a.datid IS NULL \

@@ -18,8 +18,9 @@ mod session;
 
 use crate::dialer::Dialer;
 use crate::generate::PasswordPolicy;
-use crate::login_error::is_accepted;
-use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture, replicas};
+use crate::rotation::login_error::is_accepted;
+use crate::rotation::replicas;
+use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture};
 use accounts::Account;
 use second_user::PendingChanges;
 use session::Session;

@@ -6,7 +6,7 @@ use tokio::io::BufReader;
 
 use super::resp::{Reply, receive, send};
 use crate::dialer::{Dialer, Duplex};
-use crate::login_error::LoginError;
+use crate::rotation::login_error::LoginError;
 use crate::{Login, TargetError};
 
 /// The ACL rules that the administrator needs.

@@ -14,9 +14,10 @@ use jiff::Timestamp;
 use postgres_protocol::escape::{escape_identifier as name, escape_literal as text};
 
 use crate::dialer::Dialer;
-use crate::login_error::is_accepted;
-use crate::target::LONG_NAME_ADVICE;
-use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture, replicas};
+use crate::rotation::login_error::is_accepted;
+use crate::rotation::replicas;
+use crate::rotation_target::LONG_NAME_ADVICE;
+use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture};
 use roles::RoleState;
 use session::Session;
 
