@@ -9,7 +9,7 @@
 //!
 //! 1. `ids`, `limits`, `rejection`, `token`, `policy`, `operation`, `record`, `secret`, `folder`, `glob`, `prefix_map`, `cached`,
 //!    `retention`, `words`: what every area needs.
-//! 2. `keys`, `identity`, `governance`, `recovery`, `members`, `repair`: commands, events and state of the older areas.
+//! 2. `keys`, `identity`, `guard`, `recovery`, `members`, `repair`: commands, events and state of the older areas.
 //! 3. `rotation`, `areas`: commands, events and state of rotation, and of features.
 //! 4. `command`, `event`, `batch`, `redaction`: all commands and all events, one enum each.
 //! 5. `state`: the state, and how events change it.
