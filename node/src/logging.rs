@@ -1,5 +1,6 @@
 //! Structured logging to standard error, as text or JSON. Log lines never contain secrets.
 
+mod moved;
 mod queue;
 
 use node_core::config::{LogConfig, LogFormat, check_level};
@@ -175,41 +176,17 @@ fn directives(level: &str) -> String {
     if level.contains("openraft") { format!("{level},{SILENT}") } else { format!("{level},{QUIET},{SILENT}") }
 }
 
-/// Modules that released filters may name, and where their code is now.
-const MOVED: &[(&str, &str)] = &[
-    ("node_services::managers", "node_services::tasks"),
-    ("node_services::managers::tending", "node_services::tasks::periodic"),
-    ("node_services::managers::ssh", "node_areas::ssh::tasks"),
-    ("node_services::api::ssh", "node_areas::ssh::handlers"),
-    ("node_services::api::door", "node_services::request::context"),
-    ("node_services::api::caller", "node_services::request::caller"),
-    ("node_services::api::refusals", "node_services::request::refusals"),
-    ("node_services::api::streams", "node_services::request::streams"),
-    ("node_services::api::throttle", "node_services::request::throttle"),
-];
-
 /// `node::engine=debug` means that module in whichever crate of the server it is.
 fn expand_targets(level: &str) -> String {
     let mut directives: Vec<String> = level.split(',').map(str::to_owned).collect();
     for part in level.split(',').filter_map(|word| word.strip_prefix("node::")) {
-        match part.strip_prefix("doors") {
-            Some(rest) => directives.push(format!("node_doors{rest}")),
-            None => directives.extend(["core", "services", "areas"].map(|name| format!("node_{name}::{part}"))),
+        if part.starts_with("http") || part.starts_with("doors") {
+            directives.push(format!("node_{part}"));
+        } else {
+            directives.extend(["core", "services", "areas"].map(|name| format!("node_{name}::{part}")));
         }
     }
-    // Of two directives for one target the last applies, so the more specific source has to come last.
-    let mut sources = directives.clone();
-    sources.sort_by_key(|directive| directive.split('=').next().map(str::len));
-    sources.iter().flat_map(|directive| moved_directives(directive)).chain(directives).collect::<Vec<_>>().join(",")
-}
-
-/// The same directive for the moved modules that it covered.
-fn moved_directives(directive: &str) -> impl Iterator<Item = String> {
-    let (target, level) = directive.split_at(directive.find('=').unwrap_or(directive.len()));
-    MOVED.iter().filter_map(move |(old, new)| match target.strip_prefix(old) {
-        Some(suffix) => Some(format!("{new}{suffix}{level}")),
-        None => (!target.is_empty() && old.starts_with(target) && !new.starts_with(target)).then(|| format!("{new}{level}")),
-    })
+    moved::with_current_paths(directives).join(",")
 }
 
 #[cfg(test)]
@@ -236,7 +213,7 @@ mod tests {
                 [
                     tracing::enabled!(target: "node_core::engine::fold", Level::DEBUG),
                     tracing::enabled!(target: "node_services::api", Level::DEBUG),
-                    tracing::enabled!(target: "node_doors::vault", Level::DEBUG),
+                    tracing::enabled!(target: "node_http::vault", Level::DEBUG),
                 ]
             })
         };
@@ -261,6 +238,23 @@ mod tests {
         assert_eq!(enabled("warn,node::managers=debug"), [true, false, true]);
         assert_eq!(enabled("warn,node_services::managers::alerts=debug,node::api=debug"), [true, true, false]);
         assert_eq!(enabled("warn,node::managers::ssh=warn,node_services=debug"), [true, true, false]);
+    }
+
+    #[test]
+    fn a_released_filter_still_covers_a_module_that_was_renamed() {
+        use tracing_subscriber::layer::SubscriberExt;
+        let enabled = |level| {
+            tracing::subscriber::with_default(tracing_subscriber::registry().with(parse_filter(level).unwrap()), || {
+                [
+                    tracing::enabled!(target: "node_http::vault::auth::external::oidc", Level::DEBUG),
+                    tracing::enabled!(target: "node_core::seal::store", Level::DEBUG),
+                    tracing::enabled!(target: "node_services::periodic", Level::DEBUG),
+                ]
+            })
+        };
+        assert_eq!(enabled("warn,node::doors::vault::auth::elsewhere=debug"), [true, false, false]);
+        assert_eq!(enabled("warn,node::http=debug,node::managers::tending=debug"), [true, false, true]);
+        assert_eq!(enabled("warn,node_doors::vault=warn,node_doors=debug,node::seal::custody=debug"), [false, true, false]);
     }
 
     #[test]
