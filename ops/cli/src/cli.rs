@@ -17,13 +17,13 @@ use storage_backup::trim_value;
 
 use crate::{
     advice,
-    commands::{self, Command, cluster, edits, operator},
+    commands::{self, Command, cluster, edits, operator, rotate},
     exit::{Exit, Failure},
     flag_rules::Invocation,
     help,
     output::{self, entry::EntrySelector},
     settings::{Globals, Session, Unquoted, variable},
-    spelling::{self, CommandPath, Translation},
+    spelling::{self, CommandPath, getters},
     suggestions,
 };
 
@@ -56,7 +56,7 @@ pub(crate) struct Cli {
     edit_mode: Option<output::edits::Mode>,
 }
 
-/// The declared command tree, which does the final parse of every command line.
+/// The command tree, which does the final parse of every command line.
 pub(crate) fn command() -> clap::Command {
     extend(Cli::command())
 }
@@ -69,17 +69,17 @@ fn partial_command(arguments: &[OsString]) -> clap::Command {
 }
 
 fn extend(derived: clap::Command) -> clap::Command {
-    spelling::with_standard_flags(with_lenient_values(edits::extend(derived)))
+    getters::extend(with_lenient_values(edits::extend(derived)))
 }
 
-/// The tree that help and completion show.
-pub(crate) fn standard_command() -> clap::Command {
-    spelling::standard_tree(command())
+/// [`command`] with the hidden spellings that have to be translated.
+pub(crate) fn command_with_aliases() -> clap::Command {
+    spelling::with_aliases(command())
 }
 
 /// The tree of the man pages.
 pub(crate) fn manual_command() -> clap::Command {
-    help::for_manual(spelling::manual_tree(command()))
+    help::for_manual(spelling::with_earlier_pages(command()))
 }
 
 /// Makes value parsers lenient. A leading `~` in a path is expanded: a shell does not do that after `=`, and a directory named
@@ -110,41 +110,53 @@ fn ignore_empty_env(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg
 
 /// Parses the arguments, and also returns the name of the top-level subcommand.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
-    let arguments = commands::import::disambiguate_vault_file(arguments.into_iter().collect());
+    let mut arguments = commands::import::disambiguate_vault_file(arguments.into_iter().collect());
     suggestions::single_dash_error(&arguments, command).map_or(Ok(()), Err)?;
-    let mut line = Translation { tree: partial_command(&arguments), arguments, entry: None };
+    let (mut tree, mut has_no_verb) = (partial_command(&arguments), false);
     // Aliases, help and errors need the whole tree.
-    let parsed = line.tree.try_get_matches_from_mut(&line.arguments).or_else(|_| {
-        line.tree = command();
-        line.tree.try_get_matches_from_mut(&line.arguments)
+    let parsed = tree.try_get_matches_from_mut(&arguments).or_else(|_| {
+        tree = command();
+        tree.try_get_matches_from_mut(&arguments)
     });
-    let is_released_spelling = parsed.is_ok();
-    let matches = match parsed {
-        Ok(matches) => matches,
-        Err(error) => {
-            line = translate(&line.arguments, error)?;
-            line.tree.try_get_matches_from_mut(&line.arguments)?
-        }
-    };
-    let invocation = Invocation::new(&line.tree, &matches);
-    invocation.check(&line.arguments, || partial_command(&line.arguments))?;
+    let mut matches = parsed.or_else(|_| {
+        (arguments, has_no_verb) = translate(&arguments)?;
+        tree.try_get_matches_from_mut(&arguments)
+    })?;
+    let selected = Invocation::new(&tree, &matches);
+    let entry = getters::selector(&selected.path, selected.matches);
+    if let Some(entry) = &entry {
+        let list = format!("{} list", entry.group);
+        arguments = CommandPath::find(&tree, &arguments).replace(&arguments, &list);
+        tree = getters::with_entry_argument(partial_command(&arguments), &list);
+        matches = tree.try_get_matches_from_mut(&arguments)?;
+    }
+    let invocation = Invocation::new(&tree, &matches);
+    invocation.check(&arguments, || partial_command(&arguments))?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();
     let mut command = match edits::Update::from_matches(&invocation.path, invocation.command, invocation.matches) {
         Some(update) => Command::Update(Box::new(update)),
         None => Command::from_arg_matches(&matches)?,
     };
-    if let Command::Rotate(commands::rotate::Command::Schedule(put)) = &mut command {
-        put.has_no_verb = is_released_spelling;
+    if let Command::Rotate(rotate::Command::Schedule(rotate::ScheduleCommand::Create(put))) = &mut command {
+        put.has_no_verb = has_no_verb;
     }
     let (globals, edit_mode) = (Globals::from_arg_matches(&matches)?, edits::mode(invocation.command, invocation.matches));
-    Ok((Cli { globals, command, has_environment_flag: invocation.has_global("env"), entry: line.entry, edit_mode }, noun))
+    Ok((Cli { globals, command, has_environment_flag: invocation.has_global("env"), entry, edit_mode }, noun))
 }
 
-/// Parses a command line in the standard spellings, after the declared tree has rejected it with `declared_error`.
-fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Translation, clap::Error> {
-    let tree = standard_command();
+/// Rewrites a command line that [`command`] has rejected to the standard spelling, or returns its help or usage error. Also
+/// returns whether an implied verb was inserted.
+fn translate(arguments: &[OsString]) -> Result<(Vec<OsString>, bool), clap::Error> {
+    let tree = command_with_aliases();
     let named = CommandPath::find(&tree, arguments);
-    let matches = tree.clone().try_get_matches_from(arguments).map_err(|error| match error.kind() {
+    let mut former_error = None;
+    if let Some(with_verb) = named.with_implied_verb(arguments) {
+        match tree.clone().try_get_matches_from(&with_verb) {
+            Ok(_) => return Ok((with_verb, true)),
+            Err(error) => former_error = named.is_former_command().then_some(error),
+        }
+    }
+    tree.clone().try_get_matches_from(arguments).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             let is_full = arguments.iter().any(|argument| argument == "--help" || argument == "help");
             let tree = if is_full { help::for_help(tree) } else { help::for_summary(tree) };
@@ -152,10 +164,9 @@ fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Tran
         }
         // clap shows the help only if there is no argument at all, and takes an environment variable for one.
         ErrorKind::MissingSubcommand => subcommand_help(arguments, tree).unwrap_or(error),
-        _ if named.is_former_command() => suggestions::with_suggestion(declared_error, &command()),
-        _ => suggestions::with_suggestion(error, &tree),
+        _ => suggestions::with_suggestion(former_error.unwrap_or(error), &tree),
     })?;
-    Ok(named.translate(arguments, &matches, command()))
+    Ok((named.translate(arguments), false))
 }
 
 /// The help of the command that lacks a subcommand, as clap shows it when no argument is given.

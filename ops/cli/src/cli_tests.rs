@@ -8,7 +8,7 @@ mod reference;
 #[test]
 fn the_tree_is_well_formed() {
     command().debug_assert();
-    standard_command().debug_assert();
+    command_with_aliases().debug_assert();
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn a_path_behind_an_equal_sign_may_begin_with_a_tilde() {
 
 /// Every visible command with its full name.
 fn commands() -> Vec<(String, clap::Command)> {
-    let mut root = standard_command();
+    let mut root = command_with_aliases();
     root.build();
     let mut waiting = vec![("holdfast".to_owned(), root)];
     let mut found = Vec::new();
@@ -55,7 +55,7 @@ fn examples(command: &clap::Command) -> Vec<String> {
 
 /// Renders the `--help` of a command, by its full name, for a terminal of this width.
 fn help_at(width: usize) -> impl Fn(&str) -> String {
-    let mut root = help::for_help(standard_command()).term_width(width);
+    let mut root = help::for_help(command_with_aliases()).term_width(width);
     root.build();
     move |name| {
         let command = name.split(' ').skip(1).fold(&root, |command, word| command.find_subcommand(word).unwrap());
@@ -87,7 +87,7 @@ fn words(text: &str) -> Vec<String> {
 
 #[test]
 fn every_example_in_the_help_is_understood() {
-    let (mut count, mut tree) = (0, standard_command());
+    let (mut count, mut tree) = (0, command_with_aliases());
     for (name, command) in commands() {
         for line in examples(&command) {
             for arguments in invocations(&line) {
@@ -123,7 +123,7 @@ fn every_example_can_be_pasted_from_a_narrow_terminal() {
 
 #[test]
 fn the_short_help_fits_one_screen_and_names_only_commands() {
-    let tree = standard_command();
+    let tree = command_with_aliases();
     for line in ["holdfast", "holdfast -h", "holdfast -e qa"] {
         let help = parse(words(line).into_iter().map(Into::into)).err().unwrap().to_string();
         assert!(help.lines().count() < 24 && help.lines().all(|line| line.len() <= 80), "{help}");
@@ -203,7 +203,7 @@ fn the_help_of_a_command_lists_its_own_options_first_and_names_the_connection_op
 
 #[test]
 fn every_command_is_in_exactly_one_group_of_the_help() {
-    let root = standard_command();
+    let root = command_with_aliases();
     let mut all: Vec<_> = root.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name).collect();
     let mut grouped: Vec<_> = help::GROUPS.iter().flat_map(|(_, names)| names.split(' ')).collect();
     all.sort_unstable();
@@ -218,7 +218,7 @@ fn pages_and_completions_are_made_for_every_command() {
     let pages = std::fs::read_dir(folder.path()).unwrap().count();
     assert!(pages >= commands().len(), "{pages} pages");
     let mut script = Vec::new();
-    clap_complete::generate(clap_complete::Shell::Bash, &mut standard_command(), "holdfast", &mut script);
+    clap_complete::generate(clap_complete::Shell::Bash, &mut command_with_aliases(), "holdfast", &mut script);
     assert!(String::from_utf8(script).unwrap().contains("audit"));
 }
 

@@ -239,9 +239,9 @@ commands! {
     Expiry(expiry::Command),
     /// Report what weakens security, each finding with the command that fixes it.
     Posture(posture::Posture),
-    /// Run and schedule the plan-do-check-act cycle, which fixes posture findings.
-    #[command(subcommand)]
-    Pdca(pdca::Command),
+    /// Fix posture findings automatically, in a plan-do-check-act cycle.
+    #[command(subcommand, display_order = 100)]
+    Remediation(pdca::Command),
     /// Announce planned maintenance to watchers and alert sinks.
     #[command(subcommand)]
     Maintenance(maintenance::Command),
@@ -330,7 +330,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Rotate(command) => command.run(session).await,
         Command::Expiry(command) => command.run(session).await,
         Command::Posture(command) => command.run(session).await,
-        Command::Pdca(command) => command.run(session).await,
+        Command::Remediation(command) => command.run(session).await,
         Command::Maintenance(command) => command.run(session).await,
         Command::Store(command) => command.run(session).await,
         Command::Route(command) => command.run(session).await,

@@ -29,7 +29,7 @@ const CANDIDATES_MAX: u32 = 200;
 
 /// If a shell has requested completions, prints them and exits. Otherwise does nothing.
 pub(crate) fn complete_if_requested() {
-    CompleteEnv::with_factory(|| spelling::standard_tree(with_completers(cli::command())))
+    CompleteEnv::with_factory(|| spelling::with_aliases(with_completers(cli::command())))
         .var(COMPLETE_VARIABLE)
         .bin("holdfast")
         .complete();
@@ -40,8 +40,9 @@ fn with_completers(root: clap::Command) -> clap::Command {
     let root = root.mut_args(|argument| with_completer("", argument));
     root.mut_subcommands(|noun| {
         let name = noun.get_name().to_owned();
-        noun.mut_args(|argument| with_completer(&name, argument))
-            .mut_subcommands(|verb| verb.mut_args(|argument| with_completer(&name, argument)))
+        let attach = |command: clap::Command| command.mut_args(|argument| with_completer(&name, argument));
+        // The commands of `rotate schedule` take paths, too.
+        attach(noun).mut_subcommands(|verb| if name == "rotate" { attach(verb).mut_subcommands(attach) } else { attach(verb) })
     })
 }
 
@@ -179,7 +180,7 @@ fn words() -> impl Iterator<Item = OsString> {
 fn session() -> Option<Session> {
     static GLOBALS: OnceLock<Option<Globals>> = OnceLock::new();
     let parse =
-        || Globals::from_arg_matches(&cli::standard_command().ignore_errors(true).try_get_matches_from(words()).ok()?).ok();
+        || Globals::from_arg_matches(&cli::command_with_aliases().ignore_errors(true).try_get_matches_from(words()).ok()?).ok();
     let globals = GLOBALS.get_or_init(parse).clone()?;
     Session::new(Globals { timeout: Some(TIMEOUT), quiet: true, ..globals }, &variable).ok()
 }

@@ -21,6 +21,15 @@ struct Dependency {
     when: &'static str,
 }
 
+impl Dependency {
+    fn applies_to(&self, command: &str) -> bool {
+        self.command == command || (self.command == SCHEDULE && command == "rotate schedule update")
+    }
+}
+
+/// Its rules also apply to `rotate schedule update`, which has the same flags.
+const SCHEDULE: &str = "rotate schedule create";
+
 const fn needs(
     command: &'static str,
     flags: &'static [&'static str],
@@ -106,7 +115,7 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("offboard", &["only"], &["revoke", "pause", "transfer-to"], "without --revoke, --pause or --transfer-to"),
     needs(
         "offboard",
-        &["except"],
+        &["exclude"],
         &["revoke", "pause", "transfer-to", "rotate"],
         "without --revoke, --pause, --transfer-to or --rotate",
     ),
@@ -117,13 +126,13 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("snapshot verify", &["unseal-stdin", "server-config"], &["seal-file"], "without --seal-file"),
     needs("put", &["remove"], &["patch"], "without --patch"),
     needs("secret put", &["remove"], &["patch"], "without --patch"),
-    needs("rotate schedule", &["time-zone"], &["cron", "window", "every=monthly"], "without --cron, --window or --every monthly"),
-    needs("rotate schedule", &["second-user"], &["strategy=two-users"], "without --strategy two-users"),
-    needs("rotate schedule", &["classes"], &["!generate", "generate=password"], "unless a password is generated"),
-    needs("rotate schedule", &["prefix", "alphabet"], &["!generate", "generate=token"], "unless a token is generated"),
-    needs("rotate schedule", &["length"], &["!generate", "generate=password", "generate=token"], "on a key or certificate"),
-    needs("rotate schedule", &["ca", "days"], &["!generate", "generate=tls"], "unless a certificate is generated"),
-    needs("rotate schedule", &["name"], &["!generate", "generate=tls", "generate=ssh-key"], "on a password or token"),
+    needs(SCHEDULE, &["time-zone"], &["cron", "window", "every=monthly"], "without --cron, --window or --every monthly"),
+    needs(SCHEDULE, &["second-user"], &["strategy=two-users"], "without --strategy two-users"),
+    needs(SCHEDULE, &["classes"], &["!generate", "generate=password"], "unless a password is generated"),
+    needs(SCHEDULE, &["value-prefix", "alphabet"], &["!generate", "generate=token"], "unless a token is generated"),
+    needs(SCHEDULE, &["length"], &["!generate", "generate=password", "generate=token"], "on a key or certificate"),
+    needs(SCHEDULE, &["ca", "days"], &["!generate", "generate=tls"], "unless a certificate is generated"),
+    needs(SCHEDULE, &["name"], &["!generate", "generate=tls", "generate=ssh-key"], "on a password or token"),
     needs("route delete", &["wait"], &["remove-copies"], "without --remove-copies"),
     needs("route put", &["type", "tag", "field", "on-delete"], &["to"], "without --to"),
     needs("route put", &["stale-max", "once"], &["from"], "without --from"),
@@ -173,10 +182,9 @@ impl<'a> Invocation<'a> {
         let command = self.path.join(" ");
         let mut unmet = DEPENDENCIES
             .iter()
-            .filter(|rule| rule.command == command && !rule.any_of.iter().any(|condition| self.holds(condition)));
+            .filter(|rule| rule.applies_to(&command) && !rule.any_of.iter().any(|condition| self.holds(condition)));
         unmet.find_map(|rule| {
             let flag = rule.flags.iter().find(|flag| self.source(flag) == Some(ValueSource::CommandLine))?;
-            let flag = crate::spelling::standard_flag(&command, flag).unwrap_or(flag);
             Some(format!("--{flag} has no effect {}", rule.when))
         })
     }

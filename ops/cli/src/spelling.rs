@@ -1,28 +1,26 @@
-//! The standard spellings of commands and flags, which give each concept one name.
+//! Earlier and guessed spellings of commands and flags.
 //!
-//! Commands are *declared* in [`crate::commands`] under the names with which they were released, and a command line that is valid in
-//! those names always keeps its meaning. Help, completion and the manual show the *standard* tree, which [`tree`] derives from the
-//! [`tables`]. A command line in standard or guessed words is translated to the declared ones, so both run the same code.
+//! [`crate::commands`] declares the standard names. A released command line always keeps its meaning: the earlier name of a flag,
+//! or of a command within the same group, is a hidden clap alias. Other spellings in the [`tables`] are rewritten to the standard
+//! ones before the final parse.
 //!
-//! A new command is declared with its standard name, and needs no entry here.
+//! A new command needs no entry here.
 
+mod aliases;
+pub(crate) mod getters;
+mod manual;
 mod tables;
 #[cfg(test)]
 pub(crate) mod tests;
-mod tree;
 
 use std::ffi::OsString;
 
-use clap::{Arg, ArgMatches, Command};
+use clap::Command;
 
-use self::tables::{FLAGS, GETTERS, RENAMED, SHORTCUTS};
-pub(crate) use self::tree::{manual_tree, standard_tree, with_standard_flags};
-use crate::output::entry::EntrySelector;
+use self::tables::{RENAMED, SHORTCUTS, SUPERSEDED};
+pub(crate) use self::{aliases::with_aliases, manual::with_earlier_pages};
 
-/// The id of the argument that `get` has in addition to those of its `list`.
-const ENTRY: &str = "entry";
-
-/// The command that a command line names in the standard tree.
+/// The command that a command line names.
 pub(crate) struct CommandPath {
     /// With aliases resolved, such as `alert sink list`.
     path: String,
@@ -30,18 +28,9 @@ pub(crate) struct CommandPath {
     positions: Vec<usize>,
 }
 
-/// A command line in the declared names.
-pub(crate) struct Translation {
-    pub(crate) arguments: Vec<OsString>,
-    /// The tree that parses them.
-    pub(crate) tree: Command,
-    /// The list entry that `get` shows.
-    pub(crate) entry: Option<EntrySelector>,
-}
-
 impl CommandPath {
-    pub(crate) fn find(standard: &Command, arguments: &[OsString]) -> CommandPath {
-        let (mut command, mut names, mut positions) = (standard, Vec::new(), Vec::new());
+    pub(crate) fn find(root: &Command, arguments: &[OsString]) -> CommandPath {
+        let (mut command, mut names, mut positions) = (root, Vec::new(), Vec::new());
         let mut words = arguments.iter().map(|word| word.to_string_lossy()).enumerate().skip(1);
         while let Some((position, word)) = words.next() {
             if let Some(subcommand) = command.find_subcommand(&*word) {
@@ -50,7 +39,7 @@ impl CommandPath {
                 positions.push(position);
             } else if word == "--" || !word.starts_with('-') {
                 break;
-            } else if awaits_value(standard, &word) {
+            } else if awaits_value(root, &word) {
                 words.next();
             }
         }
@@ -59,41 +48,71 @@ impl CommandPath {
 
     /// Whether it was released as a command and is now a group of commands, as `rotate schedule` is.
     pub(crate) fn is_former_command(&self) -> bool {
-        RENAMED.iter().any(|(standard, declared)| *declared == self.path && tree::split(standard).0 == self.path)
+        former_commands().any(|(_, earlier)| earlier == self.path)
     }
 
-    /// `matches` are the `arguments` as the standard tree has parsed them.
-    pub(crate) fn translate(&self, arguments: &[OsString], matches: &ArgMatches, mut declared: Command) -> Translation {
-        let leaf = std::iter::successors(Some(matches), |level| Some(level.subcommand()?.1)).last().unwrap_or(matches);
-        let text = |id: &str| leaf.try_get_one::<String>(id).ok().flatten().cloned();
-        let (mut path, mut entry) = (self.path.clone(), None);
-        let (group, _) = tree::split(&self.path);
-        if let Some((getter, name)) = GETTERS.iter().find(|getter| getter.group == group).zip(text(ENTRY)) {
-            path = format!("{group} list");
-            declared = tree::edit(declared, declared_path(&path), &|list| list.arg(Arg::new(ENTRY)));
-            entry = Some(EntrySelector { group: getter.group, noun: getter.noun, keys: getter.keys, name });
-        }
-        let path = declared_path(&path);
-        let mut translated = Vec::new();
+    /// Inserts the verb that a former command implies. Any word after such a command may name an object, even `list`.
+    pub(crate) fn with_implied_verb(&self, arguments: &[OsString]) -> Option<Vec<OsString>> {
+        let (standard, earlier) = former_commands().find(|(_, earlier)| is_within(&self.path, earlier))?;
+        let last = self.positions[earlier.matches(' ').count()];
+        let mut arguments = arguments.to_vec();
+        arguments.insert(last + 1, split(standard).1.into());
+        Some(arguments)
+    }
+
+    /// The arguments with the command in its standard spelling.
+    pub(crate) fn translate(&self, arguments: &[OsString]) -> Vec<OsString> {
+        let mut spellings =
+            RENAMED.iter().chain(SUPERSEDED).map(|&(standard, earlier)| (earlier, standard)).chain(SHORTCUTS.iter().copied());
+        let standard = spellings.find(|(other, _)| *other == self.path).map_or(self.path.as_str(), |(_, standard)| standard);
+        self.replace(arguments, standard)
+    }
+
+    /// Replaces the command word by word, so that global flags between its words stay at their level.
+    pub(crate) fn replace(&self, arguments: &[OsString], command: &str) -> Vec<OsString> {
+        let (mut words, mut replaced) = (command.split(' ').map(OsString::from), Vec::new());
         for (position, argument) in arguments.iter().enumerate() {
-            if self.positions.first() == Some(&position) {
-                translated.extend(path.split(' ').map(OsString::from));
-            } else if !self.positions.contains(&position) {
-                translated.push(argument.clone());
+            if self.positions.last() == Some(&position) {
+                replaced.extend(words.by_ref());
+            } else if self.positions.contains(&position) {
+                replaced.extend(words.next());
+            } else {
+                replaced.push(argument.clone());
             }
         }
-        Translation { arguments: translated, tree: declared, entry }
+        replaced
     }
 }
 
-/// The standard name of a flag of the declared command at `path`, if it is not the declared name.
-pub(crate) fn standard_flag(path: &str, flag: &str) -> Option<&'static str> {
-    let is_within = |group: &str| path.strip_prefix(group).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
-    FLAGS.iter().find(|(_, declared, group)| *declared == flag && is_within(group)).map(|(standard, ..)| *standard)
+/// The entries of [`RENAMED`] whose earlier name is now the group of their `create`.
+fn former_commands() -> impl Iterator<Item = (&'static str, &'static str)> {
+    RENAMED.iter().copied().filter(|&(standard, earlier)| split(standard) == (earlier, "create"))
 }
 
-fn declared_path(standard: &str) -> &str {
-    RENAMED.iter().chain(SHORTCUTS).find(|(known, _)| *known == standard).map_or(standard, |(_, declared)| declared)
+/// Whether the command at `path` is `group` or below it.
+fn is_within(path: &str, group: &str) -> bool {
+    path.strip_prefix(group).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+}
+
+/// The group of a command, and its name.
+fn split(path: &str) -> (&str, &str) {
+    path.rsplit_once(' ').unwrap_or(("", path))
+}
+
+fn find<'a>(root: &'a Command, path: &str) -> Option<&'a Command> {
+    path.split_whitespace().try_fold(root, |command, name| command.find_subcommand(name))
+}
+
+fn copy(root: &Command, path: &str) -> Command {
+    find(root, path).expect("the tables name only commands that exist").clone().alias(None)
+}
+
+/// Changes the command at `path`, if there is one.
+fn edit(mut root: Command, path: &str, change: impl FnOnce(Command) -> Command) -> Command {
+    if let Some(command) = path.split_whitespace().try_fold(&mut root, |command, name| command.find_subcommand_mut(name)) {
+        *command = change(std::mem::take(command));
+    }
+    root
 }
 
 /// Whether the next word is the value of this global flag: `--env`, `-e` or `-qe`, but not `-eqa`.

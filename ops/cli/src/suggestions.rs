@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn no_word_is_a_command_here_and_every_command_that_is_named_is_one() {
-        let root = cli::standard_command();
+        let root = cli::command_with_aliases();
         for &(theirs, ours) in COMMAND_TIPS {
             for word in theirs {
                 assert!(root.find_subcommand(word).is_none(), "{word} is a command");

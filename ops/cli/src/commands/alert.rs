@@ -28,7 +28,8 @@ pub(crate) enum Command {
     },
     /// Show one alert.
     #[command(after_help = "Examples:\n  holdfast alert get 4711")]
-    Show {
+    #[command(alias = "show")]
+    Get {
         /// The id of the alert.
         #[arg(value_parser = numbers::parse_id)]
         id: u64,
@@ -50,9 +51,6 @@ pub(crate) enum Command {
         #[arg(long, default_value = "")]
         text: String,
     },
-    /// List the alert sinks and their undelivered alerts.
-    #[command(after_help = "Examples:\n  holdfast alert sink list")]
-    Sinks,
     /// Add or change an alert sink (a destination for alerts).
     #[command(subcommand)]
     Sink(sink::Command),
@@ -62,10 +60,9 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::List { open, limit } => list(session, open, limit).await,
-            Command::Show { id } => show(session, id).await,
+            Command::Get { id } => show(session, id).await,
             Command::Ack { id } => acknowledge(session, id).await,
             Command::Test { severity, text } => test(session, severity, text).await,
-            Command::Sinks => sink::list(session).await,
             Command::Sink(command) => command.run(session).await,
         }
     }

@@ -29,10 +29,12 @@ pub(crate) enum Command {
     Approve(approve::Approve),
     /// Deny a request. One denial is final.
     #[command(after_help = "Examples:\n  holdfast break-glass reject 57 --reason 'the read replica has this data'")]
-    Deny(Close),
+    #[command(alias = "deny")]
+    Reject(Close),
     /// Withdraw your own request.
     #[command(after_help = "Examples:\n  holdfast break-glass cancel 57")]
-    Withdraw(Close),
+    #[command(alias = "withdraw")]
+    Cancel(Close),
     /// Start an approved grant and store its token.
     Activate(activate::Activate),
     /// End a grant early and start the clean-up.
@@ -47,7 +49,7 @@ pub(crate) enum Command {
         #[arg(value_parser = numbers::parse_id)]
         id: u64,
         /// Your findings. They become part of the report. On a terminal, you are asked for them.
-        #[arg(long, value_name = "TEXT")]
+        #[arg(long = "comment", alias = "notes", value_name = "TEXT")]
         notes: Option<String>,
     },
     /// List requests, the newest first.
@@ -67,7 +69,8 @@ pub(crate) enum Command {
     #[command(
         after_help = "Examples:\n  holdfast break-glass get 57\n  holdfast break-glass get 57 --text-to-sign > approval.txt"
     )]
-    Show {
+    #[command(alias = "show")]
+    Get {
         /// The id of the request.
         #[arg(value_parser = numbers::parse_id)]
         id: u64,
@@ -110,13 +113,13 @@ impl Command {
             Command::Activate(command) => return command.run(session, &client).await,
             Command::Report(command) => return command.run(session, &client).await,
             Command::Profile(command) => return command.run(session, &client).await,
-            Command::Show { id, text_to_sign } => return show(session, &client, id, text_to_sign).await,
+            Command::Get { id, text_to_sign } => return show(session, &client, id, text_to_sign).await,
             Command::List { open, profile, limit } => {
                 let filter = v1::ListBreakGlassRequest { open_only: open, profile: profile.unwrap_or_default(), limit };
                 return list(session, &client, filter).await;
             }
-            Command::Deny(close) => ("deny", close.id, service.deny(close.to_proto()).await),
-            Command::Withdraw(close) => ("withdraw", close.id, service.withdraw(close.to_proto()).await),
+            Command::Reject(close) => ("deny", close.id, service.deny(close.to_proto()).await),
+            Command::Cancel(close) => ("withdraw", close.id, service.withdraw(close.to_proto()).await),
             Command::End(close) => ("end", close.id, service.end(close.to_proto()).await),
             Command::Review { id, notes } => {
                 let notes = notes.map_or_else(|| ask_for_notes(id), Ok)?;

@@ -76,7 +76,7 @@ Examples:
         #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if one zone would then hold a majority of the votes
-        #[arg(long)]
+        #[arg(long = "force", alias = "even-so")]
         even_so: bool,
     },
     /// Demote a voter to a learner, which still replicates and serves requests.
@@ -88,7 +88,7 @@ Examples:
         #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if the remaining reachable voters would not be a majority
-        #[arg(long)]
+        #[arg(long = "force", alias = "even-so")]
         even_so: bool,
     },
     /// Replace a member with a learner that has caught up, and remove that member permanently.
@@ -108,7 +108,7 @@ Examples:
         #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if the remaining reachable voters would not be a majority
-        #[arg(long)]
+        #[arg(long = "force", alias = "even-so")]
         even_so: bool,
     },
     /// Keep a second region ready to take over.
@@ -140,7 +140,8 @@ Examples:
     },
     /// Write a local Raft snapshot on one node.
     #[command(after_help = "Examples:\n  holdfast cluster raft-snapshot --node 2")]
-    Snapshot {
+    #[command(alias = "snapshot")]
+    RaftSnapshot {
         /// Id or address of the node (default: any).
         #[arg(long)]
         node: Option<NodeName>,
@@ -200,7 +201,7 @@ impl Command {
                 let response = response.context(|| format!("resume node {node_id}"))?;
                 print_change(session, &format!("node {node_id} accepts requests again"), node_id, &response)
             }
-            Command::Snapshot { node } => {
+            Command::RaftSnapshot { node } => {
                 let response =
                     client_for(session, node.as_ref()).await?.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
                 let response = response.context(|| "create a snapshot".to_owned())?;

@@ -52,7 +52,7 @@ pub(crate) struct Drill {
     #[command(flatten)]
     unseal: super::seal_copy::UnsealOptions,
     /// Restore to this audit record (default: the newest).
-    #[arg(long, value_name = "RECORD")]
+    #[arg(long = "at-seq", alias = "at-revision", value_name = "RECORD")]
     at_revision: Option<u64>,
     /// Restore the snapshot with this name.
     #[arg(long, conflicts_with = "at_revision")]

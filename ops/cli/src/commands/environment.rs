@@ -38,7 +38,8 @@ pub(crate) enum Command {
     #[command(
         after_help = "Examples:\n  holdfast env update production --approvals 2\n  holdfast env update production --emergency-approvals 1"
     )]
-    Set {
+    #[command(alias = "set")]
+    Update {
         /// The name.
         name: String,
         /// Approvals that a promotion into it needs.
@@ -77,7 +78,7 @@ impl Command {
             Command::List => list(session).await,
             Command::Create { name, description, from: Some(from) } => preview::create(session, &name, &description, &from).await,
             Command::Create { name, description, from: None } => create(session, name, description).await,
-            Command::Set { name, approvals, emergency_approvals } => {
+            Command::Update { name, approvals, emergency_approvals } => {
                 set(session, v1::SetEnvironmentRequest { name, approvals, emergency_approvals }).await
             }
             Command::Delete { name, destroy_secrets } => delete::run(session, &name, destroy_secrets).await,

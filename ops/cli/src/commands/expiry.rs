@@ -28,7 +28,8 @@ pub(crate) enum Command {
     Status,
     /// Set the periods of a type, or switch the automatic rotation of generated values on or off.
     #[command(after_help = SET_EXAMPLES)]
-    Set {
+    #[command(alias = "set")]
+    Update {
         /// Whether generated values are rotated before their type's date. If not, their owners get notices.
         #[arg(long, value_enum)]
         automatic: Option<Switch>,
@@ -53,7 +54,7 @@ pub(crate) enum Switch {
 
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let Command::Set { automatic, kind, period, lead } = self else { return status(session).await };
+        let Command::Update { automatic, kind, period, lead } = self else { return status(session).await };
         let automatic = automatic.map(|switch| switch == Switch::On);
         let kind = kind.unwrap_or_default();
         let request = v1::SetExpiryRequest { automatic, r#type: kind, period_ms: period, lead_ms: lead };

@@ -51,22 +51,30 @@ pub(crate) enum Command {
         /// The name.
         name: String,
     },
+    /// Manage the secret ids with which a machine logs in.
+    #[command(subcommand, display_order = 999)]
+    SecretId(SecretIdCommand),
+}
+
+/// The subcommands of `holdfast machine secret-id`.
+#[derive(Subcommand)]
+pub(crate) enum SecretIdCommand {
     /// Create a secret id. It is shown once and not stored.
     #[command(after_help = "Examples:
   holdfast machine secret-id create ci --out ci.secret-id
   holdfast machine secret-id create ci --uses 1 --ttl 1h --bind-cidr 10.1.0.0/16
   holdfast machine secret-id create ci --wrap-ttl 5m      prints a single-use token for `holdfast unwrap`")]
-    SecretId {
+    Create {
         /// Name of the machine.
         name: String,
         /// Lifetime of the secret id, at most the machine's limit.
-        #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+        #[arg(long = "ttl", alias = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         duration: Option<u64>,
         /// Number of logins that it allows, at most the machine's limit.
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
         uses: Option<u32>,
         /// A network from which it can log in, within the machine's networks if it has any (repeatable).
-        #[arg(long = "network", value_name = "NETWORK")]
+        #[arg(long = "bind-cidr", alias = "network", value_name = "NETWORK")]
         networks: Vec<String>,
         /// Print a single-use wrapping token with this TTL instead.
         #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, conflicts_with = "out")]
@@ -77,13 +85,13 @@ pub(crate) enum Command {
     },
     /// List the secret ids of a machine by their accessors.
     #[command(after_help = "Examples:\n  holdfast machine secret-id list ci")]
-    SecretIds {
+    List {
         /// Name of the machine.
         name: String,
     },
     /// Revoke a secret id.
     #[command(after_help = "Examples:\n  holdfast machine secret-id revoke ci 0198f2c1")]
-    RevokeSecretId {
+    Revoke {
         /// Name of the machine.
         name: String,
         /// The accessor, as `machine secret-id list` shows it.
@@ -119,7 +127,7 @@ impl Command {
                     session.client().await?.machines().delete(request).await.context(|| format!("delete machine {name}"))?;
                 session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted machine {name}"))
             }
-            Command::SecretId { name, duration, uses, networks, wrap_ttl, out } => {
+            Command::SecretId(SecretIdCommand::Create { name, duration, uses, networks, wrap_ttl, out }) => {
                 let request = v1::IssueSecretIdRequest {
                     name,
                     ttl_ms: duration.unwrap_or(0),
@@ -130,8 +138,8 @@ impl Command {
                 };
                 issue_secret_id(session, request, out).await
             }
-            Command::SecretIds { name } => list_secret_ids(session, name).await,
-            Command::RevokeSecretId { name, accessor } => {
+            Command::SecretId(SecretIdCommand::List { name }) => list_secret_ids(session, name).await,
+            Command::SecretId(SecretIdCommand::Revoke { name, accessor }) => {
                 let client = session.client().await?;
                 let accessor = accessor::resolve_secret_id(&client, &name, &accessor).await?;
                 let request = v1::RevokeSecretIdRequest { name: name.clone(), accessor: accessor.clone() };

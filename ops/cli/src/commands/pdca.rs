@@ -31,9 +31,12 @@ The exit code is 9 if a task has failed or has no result yet.";
 pub(crate) enum Command {
     /// Run one cycle. Without --apply it is a dry run.
     Run(Run),
+    /// Show and change the schedule and the allowed actions.
+    #[command(subcommand)]
+    Settings(SettingsCommand),
     /// Show a cycle with its phases and tasks.
     #[command(after_help = "Examples:\n  holdfast remediation get\n  holdfast remediation get 57 -o json")]
-    Show {
+    Get {
         /// The id of the cycle (default: the newest).
         #[arg(value_parser = numbers::parse_id)]
         id: Option<u64>,
@@ -41,11 +44,16 @@ pub(crate) enum Command {
     /// List recent cycles, the newest first.
     #[command(after_help = "Examples:\n  holdfast remediation list")]
     List,
+}
+
+/// The subcommands of `holdfast remediation settings`.
+#[derive(Subcommand)]
+pub(crate) enum SettingsCommand {
     /// Show the schedule, the allowed actions and the standing rules.
     #[command(after_help = "Examples:\n  holdfast remediation settings get")]
-    Settings,
+    Get,
     /// Set the schedule, and allow or disallow actions.
-    Set(settings::Set),
+    Update(settings::Set),
 }
 
 /// The arguments of `holdfast remediation run`.
@@ -70,13 +78,13 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::Run(command) => command.run(session).await,
-            Command::Show { id } => {
+            Command::Get { id } => {
                 let cycle = session.client().await?.pdca().get(v1::PdcaCycleRequest { id: id.unwrap_or(0) }).await;
                 show::cycle(session, &cycle.context(|| "get the PDCA cycle".to_owned())?)
             }
             Command::List => show::list(session).await,
-            Command::Settings => settings::show(session).await,
-            Command::Set(command) => command.run(session).await,
+            Command::Settings(SettingsCommand::Get) => settings::show(session).await,
+            Command::Settings(SettingsCommand::Update(command)) => command.run(session).await,
         }
     }
 }

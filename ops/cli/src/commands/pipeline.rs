@@ -41,11 +41,19 @@ pub(crate) enum Command {
     Deploy(deploy::Deploy),
     /// End a run, and revoke its token and leases.
     End(job::End),
+    /// Show the runs of pipelines.
+    #[command(subcommand, display_order = 100)]
+    History(HistoryCommand),
+}
+
+/// The subcommands of `holdfast pipeline history`.
+#[derive(Subcommand)]
+pub(crate) enum HistoryCommand {
     /// List recent runs.
-    Runs(history::Runs),
+    List(history::Runs),
     /// Show a run with every read and write.
     #[command(after_help = "Examples:\n  holdfast pipeline history get 57")]
-    Show {
+    Get {
         /// The id of the run.
         #[arg(value_name = "RUN")]
         id: u64,
@@ -62,8 +70,8 @@ impl Command {
             Command::Begin(command) => command.run(session).await,
             Command::Deploy(command) => command.run(session).await,
             Command::End(command) => command.run(session).await,
-            Command::Runs(command) => command.run(session).await,
-            Command::Show { id } => history::show(session, id).await,
+            Command::History(HistoryCommand::List(command)) => command.run(session).await,
+            Command::History(HistoryCommand::Get { id }) => history::show(session, id).await,
         }
     }
 }

@@ -33,7 +33,8 @@ pub(crate) enum Command {
     Plan(Plan),
     /// Show a promotion plan and its status.
     #[command(after_help = "Examples:\n  holdfast promote get 4711")]
-    Show {
+    #[command(alias = "show")]
+    Get {
         /// The id of the plan.
         #[arg(value_parser = numbers::parse_id)]
         id: u64,
@@ -102,7 +103,7 @@ impl Command {
         let (response, action) = match self {
             Command::Plan(plan) => (plan.submit(session, &client).await?, "plan a promotion".to_owned()),
             Command::List { open } => return list(session, &client, open).await,
-            Command::Show { id } => (client.promotions().get(request(id)).await, format!("show the promotion {id}")),
+            Command::Get { id } => (client.promotions().get(request(id)).await, format!("show the promotion {id}")),
             Command::Approve { id } => (client.promotions().approve(request(id)).await, format!("approve the promotion {id}")),
             Command::Reject { id, reason } => {
                 let response = client.promotions().reject(v1::PromotionRequest { id, reason }).await;

@@ -17,22 +17,6 @@ use crate::{exit::Failure, numbers, settings::Session};
 /// The subcommands of `holdfast rotate`.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Create a schedule, or change the given options of an existing one.
-    Schedule(Box<schedule::Put>),
-    /// List the schedules of an environment.
-    #[command(
-        after_help = "Examples:\n  holdfast rotate schedule list -e production\n  holdfast rotate schedule list -e production -o json"
-    )]
-    Schedules,
-    /// Delete a schedule. Rotations in progress still finish.
-    #[command(after_help = "Examples:
-  holdfast rotate schedule delete db/orders -e production
-  holdfast rotate schedule delete db/ -e production
-  holdfast rotate schedule delete --type password -e production")]
-    Unschedule {
-        #[command(flatten)]
-        about: schedule::Selector,
-    },
     /// Rotate secrets as soon as possible, ignoring their window. Each needs a schedule.
     Now(now::Now),
     /// Show which secrets are due, being rotated, overdue or in their grace period.
@@ -66,14 +50,40 @@ pub(crate) enum Command {
         #[arg(long, default_value = "")]
         reason: String,
     },
+    /// Manage rotation schedules.
+    #[command(subcommand, display_order = 999)]
+    Schedule(ScheduleCommand),
+}
+
+/// The subcommands of `holdfast rotate schedule`.
+#[derive(Subcommand)]
+pub(crate) enum ScheduleCommand {
+    /// Create a schedule, or change the given options of an existing one.
+    Create(Box<schedule::Put>),
+    /// Create a schedule, or change the given options of an existing one.
+    Update(Box<schedule::Put>),
+    /// List the schedules of an environment.
+    #[command(
+        after_help = "Examples:\n  holdfast rotate schedule list -e production\n  holdfast rotate schedule list -e production -o json"
+    )]
+    List,
+    /// Delete a schedule. Rotations in progress still finish.
+    #[command(after_help = "Examples:
+  holdfast rotate schedule delete db/orders -e production
+  holdfast rotate schedule delete db/ -e production
+  holdfast rotate schedule delete --type password -e production")]
+    Delete {
+        #[command(flatten)]
+        about: schedule::Selector,
+    },
 }
 
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Command::Schedule(put) => put.run(session).await,
-            Command::Schedules => schedule::list(session).await,
-            Command::Unschedule { about: selector } => schedule::delete(session, selector).await,
+            Command::Schedule(ScheduleCommand::Create(put) | ScheduleCommand::Update(put)) => put.run(session).await,
+            Command::Schedule(ScheduleCommand::List) => schedule::list(session).await,
+            Command::Schedule(ScheduleCommand::Delete { about: selector }) => schedule::delete(session, selector).await,
             Command::Now(now) => now.run(session).await,
             Command::Status(status) => status.run(session).await,
             Command::Resume { path } => status::resume(session, &path).await,

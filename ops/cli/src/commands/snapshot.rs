@@ -45,7 +45,8 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
     },
     /// Name a full snapshot, so that it is never pruned and can be restored by its name.
     #[command(after_help = "Examples:\n  holdfast snapshot pin year-end-2026 000001-00000000000000000420-5f0c2a91.full")]
-    Name {
+    #[command(alias = "name")]
+    Pin {
         /// The new name.
         #[arg(value_parser = names::parse)]
         name: String,
@@ -57,7 +58,8 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
     },
     /// Remove a snapshot's name. The snapshot stays until it is pruned.
     #[command(after_help = "Examples:\n  holdfast snapshot unpin before-migration")]
-    Unname {
+    #[command(alias = "unname")]
+    Unpin {
         /// The name.
         name: String,
         /// A directory, or an s3://, gs:// or az:// URL (default: the responding node's backup.to).
@@ -66,7 +68,8 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
     },
     /// Describe and check one snapshot file; no key is needed.
     #[command(after_help = "Examples:\n  holdfast snapshot get ./backups/000001-00000000000000000420-5f0c2a91.full")]
-    Inspect {
+    #[command(alias = "inspect")]
+    Get {
         /// The snapshot file.
         file: PathBuf,
     },
@@ -139,9 +142,9 @@ impl Command {
                 save::to_location(session, &location, incremental, name.as_deref()).await
             }
             Command::Save { incremental, to: None, name } => save::on_node(session, incremental, name.as_deref()).await,
-            Command::Name { name, file, from } => names::name(session, from.as_deref(), &name, &file).await,
-            Command::Unname { name, from } => names::unname(session, from.as_deref(), &name).await,
-            Command::Inspect { file } => verify::inspect(session, &file),
+            Command::Pin { name, file, from } => names::name(session, from.as_deref(), &name, &file).await,
+            Command::Unpin { name, from } => names::unname(session, from.as_deref(), &name).await,
+            Command::Get { file } => verify::inspect(session, &file),
             Command::Verify { place: location, epoch, signer, seal_file, seal_key_file, unseal } => {
                 let keys = keys::open(seal_file.as_deref(), seal_key_file.as_deref(), &unseal)?;
                 verify::verify(session, &location, epoch, signer.as_deref(), keys.as_ref()).await

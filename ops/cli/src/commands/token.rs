@@ -84,12 +84,13 @@ pub(crate) enum Command {
         /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,
         /// The new lifetime, at most one renewal period.
-        #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+        #[arg(long = "ttl", alias = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         increment: Option<u64>,
     },
     /// Show a token's details and policies.
     #[command(after_help = "Examples:\n  holdfast token get\n  holdfast token get 0198f2c1 -o json")]
-    Lookup {
+    #[command(alias = "lookup")]
+    Get {
         /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,
     },
@@ -130,7 +131,7 @@ impl Command {
             Command::Renew { accessor, increment } => renew(session, accessor, increment).await,
             Command::List => list(session).await,
             Command::Revoke { accessor, .. } => revoke(session, accessor).await,
-            Command::Lookup { accessor } => lookup(session, accessor).await,
+            Command::Get { accessor } => lookup(session, accessor).await,
         }
     }
 }

@@ -55,7 +55,8 @@ pub(crate) enum Command {
     },
     /// Show a key's settings, versions and public keys.
     #[command(after_help = "Examples:\n  holdfast transit get releases -e production -o json")]
-    Show {
+    #[command(alias = "show")]
+    Get {
         /// The name.
         name: String,
     },
@@ -137,7 +138,7 @@ impl Command {
         match self {
             Command::Create(create) => create.run(session).await,
             Command::List { prefix } => list(session, prefix).await,
-            Command::Show { name } => show(session, name).await,
+            Command::Get { name } => show(session, name).await,
             Command::Rotate { name } => rotate(session, name).await,
             Command::Encrypt(args) => encrypt(session, args).await,
             Command::Decrypt(args) => decrypt(session, args).await,

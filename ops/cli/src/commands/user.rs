@@ -123,7 +123,8 @@ pub(crate) enum Totp {
     },
     /// Remove a second factor.
     #[command(after_help = "Examples:\n  holdfast user totp delete ana --yes")]
-    Remove {
+    #[command(alias = "remove")]
+    Delete {
         /// The user name.
         name: String,
     },
@@ -311,7 +312,7 @@ impl Totp {
                     .out
                     .done(&json!({ "name": name, "index": response.index }), &format!("two-factor login is enabled for {name}"))
             }
-            Totp::Remove { name } => {
+            Totp::Delete { name } => {
                 super::confirm(
                     session,
                     &format!("{name} will then log in with the password alone, unless a second factor is required."),

@@ -26,7 +26,7 @@ pub(crate) struct SessionFlags {
     #[arg(long, conflicts_with_all = ["no_session", "watch"])]
     offline: bool,
     /// Ignore .holdfast.toml and the development session of this repository.
-    #[arg(long)]
+    #[arg(long = "no-project", alias = "no-session")]
     no_session: bool,
 }
 

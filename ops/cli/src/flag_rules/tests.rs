@@ -235,11 +235,12 @@ fn every_flag_has_a_dependency_or_is_listed_as_independent() {
     let mut unlisted = Vec::new();
     // Each flag of a generated `update` sets a field of its own, and `--dry-run` applies to every edit.
     let is_edit = |leaf: &Leaf| leaf.command.get_groups().any(|group| group.get_id() == crate::commands::edits::EDIT_GROUP);
-    for leaf in leaves().into_iter().filter(|leaf| !(is_edit(leaf) && leaf.path.ends_with(" update"))) {
+    let is_generated = |leaf: &Leaf| leaf.flags().any(|flag| flag.get_id().as_str().starts_with("set:"));
+    for leaf in leaves().into_iter().filter(|leaf| !is_generated(leaf)) {
         let always = leaf.missing(&[]);
         let has_rule = |flag: &Arg| {
             (is_edit(&leaf) && name_of(flag) == "dry-run")
-                || DEPENDENCIES.iter().any(|rule| rule.command == leaf.path && rule.flags.contains(&name_of(flag)))
+                || DEPENDENCIES.iter().any(|rule| rule.applies_to(&leaf.path) && rule.flags.contains(&name_of(flag)))
         };
         let has_requirement = |flag: &Arg| leaf.missing(&[written(flag, 0)]).iter().any(|required| !always.contains(required));
         let unknown =

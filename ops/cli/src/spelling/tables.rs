@@ -1,7 +1,6 @@
-//! Tables that map standard spellings (shown in help) to declared ones (the released names under which commands and flags are
-//! defined).
+//! The earlier and guessed spellings of commands and flags.
 
-/// Pairs of a standard command and the declared command that it runs. The declared name is hidden from help.
+/// Pairs of a command and its earlier name. If only the last word differs, the command also declares that as a clap alias.
 pub(super) const RENAMED: &[(&str, &str)] = &[
     ("alert get", "alert show"),
     ("alert sink list", "alert sinks"),
@@ -44,27 +43,16 @@ pub(super) const RENAMED: &[(&str, &str)] = &[
     ("user totp delete", "user totp remove"),
 ];
 
-/// Pairs of a standard command and the hidden declared command that it supersedes.
+/// Pairs of a group and the earlier group that it supersedes, whose commands are in [`RENAMED`].
 pub(super) const SUPERSEDED: &[(&str, &str)] = &[("remediation", "pdca")];
 
-/// Groups of commands that only the standard tree has.
-pub(super) const GROUPS: &[(&str, &str)] = &[
-    ("detect rule", "Show and change the detection rules"),
-    ("detect silence", "Manage silences: temporary exemptions from a rule"),
-    ("machine secret-id", "Manage the secret ids with which a machine logs in"),
-    ("pipeline history", "Show the runs of pipelines"),
-    ("remediation", "Fix posture findings automatically, in a plan-do-check-act cycle"),
-    ("remediation settings", "Show and change the schedule and the allowed actions"),
-    ("rotate schedule", "Manage rotation schedules"),
-];
-
-/// Common guesses that have one safe meaning, each with the declared command that it runs. Other guesses get a tip from
+/// Common guesses that have one safe meaning, each with the command that it runs. Other guesses get a tip from
 /// `suggestions`.
 pub(super) const SHORTCUTS: &[(&str, &str)] = &[
     ("status", "cluster status"),
     ("health", "cluster health"),
-    ("whoami", "token lookup"),
-    ("me", "token lookup"),
+    ("whoami", "token get"),
+    ("me", "token get"),
     ("signin", "login"),
     ("set", "put"),
     ("exec", "run"),
@@ -106,7 +94,7 @@ pub(super) const SYNONYMS: &[(&str, &[&str])] = &[
     ("enrol", &["enroll"]),
 ];
 
-/// Standard flags, each with its declared name and the declared command or group that has it.
+/// Renamed flags, each with its earlier name (a clap alias) and its command or group, for the man pages and the reference.
 pub(super) const FLAGS: &[(&str, &str, &str)] = &[
     ("after-seq", "after", "watch"),
     ("at", "at-time", "snapshot restore"),
@@ -140,38 +128,4 @@ pub(super) const FLAGS: &[(&str, &str, &str)] = &[
     ("ttl", "increment", "lease renew"),
     ("until", "to", "secret audit"),
     ("value-prefix", "prefix", "rotate schedule"),
-];
-
-/// A group whose `get` shows one entry of its `list`, because the API has no call for a single one.
-pub(super) struct Getter {
-    pub(super) group: &'static str,
-    pub(super) noun: &'static str,
-    /// The fields that can name an entry.
-    pub(super) keys: &'static [&'static str],
-    /// The arguments of an example.
-    pub(super) example: &'static str,
-}
-
-const fn by_name(group: &'static str, noun: &'static str, example: &'static str) -> Getter {
-    Getter { group, noun, keys: &["name"], example }
-}
-
-pub(super) const GETTERS: &[Getter] = &[
-    by_name("alert sink", "alert sink", "chat"),
-    by_name("audit stream", "audit stream", "siem"),
-    by_name("cert-role", "certificate role", "ci"),
-    by_name("connection", "connection", "orders-db -e production"),
-    by_name("creds role", "credentials role", "orders-db -e production"),
-    by_name("detect rule", "detection rule", "volume"),
-    by_name("env", "environment", "production"),
-    by_name("issuer", "issuer", "github"),
-    by_name("machine", "machine", "ci"),
-    by_name("pipeline", "pipeline", "shop"),
-    by_name("pki role", "role", "web server"),
-    by_name("route", "route", "apps -e production"),
-    by_name("rule", "value rule", "strong"),
-    by_name("ssh role", "role", "deploy"),
-    by_name("store", "store", "bao -e production"),
-    Getter { group: "detect silence", noun: "silence", keys: &["id"], example: "57" },
-    Getter { group: "rotate schedule", noun: "schedule", keys: &["path", "folder", "type"], example: "db/orders -e production" },
 ];

@@ -1,12 +1,12 @@
-//! Walks the trees of commands: visible words are the standard ones, and released ones still work.
+//! Walks the tree of commands: visible words are the standard ones, and released ones still work.
 
 use std::fmt::Write;
 
 use clap::error::ErrorKind;
 
 use super::{
-    tables::{SUPERSEDED, SYNONYMS},
-    tree::{find, split},
+    getters::GETTERS,
+    tables::{FLAGS, SYNONYMS},
     *,
 };
 use crate::{cli, help::AfterHelp};
@@ -23,7 +23,7 @@ const EXCEPTIONS: &[(&str, &str)] = &[
         "approvals, exit-codes, audit keys, audit totals, cluster standby branches, entity duplicates, route copies, secret readers",
     ),
 ];
-/// Declared names of flags that are standard for another idea.
+/// Earlier names of flags that are standard for another idea.
 const OTHER_MEANINGS: [&str; 4] = ["from", "to", "prefix", "ca"];
 const INVENTED_WORDS: [&str; 7] =
     ["PLACE", "pdca", "protective measure", "wrappings", "the journal", "The journal", "journal record"];
@@ -53,7 +53,7 @@ fn arguments(line: &str) -> Vec<OsString> {
 
 #[test]
 fn no_visible_verb_or_flag_has_another_standard_spelling() {
-    let (root, mut wrong) = (cli::standard_command(), Vec::new());
+    let (root, mut wrong) = (cli::command_with_aliases(), Vec::new());
     for (path, command) in visible("", &root).into_iter().filter(|(_, command)| !command.is_subcommand_required_set()) {
         let verb = command.get_name();
         let is_synonym =
@@ -65,7 +65,7 @@ fn no_visible_verb_or_flag_has_another_standard_spelling() {
         for flag in command.get_arguments().filter(|flag| !flag.is_hide_set()) {
             let Some(name) = flag.get_long() else { continue };
             let takes = |value: &str| flag.get_value_names().unwrap_or_default().iter().any(|known| *known == value);
-            let is_earlier = FLAGS.iter().any(|(_, declared, _)| *declared == name) && !OTHER_MEANINGS.contains(&name);
+            let is_earlier = FLAGS.iter().any(|(_, earlier, _)| *earlier == name) && !OTHER_MEANINGS.contains(&name);
             let is_other_idea = (takes("RECORD") && !name.ends_with("-seq"))
                 || (takes("TIME") && !["at", "since", "until"].contains(&name))
                 || (name == "prefix" && takes("TEXT"))
@@ -82,7 +82,7 @@ fn no_visible_verb_or_flag_has_another_standard_spelling() {
 fn what_can_be_configured_can_be_listed_and_shown() {
     // Their lists have one value for each entry, and so nothing more to show.
     let only_listed = ["audit retention", "detect canary"];
-    for (path, group) in visible("", &cli::standard_command()) {
+    for (path, group) in visible("", &cli::command_with_aliases()) {
         let has = |verb: &str| group.find_subcommand(verb).is_some_and(|command| !command.is_hide_set());
         if has("put") || (has("create") && has("delete")) {
             assert!(has("list") && has("delete") && (has("get") || only_listed.contains(&path.as_str())), "{path}");
@@ -92,7 +92,7 @@ fn what_can_be_configured_can_be_listed_and_shown() {
 
 #[test]
 fn help_uses_only_standard_words() {
-    let (root, mut wrong) = (cli::standard_command(), Vec::new());
+    let (root, mut wrong) = (cli::command_with_aliases(), Vec::new());
     let commands = visible("", &root);
     for (path, command) in &commands {
         let mut text = format!("{} {}", command.get_about().unwrap(), command.get_after_help().cloned().unwrap_or_default());
@@ -101,13 +101,14 @@ fn help_uses_only_standard_words() {
         }
         wrong.extend(INVENTED_WORDS.iter().filter(|word| text.contains(**word)).map(|word| format!("{path}: {word}")));
         let flags = text.split([' ', '\n', '`', ',', '.']).filter_map(|word| word.strip_prefix("--"));
-        let earlier = flags.filter(|flag| standard_flag(declared_path(path), flag).is_some());
+        let earlier = flags.filter(|flag| FLAGS.iter().any(|(_, earlier, group)| earlier == flag && is_within(path, group)));
         wrong.extend(earlier.map(|flag| format!("{path}: --{flag}")));
         let examples = AfterHelp::from_command(command).examples;
         let lines = examples.iter().filter_map(|(line, _)| Some(line.split_once("holdfast ")?.1));
         for line in lines.chain(text.split('`').skip(1).step_by(2).map(|span| span.trim_start_matches("holdfast "))) {
             let named = CommandPath::find(&root, &arguments(line));
-            if RENAMED.iter().chain(SUPERSEDED).any(|(_, earlier)| *earlier == named.path) {
+            let typed: Vec<_> = named.positions.iter().filter_map(|position| line.split(' ').nth(position - 1)).collect();
+            if RENAMED.iter().chain(SUPERSEDED).any(|(_, earlier)| *earlier == named.path || *earlier == typed.join(" ")) {
                 wrong.push(format!("{path}: {line}"));
             }
         }
@@ -117,13 +118,15 @@ fn help_uses_only_standard_words() {
 
 #[test]
 fn every_released_spelling_still_parses_and_is_in_the_man_pages() {
-    let (mut declared, standard, manual) = (cli::command(), cli::standard_command(), cli::manual_command());
+    let (mut declared, standard, manual) = (cli::command(), cli::command_with_aliases(), cli::manual_command());
     let released: Vec<_> = include_str!("released.txt").lines().filter_map(|line| line.split_once(':')).collect();
     assert!(released.len() > 300);
     for (path, flags) in released {
         let page = find(&manual, path).filter(|page| page.get_name() == split(path).1).unwrap_or_else(|| panic!("{path}"));
         for flag in flags.split_whitespace().chain(["-h"]) {
-            let kind = declared.try_get_matches_from_mut(arguments(&format!("{path} {flag}"))).err().map(|error| error.kind());
+            let line = arguments(&format!("{path} {flag}"));
+            let line = CommandPath::find(&standard, &line).translate(&line);
+            let kind = declared.try_get_matches_from_mut(line).err().map(|error| error.kind());
             assert!(!matches!(kind, Some(ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand)), "{path} {flag}");
             let long = flag.strip_prefix("--");
             assert!(long.is_none() || page.get_arguments().any(|known| known.get_long() == long), "man: {path} {flag}");
@@ -137,40 +140,51 @@ fn every_released_spelling_still_parses_and_is_in_the_man_pages() {
 
 #[test]
 fn the_tables_name_nothing_that_is_declared_or_missing() {
-    let (declared, standard) = (cli::command(), cli::standard_command());
-    let getters = GETTERS.iter().map(|getter| format!("{} get", getter.group));
-    for path in RENAMED.iter().chain(SHORTCUTS).map(|(path, _)| (*path).to_owned()).chain(getters) {
-        assert!(find(&declared, &path).is_none() && find(&standard, &path).is_some(), "{path}");
+    let (declared, standard) = (cli::command(), cli::command_with_aliases());
+    for (path, _) in SHORTCUTS {
+        assert!(find(&declared, path).is_none() && find(&standard, path).is_some(), "{path}");
     }
-    for (other, path) in SUPERSEDED {
-        assert!(find(&standard, other).is_some() && find(&declared, path).is_some(), "{path}");
+    for getter in GETTERS {
+        assert!(find(&declared, &format!("{} get", getter.group)).is_some(), "{}", getter.group);
     }
-    for (_, name, path) in FLAGS {
+    for (path, earlier) in RENAMED.iter().chain(SUPERSEDED) {
+        assert_eq!(find(&declared, path).map(Command::get_name), Some(split(path).1));
+        assert!(find(&standard, earlier).is_some(), "{earlier}");
+    }
+    for (path, earlier) in RENAMED.iter().filter(|(path, earlier)| split(path).0 != *earlier) {
+        let aliased = (split(path).0 == split(earlier).0).then_some(split(path).1);
+        assert_eq!(find(&declared, earlier).map(Command::get_name), aliased, "{earlier}");
+    }
+    for (name, earlier, path) in FLAGS {
         let commands = visible(path, find(&declared, path).unwrap());
         assert!(
-            commands.iter().flat_map(|(_, command)| command.get_arguments()).any(|flag| flag.get_long() == Some(name)),
+            commands
+                .iter()
+                .flat_map(|(_, command)| command.get_arguments())
+                .any(|flag| flag.get_long() == Some(name) && flag.get_all_aliases() == Some(vec![*earlier])),
             "{name}"
         );
     }
 }
 
 #[test]
-fn a_standard_or_guessed_command_line_becomes_the_declared_one() {
-    let mut standard = cli::standard_command();
+fn an_earlier_or_guessed_command_line_becomes_the_declared_one() {
+    let standard = cli::command_with_aliases();
     for (typed, expected) in [
-        ("whoami -o json", "token lookup -o json"),
+        ("whoami -o json", "token get -o json"),
         ("-e status status", "-e status cluster status"),
         ("-qe mv mv mv status", "-qe mv secret move mv status"),
-        ("-estage alert --env=stage sink ls", "-estage alert sinks --env=stage"),
+        ("-estage alert --env=stage sink ls", "-estage alert --env=stage sink list"),
+        ("alert -e qa sinks -e qa", "alert -e qa sink list -e qa"),
+        ("pdca settings", "remediation settings get"),
         ("exec java -version -- set", "run java -version -- set"),
-        ("rotate schedule create list --never --value-prefix a", "rotate schedule list --never --value-prefix a"),
-        ("machine secret-id list create", "machine secret-ids create"),
+        ("rotate schedule a --never --prefix a", "rotate schedule create a --never --prefix a"),
+        ("machine secret-ids create", "machine secret-id list create"),
         ("policy add a a.yaml", "policy put --if-version=0 a a.yaml"),
-        ("pki role show web server", "pki role list web server"),
+        ("pki role show web server", "pki role get web server"),
     ] {
-        let matches = standard.try_get_matches_from_mut(arguments(typed)).unwrap();
-        let line = CommandPath::find(&standard, &arguments(typed)).translate(&arguments(typed), &matches, cli::command());
-        assert_eq!(line.arguments, arguments(expected));
+        let line = CommandPath::find(&standard, &arguments(typed)).translate(&arguments(typed));
+        assert_eq!(line, arguments(expected));
         assert!(cli::parse(arguments(typed)).is_ok(), "{typed}");
     }
 }

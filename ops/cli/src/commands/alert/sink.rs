@@ -36,6 +36,9 @@ pub(crate) enum Command {
         /// The name.
         name: String,
     },
+    /// List the alert sinks and their undelivered alerts.
+    #[command(display_order = 100, after_help = "Examples:\n  holdfast alert sink list")]
+    List,
 }
 
 /// Arguments of `holdfast alert sink put`.
@@ -94,7 +97,7 @@ pub(crate) struct Put {
     #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
     kinds: Vec<String>,
     /// Minimum severity to send: note, warning or critical.
-    #[arg(long, default_value = "warning")]
+    #[arg(long = "min-severity", alias = "least", default_value = "warning")]
     least: String,
 }
 
@@ -103,6 +106,7 @@ impl Command {
         match self {
             Command::Put(put) => put.run(session).await,
             Command::Delete { name } => delete(session, name).await,
+            Command::List => list(session).await,
         }
     }
 }
@@ -168,7 +172,7 @@ async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted the alert sink {name}"))
 }
 
-pub(super) async fn list(session: &Session) -> Result<(), Failure> {
+async fn list(session: &Session) -> Result<(), Failure> {
     let response = session.client().await?.alerts().list_sinks(v1::ListSinksRequest {}).await;
     let response = response.context(|| "list the alert sinks".to_owned())?;
     let sinks: Vec<_> = response.sinks.iter().map(to_json).collect();

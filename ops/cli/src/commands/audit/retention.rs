@@ -18,14 +18,16 @@ pub(crate) enum Command {
   holdfast audit retention put 400d -e production
 
 Older records are archived in the backup store when journal.keep_ms is set. They are never deleted.")]
-    Set {
+    #[command(alias = "set")]
+    Put {
         /// The minimum age at which records are archived, such as 400d.
         #[arg(value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         keep: u64,
     },
     /// Remove an environment's minimum, so that only journal.keep_ms applies.
     #[command(after_help = "Examples:\n  holdfast audit retention delete -e staging")]
-    Unset,
+    #[command(alias = "unset")]
+    Delete,
     /// Show the default and each environment's minimum.
     #[command(after_help = "Examples:\n  holdfast audit retention list")]
     List,
@@ -34,8 +36,8 @@ Older records are archived in the backup store when journal.keep_ms is set. They
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Command::Set { keep } => set(session, keep).await,
-            Command::Unset => set(session, 0).await,
+            Command::Put { keep } => set(session, keep).await,
+            Command::Delete => set(session, 0).await,
             Command::List => list(session).await,
         }
     }

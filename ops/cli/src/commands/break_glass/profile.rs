@@ -26,7 +26,8 @@ pub(crate) enum Command {
     Put(Box<Put>),
     /// Show a profile, and what would hinder a request today.
     #[command(after_help = "Examples:\n  holdfast break-glass profile get production-db")]
-    Show {
+    #[command(alias = "show")]
+    Get {
         /// The name.
         name: String,
     },
@@ -93,7 +94,7 @@ impl Command {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
         match self {
             Command::Put(put) => put.run(session, client).await,
-            Command::Show { name } => show(session, &fetch(client, &name).await?),
+            Command::Get { name } => show(session, &fetch(client, &name).await?),
             Command::List => list(session, &fetch_all(client).await?),
             Command::Delete { name } => {
                 let response =

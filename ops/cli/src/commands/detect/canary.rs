@@ -22,13 +22,15 @@ Store a decoy value first. Keep it out of folders that programs read whole, or e
 pub(crate) enum Command {
     /// Make an existing secret a canary. Its readers cannot tell.
     #[command(after_help = EXAMPLES)]
-    Add {
+    #[command(alias = "add")]
+    Create {
         /// The path of the secret.
         path: String,
     },
     /// Make a canary an ordinary secret again.
     #[command(after_help = "Examples:\n  holdfast detect canary delete legacy/aws-root-key -e production")]
-    Remove {
+    #[command(alias = "remove")]
+    Delete {
         /// The path of the secret.
         path: String,
     },
@@ -41,14 +43,14 @@ impl Command {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         match self {
-            Command::Add { path } => {
+            Command::Create { path } => {
                 let (environment, path) = resolve_existing(session, &client, &path).await?;
                 let name = format!("{environment}:{path}");
                 let added = client.detection().add_canary(v1::CanaryRequest { environment, path }).await;
                 let added = added.context(|| format!("make {name} a canary"))?;
                 session.out.done(&to_json(&added), &format!("{name} is a canary: every read of it raises an alert"))
             }
-            Command::Remove { path } => {
+            Command::Delete { path } => {
                 let (environment, path) = resolve_existing(session, &client, &path).await?;
                 let (name, mut document) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
                 let removed = client.detection().remove_canary(v1::CanaryRequest { environment, path }).await;

@@ -22,7 +22,6 @@ use crate::{
     output::time,
     resolver::{self, Purpose},
     settings::Session,
-    spelling::standard_flag,
 };
 
 const KEY_ARGS: [&str; 2] = ["authority", "name"];
@@ -31,8 +30,7 @@ const KEY_ARGS: [&str; 2] = ["authority", "name"];
 pub(super) fn command(kind: &Kind, base: &Command) -> Command {
     let base_arg = |id: &str| base.get_arguments().find(|argument| argument.get_id() == id);
     let keys = KEY_ARGS.into_iter().filter_map(base_arg).cloned();
-    let flags =
-        kind.flags().flat_map(|flag| arguments(kind.noun, flag, base_arg(flag.0).expect("the table names flags that exist")));
+    let flags = kind.flags().flat_map(|flag| arguments(flag, base_arg(flag.0).expect("the table names flags that exist")));
     let repeated = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
     let unset = repeated("unset").value_name("FLAG").value_delimiter(',').help("Remove what this flag has set");
     let set = repeated("set").value_name("FIELD=VALUE").help("Set a field of the API that has no flag; repeat it for a list");
@@ -71,24 +69,29 @@ fn actions(flag_type: FlagType) -> &'static [&'static str] {
     }
 }
 
-fn arguments(noun: &'static str, (id, _, flag_type): Flag, base: &Arg) -> impl Iterator<Item = Arg> {
+fn arguments((id, _, flag_type): Flag, base: &Arg) -> impl Iterator<Item = Arg> {
     // clap requires `'static` names.
     let leak = |text: String| -> &'static str { text.leak() };
     actions(flag_type).iter().map(move |action| {
         let long = base.get_long().unwrap_or(id);
+        let alias = base.get_all_aliases().and_then(|aliases| aliases.first().copied());
         let argument = Arg::new(leak(format!("{action}:{id}")));
         let argument = match (*action, flag_type) {
             // An omitted flag keeps its value here, so the base command's default does not apply.
             ("set", _) => {
                 let help = base.get_help().map(ToString::to_string).unwrap_or_default();
                 let end = [" (default", "; ", ". "].into_iter().filter_map(|mark| help.find(mark)).min().unwrap_or(help.len());
-                argument.long(leak(long.to_owned())).help(help[..end].to_owned())
+                argument
+                    .long(leak(long.to_owned()))
+                    .aliases(alias.map(|alias| leak(alias.to_owned())))
+                    .help(help[..end].to_owned())
             }
             _ => argument
-                .long(leak(format!("{action}-{}", standard_flag(noun, long).unwrap_or(long))))
+                .long(leak(format!("{action}-{long}")))
                 .help(format!(
-                    "{} this {long}{}",
+                    "{} this {}{}",
                     if *action == "add" { "Add" } else { "Remove" },
+                    alias.unwrap_or(long),
                     if flag_type == FlagType::Rules { " rule" } else { "" }
                 ))
                 .hide(flag_type == FlagType::List && long != "policy"),
@@ -119,9 +122,7 @@ impl Update {
         let kind = KINDS.iter().find(|kind| kind.noun == noun)?;
         let named = |flag: Flag| {
             let argument = command.get_arguments().find(|argument| argument.get_id().as_str() == format!("set:{}", flag.0))?;
-            // The alias of a declared flag is its standard spelling.
-            let standard = argument.get_all_aliases().and_then(|aliases| aliases.first().copied());
-            Some((standard.or(argument.get_long())?.to_owned(), flag))
+            Some((argument.get_long()?.to_owned(), flag))
         };
         Some(Update { kind, matches: matches.clone(), names: kind.flags().filter_map(named).collect() })
     }

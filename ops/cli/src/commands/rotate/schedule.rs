@@ -1,4 +1,4 @@
-//! `holdfast rotate schedule`, `schedules` and `unschedule`.
+//! `holdfast rotate schedule`: creates, updates, lists and deletes rotation schedules.
 
 use clap::Args;
 use proto_client::{Client, v1};

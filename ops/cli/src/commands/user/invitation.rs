@@ -27,7 +27,7 @@ pub(crate) struct Invite {
     #[arg(long)]
     require_totp: bool,
     /// How long the link is valid, at most a week (default: 3d).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+    #[arg(long = "link-ttl", alias = "valid-for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     valid_for: Option<u64>,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct Reset {
     #[arg(long)]
     totp: bool,
     /// How long the link is valid, at most a week (default: 3d).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+    #[arg(long = "link-ttl", alias = "valid-for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     valid_for: Option<u64>,
 }
 
