@@ -1,4 +1,8 @@
 //! How much a run must have asked, and been answered, to mean something.
+//!
+//! At least the plan's `operations_min` calls complete, scaled by `--for`. A twentieth as many changes are acknowledged, and a
+//! tenth as many reads return a value. During faults, calls complete at a tenth of that rate. An invariant that was never
+//! exercised fails the run.
 
 use std::{collections::HashSet, time::Duration};
 

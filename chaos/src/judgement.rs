@@ -1,4 +1,23 @@
 //! The verdicts of a run, from everything that was seen.
+//!
+//! # Invariants
+//!
+//! - Each secret's operations are **linearizable**, so no response is stale.
+//! - Each request is applied **once**, however often it was sent. Every acknowledged change is readable at the end.
+//! - No value is revealed without a record. The **audit log matches the history**: each response has its record and each change
+//!   its request, in an order consistent with what clients saw.
+//! - Every node's hash chain verifies. Nodes at the same record have the same chain and state.
+//! - A node that is asked to stop exits cleanly within 30 s. SIGTERM may kill one that started less than five seconds earlier.
+//! - A node exits within 30 s if its Raft log or audit log fails to sync.
+//! - Nodes load new certificates while running. A snapshot saved during faults verifies and restores, with the audit log's chain
+//!   at its record.
+//! - A switch of regions or a promotion that is interrupted can be run again. A switch loses nothing. A promotion loses at most
+//!   the last 5 s: the old region's responses after the fork are checked as *unknown*. The old voters exit when they return.
+//! - A write succeeds within 10 s of healing. No node panics or exits without a cause.
+//!
+//! A call without a response is *unknown* and is checked both ways. So is a response given while *all* disks fail at once,
+//! because a sync in flight can report success on a dying file system; the report counts these. A linearizability search that
+//! gives up is a failure.
 
 use std::collections::BTreeSet;
 

@@ -4,6 +4,27 @@
 //! plan, heals, and judges what clients were told, what the journal says and what the nodes hold. It runs against a staging cluster of
 //! somebody else's too, with the faults that go over the wire or by commands of theirs.
 //!
+//! # Outcome
+//!
+//! | exit code | meaning |
+//! |---|---|
+//! | 0 | all invariants held |
+//! | 1 | an invariant was violated, or the run was inconclusive: a planned fault never occurred, or too few requests completed |
+//! | 2 | usage error, or an empty history |
+//! | 3 | no result |
+//!
+//! - Faults that the machine does not support are skipped and named on the report's first line. `--strict` fails the run instead.
+//! - If some faults have not occurred in the planned time, the run is extended by the same time, and by at least a minute.
+//! - SIGTERM, SIGINT and SIGHUP stop a run and clean up everything that it created. Under `nohup`, SIGHUP is ignored.
+//!
+//! # With `--attach`
+//!
+//! - The stop and start commands each have 60 s. The node must respond before the stop, not respond after it, and respond again
+//!   after the start; otherwise the fault is reported as missed.
+//! - Stopped nodes are started and sealed environments are unsealed on every exit path, including errors, Ctrl-C, SIGTERM and
+//!   SIGHUP. Anything that cannot be undone is reported with its fix.
+//! - The commands may contain a token, so reports show `$EXEC_STOP` and `$EXEC_START` instead.
+//!
 //! # This crate never
 //! ends a process that it did not start, sets the machine's clock, or changes a network that is not its own.
 

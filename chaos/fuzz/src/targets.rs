@@ -1,4 +1,32 @@
 //! The targets, one file for what belongs together.
+//!
+//! | target | input |
+//! |---|---|
+//! | `records`, `leaf`, `state` | envelopes of batches, events, commands, responses, votes and log entries; leaves; state chunks with batches applied on top |
+//! | `log-body`, `log-files` | Raft log frames; segment directories, both raw and with valid checksums and encryption |
+//! | `journal-body`, `journal-files` | the same for the audit log |
+//! | `snapshot-file`, `snapshot-records`, `backup-entry`, `succession` | raw snapshots; arbitrary records under valid encryption; backup set entries and succession records, including signed ones |
+//! | `audit-files` | names and contents of audit log copies and access baselines in a backup location |
+//! | `snapshot-archive` | the archive of `vault operator raft snapshot save` |
+//! | `seal-file`, `shares`, `sealed-blobs` | `seal.json`, typed shares and key files, encrypted blobs |
+//! | `proofs` | checkpoints, proofs, key files and witness policies |
+//! | `journal-bundle`, `dotenv`, `documents`, `references`, `ticket`, `node-files` | the CLI's input; `documents` covers JSON, YAML and TOML, and `references` covers `holdfast://` references |
+//! | `settings`, `node-plan`, `identity-file` | settings with flags and variables, kit plans, tokens, `identity.json`, `members.json` |
+//! | `scan`, `scan-baseline` | files as the secret scanner reads them; its baseline |
+//! | `names`, `policy`, `value-rules` | names, paths, patterns, time windows and timeline headers; policies with conditions and their evaluation; value rules; sinks |
+//! | `signed-tokens`, `certificates` | JWKS and JWTs, including validly signed ones; client certificates and node credentials |
+//! | `key-texts` | SSH public keys, PEM certificates, backups of transit keys, and expiry dates in stored values |
+//! | `redis-replies`, `ldap-names` | the Redis protocol; distinguished names, security ids and LDAP filters |
+//! | `aws-files`, `forwarded-for`, `proxy-protocol` | the shared AWS configuration and credentials files; `X-Forwarded-For` and PROXY protocol headers |
+//! | `aws-login`, `cloud-credentials` | signed STS requests, their replies, and ARNs; stored credentials of cloud accounts |
+//! | `rest` | bodies, query parameters and `If-Match` headers of the REST API |
+//! | `vault-patterns`, `vault-settings` | patterns and templates of ACL policies; database URLs, durations and templates of identity tokens |
+//! | `issued-keys` | the replies of a key webhook and of AWS IAM |
+//! | `connection-strings` | URLs and `key=value` strings in which a rotation replaces the password |
+//! | `message-limits`, `json-limits`, `vault-policy` | the scanners that bound protobuf, JSON and HCL before they are parsed |
+//! | `password-policy` | Vault password policies, and the passwords that they generate |
+//! | `peer-messages` | messages between nodes |
+//! | `api` | every gRPC method on an in-process node, from decoding to the response. Methods that take an address, make outbound calls or stop the node are called without permissions |
 
 mod api;
 mod audit_files;

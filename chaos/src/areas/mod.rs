@@ -1,7 +1,16 @@
-//! Workloads of the feature areas: break-glass, pipelines, the sync to a store, and checkpoints.
+//! Workloads of the feature areas, one [`Area`] each.
 //!
-//! Each [`Area`] repeats one round while faults strike. A round that the cluster cannot finish proves nothing and is dropped. After healing,
-//! one more round must finish, and what the finished rounds were told must still be true.
+//! With `areas = true` in its `[workload]`, a plan also repeats a full round of each of these features during the faults. A round
+//! that the cluster cannot finish is dropped, but a forgotten request, approval, run or token is a violation. After healing, one
+//! more must finish within two minutes, and the newest 200 are checked again. The plans `everything`, `disk`, `network` and
+//! `power` have this setting; `smoke` does not.
+//!
+//! | round | invariant |
+//! |---|---|
+//! | break-glass: request, approvals, activation, a read, the end | No activation with one approval. The token stays revoked, and the report lists the version that was read |
+//! | pipeline: open a run, read, end it | A retry returns the same run, and its identity token opens no other. The run stays ended, and its token revoked |
+//! | a write to a folder that is pushed to a store, which is a separate one-node cluster | The store is never behind the version that is reported as synced. Nothing drifts, and every write arrives |
+//! | a checkpoint | It covers all earlier records and has a majority of signers. `holdfast audit verify` confirms that the final log extends it |
 
 mod break_glass;
 mod calls;

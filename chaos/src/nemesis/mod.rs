@@ -1,4 +1,22 @@
 //! The adversary: how each kind of fault strikes, and the record of those that did.
+//!
+//! # Fault injection
+//!
+//! | fault | mechanism |
+//! |---|---|
+//! | kill, pause, restart | signals to the run's own processes |
+//! | power cut | `EXT4_IOC_SHUTDOWN` on the node's loop-mounted ext4, which discards unsynced data |
+//! | slow, hung, full or failing disk | cgroup I/O throttling, `fsfreeze`, a filler file, and `strace` fault injection on syncs |
+//! | partition, flapping, delay, loss, duplication | a software switch connected to a tap device in each node's network namespace. It drops (also in one direction), duplicates, delays and reorders frames under real TCP |
+//! | late request, late forward | the first attempt of a change waits in the client, or on a follower's delayed link, until its retry is refused and another client has written. The plan `retries` adds elections and restarts |
+//! | clock skew | debug builds of the server read `HOLDFAST_CLOCK_OFFSET_MS`; the machine's clock is never changed |
+//! | leadership transfer, snapshot, membership change, key rotation, sealed environment | the API |
+//! | certificate renewal | `holdfastd kit --renew` over the running nodes' files. Each node must load them and serve a new connection |
+//! | backup and restore | `holdfast snapshot save`, `snapshot verify`, and `holdfastd restore` into a node that is never started |
+//! | switch or loss of a region | `holdfast cluster standby switch`, or `promote` after all voters were killed. The command and one node are killed at a random moment. New standbys replace the lost voters. The plan needs `standbys` |
+//!
+//! Each fault must have an observable effect, such as dropped frames, rejected writes or a leader with a skewed clock. Otherwise
+//! it is reported as missed.
 
 mod backup;
 mod certificates;

@@ -1,13 +1,49 @@
-//! Whole clusters in one thread, in virtual time, by chance that is a function of one number: the same seed is the same run, twice.
+//! Runs whole clusters on one thread in virtual time. A seed reproduces a run exactly ([`chance`]).
 //!
-//! Nodes are what they are in production, from `node::boot` down: engine, openraft, gRPC and TLS between nodes, log, journal, snapshots,
-//! cipher. Four things around them are not real: time is tokio's and jumps to the next timer when nobody has anything to do; disks are
-//! [`storage::MemoryDisk`]s, which lose by chance what was not synced; bytes between nodes cross a network of this module; and every call for
-//! random bytes is answered from the seed ([`chance`]). Callers are in the process, behind the same services as everybody's. Rows that lie in sled
-//! elsewhere lie in memory and end with each life of their node, so that every start rebuilds them.
+//! # What is simulated
 //!
-//! # What it cannot see
-//! Threads: work that has threads of its own in production is done here by the one thread, in steps. And the client port's connections.
+//! Three nodes start through `node::boot`. The engine, openraft, gRPC and TLS between nodes, the Raft log, the audit log,
+//! snapshots and cryptography are production code. Only the process boundary is simulated:
+//!
+//! | boundary | simulation |
+//! |---|---|
+//! | time | tokio's paused clock, which jumps to the next timer when all tasks are idle. Node clocks differ by up to ten minutes. The monotonic clock that libraries read advances only by being read |
+//! | randomness | the process's `getrandom` is seeded; the simulator uses a second stream |
+//! | disk | `MemoryDisk`. A power cut can occur during any write or sync, and loses some unsynced sectors and directory entries. It also injects failed syncs, a full or slow disk, bit flips in the log, and misdirected writes |
+//! | network between nodes | byte streams that can be slow, cut in one direction, reset by a killed process, or silent after a power cut |
+//! | threads | background work runs in steps (`storage::workers`), after a delay |
+//! | clients | in-process calls to the same services, bypassing the client port |
+//! | rotation targets | the fake `node_adapters::fake::FakeTarget`, which drops requests and responses, rejects calls and stops |
+//! | sled | an in-memory map that is discarded when its node stops, so that every start rebuilds it. A randomized test in `storage/tests` compares it with sled |
+//!
+//! A killed or powered-off node loses its disk and network at that instant. Each seed runs in its own process, because libraries
+//! keep process-wide counters.
+//!
+//! A step is a client request, an operator action (leadership transfer, snapshot, key rotation, node replacement, upgrade) or a
+//! fault. `cluster-tests/src/simulation/steps.rs` lists the steps and their weights.
+//!
+//! # Invariants
+//!
+//! After every step:
+//!
+//! - All nodes have the same state and chain at each revision, and no running node goes backward.
+//! - No response refers to a record that its node has not applied.
+//! - No node forgets a term, leads twice in one term, or stays in a cluster whose feature level it does not support.
+//! - A repeated acknowledged request gets the same response.
+//! - Corruption in a durable part of the log is rejected.
+//! - No node stops, fails to start or returns an internal error unless a disk fault was injected. Nothing panics.
+//!
+//! At the end, all faults are healed. All nodes must be up and accept a write within 30 s, and converge within 60 s. Then the
+//! history is checked:
+//!
+//! - Each secret's operations are linearizable.
+//! - Each request was applied once, and nothing acknowledged is lost or unreadable.
+//! - No value was revealed without a record, and the whole audit log matches what clients saw.
+//!
+//! With `--outside`, every rotation and lease must finish, by itself or after a retry of failed ones. Then each current password
+//! must work, no older one may, and each dynamic user must have a lease.
+//!
+//! A run of 300 steps or more fails if it has no acknowledged change or no read.
 
 mod builds;
 pub mod chance;

@@ -2,6 +2,24 @@
 //!
 //! To add one, copy `ssh`, implement `Feature`, and add it to `FEATURES` below: `ops/docs/develop/new-area.md`.
 //!
+//! # Optional parts of an area
+//!
+//! | if the area has | add |
+//! |---|---|
+//! | an operation that needs a second permission, or one that its record does not name | an arm in `node/domain/src/review/needs.rs`, so that an access review keeps that permission |
+//! | items that their owner can see or revoke without a permission | an arm in `permit_retry` in `node/domain/src/decide/areas/mod.rs`, and a name in `node/domain/src/replay/permission.rs` |
+//! | data encrypted with an environment's key | that data in `sealed_by`, so that the key is retained, and a task that re-encrypts it after a key rotation, like `ssh/tasks.rs` |
+//! | paths in the Vault API | the requests that its capabilities stand for, in `node/domain/src/state/acl/routes.rs` |
+//! | alerts | a kind at the end of the list in `node/domain/src/guard/alert.rs`, and its trigger in `node/domain/src/decide/guard/event_alerts.rs` |
+//! | settings | a file in `node/core/src/config`, a table in `Config`, and a field in `FeatureContext` |
+//! | strings over 32 KiB, or lists of more than 1,024 items | an arm in `bytes_max` or `items_max` in `node/http/src/limits.rs` |
+//! | messages that contain secrets | their names in `proto/build.rs` and `proto/src/redacted.rs`, so that they cannot be printed |
+//! | a new duration field `…_ms` | its name in the test of `node/http/src/http/rest/json_mapping.rs` |
+//! | names that a shell should complete | an arm in `with_completer` in `ops/cli/src/completion.rs` |
+//! | names that callers choose | its operations in `NAMING` in `node/domain/tests/it/spec/matrix/new_names.rs` |
+//! | stored data | a file in `ops/released/areas`, and its name in `ops/released/cluster.sh` |
+//! | its own capability | a variant in `node/domain/src/policy/capability.rs` |
+//!
 //! # This crate never
 //! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-http`.
 

@@ -1,4 +1,34 @@
 //! Opens a node's data directory: its identity with the keyring, and its stores with the storage key.
+//!
+//! # A node's directory
+//!
+//! ```text
+//! holdfast.toml  seal.json  seal.key  tls/    from the kit
+//! data/identity.json      the node's identity and storage key
+//! data/lock               allows one process at a time
+//! data/members.json       cached addresses of the other members
+//! data/wal/               the Raft log and vote
+//! data/journal/           the audit log
+//! data/index/             sled: the audit log's index. It can be deleted while the node is stopped, and is rebuilt
+//! data/baselines/         access baselines (node/core/src/archive/baseline/file.rs). They can be deleted while the node is stopped, and are rebuilt
+//! data/snapshots/         the two newest Raft snapshots
+//! data/backups/           snapshots being uploaded; cleared at startup
+//! data/streams/           files of audit streams, unless journal.stream_directory is set
+//! data/restored-from      the backup location of a restore, from which earlier audit records are reattached
+//! data/state/             sled: encrypted values, one directory per environment; .system tracks their progress
+//! data/superseded         a later timeline has replaced this node's; the node refuses requests
+//! data/revoked-epochs     timelines that cannot fence this node; data/unfenced exists until the journal says so
+//! data/takeover           why this timeline may take the backup location
+//! data/predecessors.json  the old members, which a restored node keeps fencing
+//! data/backup-volume      the backup directory was on another file system
+//! data/before-epoch-N/    a survivor's log and snapshots from before a quorum recovery
+//! data/restoring          marks an interrupted restore. The node does not start
+//! data/recovering         marks an interrupted recovery and locates the old files. The node does not start until it is rerun
+//! data/came-apart.json    marks a state that diverged from the majority: cause, log entry and count
+//! data/clock-jumps.json   recent forward jumps of the clock, which retention ignores. Optional
+//! data/lost-log           marks a log that was rolled back. The node does not start
+//! data/sealed-alone.json  a seal that no quorum has recorded yet: token and time
+//! ```
 
 pub mod lost_log;
 pub mod startup_repair;

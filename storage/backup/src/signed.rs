@@ -1,4 +1,7 @@
 //! Small signed objects: a line of JSON, and a line with its signature.
+//!
+//! They are owner objects (`continuous/owners/CLUSTER/NUMBER`, `timelines/CLUSTER/owner`), revocations
+//! (`timelines/CLUSTER/EPOCH.revoked`) and lists of abandoned files (`NAME.abandoned`).
 
 use serde::{Serialize, de::DeserializeOwned};
 use storage_crypto::{PublicKey, Signer, hex};

@@ -1,5 +1,7 @@
 //! Maps records to block positions. The active segment's are always in memory; a closed segment's are loaded from its frame
 //! headers.
+//!
+//! A segment header has flags (1: earlier records were discarded; 2: backfilled), the next record and the chain link.
 
 use std::{collections::VecDeque, path::PathBuf};
 

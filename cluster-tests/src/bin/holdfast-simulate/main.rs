@@ -1,6 +1,15 @@
 //! Runs whole clusters in simulation, seed by seed, and says what it found.
 //!
 //! Each seed has a process of its own: a few counters of libraries belong to the process, and the same seed must be the same run.
+//!
+//! # Planted bugs
+//!
+//! `storage/crypto/src/injected_bugs.rs` lists classic bugs, which a debug build enables with `HOLDFAST_FAULT=bug:NAME`. `--bugs`
+//! searches for each and fails if one is missed. The seed that finds a bug must pass without it.
+//!
+//! Two bugs are masked by other defenses, so no random run can expose them: a value that is not bound to its environment, and a
+//! partial snapshot under its final name. `holdfast-simulate/probes.rs` checks them directly. A vote written after the log is not
+//! in the list, because openraft waits for each vote.
 
 mod bugs;
 mod kept;

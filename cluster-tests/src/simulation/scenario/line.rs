@@ -1,4 +1,21 @@
 //! The text of a scenario.
+//!
+//! `cluster-tests/scenarios/*.txt` script a sequence of events with the expected results. `ops/test.sh stress` runs each under
+//! three seeds.
+//!
+//! ```text
+//! # A deposed leader's last batch must not take effect.
+//! cluster 3
+//! leader 1
+//! put ana db/password expecting none      → v1
+//! cut 1 | 2 3
+//! put-at 1 ana db/password expecting v1   → unanswered
+//! leader 2
+//! put-at 2 ben db/password expecting v1   → v2
+//! heal
+//! settle
+//! same-state 1 2 3
+//! ```
 
 use chaos_history::{Call, Expect, Outcome};
 

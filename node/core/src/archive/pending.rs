@@ -3,6 +3,8 @@
 //! A paused node can neither commit nor write to its disk, so it stores a manifest beside each segment. The manifest is named after the
 //! segment's last chain hash, with which the node's journal begins once the segment is deleted. From there the node finds all its
 //! pending segments again, also after a crash, and never those of another history.
+//!
+//! The manifest is JSON, at `journal/NODE-CHAIN.manifest`.
 
 use super::Archive;
 use node_domain::areas::archive::ArchivedSegment;

@@ -1,4 +1,6 @@
 //! A state with its journal chain hash: reads it from a snapshot file, and advances it by decisions.
+//!
+//! A full snapshot's records are the chain, state chunks and encrypted values. An incremental one has the committed batches.
 
 use crate::engine::values::ValueKey;
 use bytes::Bytes;

@@ -1,4 +1,19 @@
 //! The traits that an area and its commands and events implement.
+//!
+//! # The types of an area
+//!
+//! For an area `notes`:
+//!
+//! | type | holds |
+//! |---|---|
+//! | `NotesCommand`, with `Described` | what callers ask. `describe` names the path that policies are checked for: `notes/on-call` |
+//! | `NotesEvent`, with `Recorded` | what changes. `audit_target` names the same path. A read needs no event of its own |
+//! | `NotesSystemCommand`, with `Described` | what background tasks ask. If there are none: `pub enum NotesSystemCommand {}` and `match *self {}` |
+//! | `NotesRow` | one row of the state, as snapshots store it |
+//! | `Notes`, with `Area` | the state. `fold` subtracts the old row from the digest and adds the new one |
+//! | constants | `FOLDER` (`"notes/"`), the longest text, and the most notes |
+//!
+//! - `ROWS` is a number from 192 to 255 that no other area has: `grep -rn 'const ROWS' node/domain/src/areas`.
 
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;

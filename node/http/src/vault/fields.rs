@@ -2,6 +2,9 @@
 //!
 //! The parameter accessors of [`Call`] mark each field that they return, so handlers need no extra code. A warning is not enough
 //! for a field that restricts access: its handler must enforce it, or [refuse](Call::refuse_any) it before anything is changed.
+//!
+//! Use `raw` instead of `body.get`, `mark_nested_read` for nested objects, and `refuse_any` for an unsupported restriction.
+//! Stored settings of JWT, Kubernetes and certificate mounts are listed in `auth/external/schema.rs`.
 
 mod defaults;
 mod differences;

@@ -1,4 +1,26 @@
 //! Whole tasks of a distant client, beside OpenBao. Each system's fastest variant that never failed is compared.
+//!
+//! # Method
+//!
+//! `ops/bench/compare-peers.sh --only delays,tasks` runs all servers under `ops/bench/delay.c`, which adds time to each sync and
+//! each round trip between nodes. `HOLDFAST_BIN` names a folder with prebuilt `ops-bench`, `holdfastd` and `holdfast`. The relays
+//! use the servers' cores, and have no slow start or bandwidth limit.
+//!
+//! `delays` compares reads and writes with etcd's at 1 and 2 ms. One caller uses gRPC at the leader, and its own link is not
+//! delayed. The run fails if a median is below one sync plus one round trip.
+//!
+//! `tasks` keeps 1 ms between nodes and puts the client 40 ms away. Each task opens new connections, and its 64-byte values are
+//! verified. A system's fastest variant that never failed is compared. Rounds on a busy machine are not discarded here.
+//!
+//! | task | Holdfast (gRPC) | OpenBao (HTTP/2) | variants |
+//! |---|---|---|---|
+//! | start an application with 30 secrets | machine login, one `GetMany` | AppRole login, 30 concurrent reads | |
+//! | import 1,000 secrets | `holdfast import`, as a process | concurrent writes on one connection | OpenBao: 64 or 250 in flight |
+//! | start 500 pods | each logs in and reads one secret | the same | at the leader, or at all nodes |
+//!
+//! Either system could hold all values in one document and need one call, without a version, policy or audit record for each
+//! value. Holdfast's clients retry as shipped; the client for OpenBao does not. The mock Kubernetes API is 70 ms from the
+//! servers. Unlike a real one, it speaks only HTTP/1.1, so each concurrent review needs its own connection.
 
 use super::{
     PeersPlan,

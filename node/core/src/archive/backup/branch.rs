@@ -4,6 +4,8 @@
 //! Each old node exports its branch as audit backup files, plus a head file that describes them. All are encrypted with a key
 //! from the seal, so a token is not enough to forge them. Each node has a separate folder, because their logs can end in
 //! different uncommitted records.
+//!
+//! The folder is `branches/CLUSTER/NODE/`, and the files' encryption is also bound to the node.
 
 use super::file::{AuditFile, backup_key};
 use super::upload::read_block;

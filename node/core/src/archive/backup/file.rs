@@ -1,4 +1,6 @@
 //! Lists, reads and writes the files of the audit backup.
+//!
+//! A file is `"HFJC"` and one encrypted journal block. Its name has the first and last record and the epoch.
 
 use crate::archive::Archive;
 use node_domain::ids::ClusterId;

@@ -1,4 +1,6 @@
 //! The drill report: a JSON document signed with the cluster's key, and a text summary.
+//!
+//! The document is one line of JSON, and one line with the public key and the Ed25519 signature.
 
 use std::{
     io::{self, Write},
