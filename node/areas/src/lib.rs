@@ -14,7 +14,7 @@
 //! | settings | a file in `node/core/src/config`, a table in `Config`, and a field in `FeatureContext` |
 //! | strings over 32 KiB, or lists of more than 1,024 items | an arm in `bytes_max` or `items_max` in `node/http/src/limits.rs` |
 //! | messages that contain secrets | their names in `proto/build.rs` and `proto/src/redacted.rs`, so that they cannot be printed |
-//! | a new duration field `…_ms` | its name in the test of `node/http/src/http/rest/json_mapping.rs` |
+//! | a new duration field `…_ms` | its name in the test of `node/http/src/rest/json_mapping.rs` |
 //! | names that a shell should complete | an arm in `with_completer` in `ops/cli/src/completion.rs` |
 //! | names that callers choose | its operations in `NAMING` in `node/domain/tests/it/spec/matrix/new_names.rs` |
 //! | stored data | a file in `ops/released/areas`, and its name in `ops/released/cluster.sh` |
