@@ -1,6 +1,5 @@
 //! Turns a request into events or a rejection. All authorization decisions are made here.
 
-mod access;
 pub mod after_restore;
 pub(crate) mod areas;
 mod auth_mounts;
@@ -10,6 +9,7 @@ mod conditional;
 mod describe;
 pub(crate) mod disclosure;
 mod eligibility;
+mod environment_creation;
 mod environment_deletion;
 pub(crate) mod guard;
 pub(crate) mod identity;
@@ -27,6 +27,7 @@ mod retention;
 mod retries;
 mod rotation;
 mod secrets;
+mod tokens;
 mod transact;
 mod transfer;
 mod two_person;
