@@ -8,14 +8,15 @@
 //! A module uses only modules of its own layer and of lower ones.
 //!
 //! 1. `ids`, `limits`, `rejection`, `token`, `policy`, `operation`, `record`, `secret`, `folder`, `glob`, `prefix_map`, `cached`,
-//!    `retention`, `words`: what every area needs.
+//!    `retention`, `words`, `compact_tree`, `mount_names`, `quantity`, `token_text`, `vault_paths`: what every area needs.
 //! 2. `keys`, `identity`, `guard`, `recovery`, `members`, `repair`: commands, events and state of the older areas.
 //! 3. `rotation`, `areas`: commands, events and state of rotation, and of features.
-//! 4. `command`, `event`, `batch`, `redaction`: all commands and all events, one enum each.
+//! 4. `command`, `event`, `batch`, `redaction`, `role_ids`: all commands and all events, one enum each; batches of decisions;
+//!    and the masking of sensitive data for the journal.
 //! 5. `state`: the state, and how events change it.
 //! 6. `decide`: the rules, one file or folder per area: which events a command leads to.
-//! 7. `head`, `replay`, `review`, `detection`: a sequence of decisions; past requests evaluated under another policy; the
-//!    permissions that they did not use; the detector of abuse.
+//! 7. `head`, `replay`, `review`, `detection`, `capacity`: a sequence of decisions; past requests evaluated under another policy;
+//!    the permissions that they did not use; the detector of abuse; the usage of limits that fill up over time.
 //! 8. `testing`: entry points for this crate's tests, which are all in `node/domain/tests`.
 //!
 //! # This crate never

@@ -1,4 +1,5 @@
-//! Starts what makes a node a member of its cluster: replication, the peer services and the engine.
+//! Starts the components with which a node takes part in its cluster: Raft replication, the gRPC services for other nodes, and
+//! the engine that processes commands.
 
 use super::{bootstrap, components, tasks};
 use node_core::backups::Backups;
@@ -24,14 +25,14 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// The connections from and to other nodes.
+/// The listener and trust settings for connections from other nodes, and the channels for connections to them.
 pub(super) struct PeerPort {
     pub(super) listener: PeerListener,
     pub(super) trust: PeerTrust,
     pub(super) channels: PeerChannels,
 }
 
-/// The components of a node that replicates, but does not serve clients yet.
+/// The components that `start` returns. At that point the node replicates the log, but does not serve clients yet.
 pub(super) struct Member {
     pub(super) replica: Replica,
     pub(super) gate: Gate,
@@ -44,7 +45,9 @@ pub(super) struct Member {
     pub(super) rotation: Arc<Rotation>,
 }
 
-/// Starts replication, and serves other nodes until `stop_peers`. Fails if this node is superseded.
+/// Starts replication, and serves requests from other nodes until `stop_peers` is cancelled.
+///
+/// Fails if a component cannot start, or if a restore or standby promotion has replaced this node's cluster.
 pub(super) async fn start(
     (config, platform): (&Config, &Platform),
     (local, opened): (&LocalNode, &NodeStores),

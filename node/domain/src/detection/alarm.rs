@@ -1,24 +1,25 @@
-//! Turns a condition that holds for many records into one finding.
+//! Deduplicates findings: a detection rule that keeps matching journal records is reported once per incident.
 
 use super::access::{Access, AccessKind};
 use crate::areas::protection::{Finding, Protection, Rule, RuleKind};
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 
-/// A condition that was absent for this long is a new incident.
+/// If a rule has not matched for this long, its next match starts a new incident.
 const QUIET_SECONDS: u32 = 60 * 60;
-/// A condition that persists is reported again after this long, or when the measures of its rule have ended.
+/// A rule without actions that keeps matching is reported again after this long. A rule with actions is reported again when
+/// they expire, after its `duration_ms`.
 const REPEAT_SECONDS: u32 = 24 * 60 * 60;
 
-/// When a rule last matched for one principal or secret, in seconds since 1970.
+/// Tracks when a rule was last reported and last matched for one principal or secret. Times are in seconds since 1970.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Alarm {
     reported: u32,
     matched: u32,
-    /// The low bits of the rule's update time, to detect that it has changed since the last report.
+    /// The low 32 bits of the rule's update time. If the rule is edited, this differs, and the next match is reported again.
     rule_version: u32,
 }
 
-/// The rules, applied to one record.
+/// The context for evaluating the detection rules against one journal record. New findings are appended to `findings`.
 pub(super) struct Evaluation<'a> {
     pub(super) settings: &'a Protection,
     pub(super) rules: &'a [Rule],

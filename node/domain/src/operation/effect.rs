@@ -1,6 +1,18 @@
-//! Classifies operations. Other modules query these classes instead of keeping their own lists of operations.
+//! Defines the classes and flags used in the operation table (`operation.rs`, and one file per area in `operation/`).
 //!
-//! `State::apply` must never read them: a release may correct a class, and nodes of two releases would then diverge.
+//! A row such as `SecretRead = 12 "secret.read" Read Disclosure Allowed OnHold` has these columns:
+//!
+//! 1. `SecretRead`: the variant of [`Operation`].
+//! 2. `12`: the number stored in journal (audit log) records. Numbers are never reused.
+//! 3. `"secret.read"`: the name shown to users.
+//! 4. `Read`: the capability that the caller needs, or `nothing` if the operation requires none.
+//! 5. `Disclosure`: the [`Effect`], which says what the operation reveals or changes.
+//! 6. `Allowed`: the [`GrantClass`], which says whether a break-glass (emergency access) grant may perform it.
+//! 7. `OnHold`: zero or more values of `Flag`, for properties that the other columns do not imply.
+//!
+//! Other modules query these classes instead of keeping their own lists of operations.
+//!
+//! `State::apply` must never read the classes: a release may correct one, and nodes of two releases would then diverge.
 
 use super::Operation;
 
@@ -45,28 +57,29 @@ pub enum GrantClass {
     Never,
 }
 
-/// The optional flags at the end of a row.
+/// An optional property of an operation, listed at the end of its row in the operation table.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Flag {
-    /// Its subject is a prefix, and a permission for anything below it is enough.
+    /// The operation's subject is a path prefix. A permission on any path below that prefix is enough.
     Below,
-    /// Its response shows the current state of the system object that it changed.
+    /// The response shows the current state of the system object that the operation changed.
     Shown,
-    /// It generates a key that exists nowhere else.
+    /// The operation generates a key that exists nowhere else, so the response waits until the key is backed up.
     CreatesKey,
-    /// Allowed for a failed pipeline run that is on hold, although it is not a query.
+    /// A failed pipeline run that is on hold may perform the operation. Queries are allowed without this flag.
     OnHold,
-    /// `audit access` needs its records, although it is neither an `AccessChange` nor a `Destination`.
+    /// `holdfast audit access` replays the operation's records to reconstruct past access. Operations with the effect
+    /// `AccessChange` or `Destination` are replayed without this flag.
     Replayed,
-    /// `audit access` does not need its records, although it is an `AccessChange` or a `Destination`.
+    /// `holdfast audit access` skips the operation's records, although its effect is `AccessChange` or `Destination`.
     NotReplayed,
-    /// It is requested with the shared command for the journal.
+    /// The operation is requested through `Command::Audit`, which journal queries share.
     OfJournal,
-    /// It is requested with the shared command for members.
+    /// The operation is requested through `Command::Cluster`, which operations on cluster members share.
     OfCluster,
-    /// It is requested with the shared command for snapshots.
+    /// The operation has no command of its own. It is a parameter of the command that snapshot operations share.
     OfSnapshots,
-    /// It is requested with the shared command for root keys and the seal.
+    /// The operation has no command of its own. It is a parameter of the command that root key and seal operations share.
     OfKeys,
 }
 
@@ -91,7 +104,7 @@ impl Operation {
         self.effect() == Effect::Query || self.has(Flag::OnHold)
     }
 
-    /// Whether its records are needed to find out who had access in the past.
+    /// Whether this operation's journal records are needed to reconstruct who had access in the past.
     #[must_use]
     pub fn is_replayed_for_access(self) -> bool {
         let changes_access = matches!(self.effect(), Effect::AccessChange | Effect::Destination);

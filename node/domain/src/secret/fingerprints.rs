@@ -1,4 +1,7 @@
-//! Keyed hashes of a value and of the credentials in it. They are equal in every environment, and no audit record contains them.
+//! Fingerprints are keyed hashes of a secret's value and of the credentials in it, such as the password in a database URL.
+//!
+//! They let the state recognize a reused credential without seeing plaintext. Equal values have equal fingerprints in every
+//! environment. Audit records never contain fingerprints.
 
 use crate::ids::{SecretId, Stamp};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -7,28 +10,30 @@ use std::sync::Arc;
 /// A keyed hash of a value, or of one credential in it.
 pub type Fingerprint = [u8; 16];
 
-/// What the state knows about the contents of a version. The first two variants have the encoding of an `Option<Fingerprint>`, which
-/// formats up to 15 store. New variants are added at the end.
+/// The fingerprints of one version of a secret.
+///
+/// Storage formats up to 15 hold an `Option<Fingerprint>` here, so the first two variants must keep that encoding. Add new
+/// variants at the end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub enum Fingerprints {
-    /// In audit records, and in versions of the earliest releases.
+    /// No fingerprint is available. Used in audit records, and for versions written by the earliest releases.
     #[default]
     None,
     /// An earlier release wrote the value, and the leader has not looked for its credentials yet.
     Unparsed(Fingerprint),
-    /// A new value without parts. It needs no allocation.
+    /// A value that is treated as a single credential and has no `Origin`. Unlike `Detailed`, this needs no allocation.
     Whole(ValueKind, Fingerprint),
-    /// Any other value.
+    /// A parsed value that needs more than one hash: it has embedded credentials, an account or an `Origin`.
     Detailed(Arc<CredentialDetails>),
 }
 
 /// What a value looks like. It decides whether an equal value in another secret is the same credential or a coincidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ValueKind {
-    /// It looks random, or contains a named credential.
+    /// The value looks random, or contains a named credential.
     Credential,
-    /// It may be a weak password or a name.
+    /// The value is ordinary text, which could be either a weak password or a name.
     Text,
     /// A host, a port, a flag or the like.
     Setting,
@@ -37,30 +42,32 @@ pub enum ValueKind {
 /// The credentials in a value, and their history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CredentialDetails {
-    /// What it looks like.
+    /// Whether the value looks like a credential, ordinary text or a setting.
     pub kind: ValueKind,
     /// The fingerprint of the entire value.
     pub whole: Fingerprint,
-    /// Invariant: distinct, and not empty. A value without recognizable credentials is treated as one credential.
+    /// The fingerprints of the credentials in the value: at least one, without duplicates. A value without recognizable
+    /// credentials is treated as one credential.
     pub credentials: Box<[Fingerprint]>,
-    /// How many of the first `credentials` are the primary ones, such as a password beside a string that only looks random.
+    /// The number of primary credentials, which come first in `credentials`. For example, a password is primary, while another
+    /// string in the same value that merely looks random is not.
     pub primary: u8,
     /// A keyed hash of the user and address in the value; 0 if it has none.
     pub account: u64,
-    /// Set if a credential existed before this version.
+    /// The history inherited from an earlier version that held one of these credentials, if there is one.
     pub origin: Option<Box<Origin>>,
 }
 
 /// What a version inherits from an earlier one with the same credential.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// The secret and the number of that version.
+    /// The secret id and version number of the earlier version.
     pub source: (SecretId, u64),
     /// When each primary credential was first stored.
     pub created: Vec<Stamp>,
     /// Since when this secret has held the credential without interruption.
     pub in_use_since: Stamp,
-    /// Whether Holdfast can generate a successor.
+    /// Whether Holdfast generated the value, and can therefore generate a replacement.
     pub generated: GeneratedFor,
 }
 
@@ -69,15 +76,15 @@ pub struct Origin {
 pub enum GeneratedFor {
     /// The value was not generated.
     No,
-    /// For this secret.
+    /// The value was generated for this secret.
     Here,
-    /// For another secret. The copy may be meant to stay equal to its source, so it is rotated only on a request that explicitly
-    /// names it.
+    /// The value was generated for another secret and copied here. The copy may be meant to stay equal to its source, so it is
+    /// rotated only by a request that names it.
     Elsewhere,
 }
 
 impl Fingerprints {
-    /// The fingerprint of all the bytes.
+    /// The fingerprint of the entire value, if it is known.
     #[must_use]
     pub fn whole(&self) -> Option<Fingerprint> {
         match self {
@@ -87,13 +94,13 @@ impl Fingerprints {
         }
     }
 
-    /// Whether both are known to be of the same bytes.
+    /// Whether `self` and `other` describe identical values. Returns `false` if either has no fingerprint.
     #[must_use]
     pub fn is_same_value(&self, other: &Fingerprints) -> bool {
         self.whole().is_some() && self.whole() == other.whole()
     }
 
-    /// `None` until the value has been parsed.
+    /// The kind of the value, or `None` if the value has not been parsed.
     #[must_use]
     pub fn kind(&self) -> Option<ValueKind> {
         if let Self::Whole(kind, _) = self { Some(*kind) } else { self.details().map(|details| details.kind) }
@@ -140,7 +147,7 @@ impl Fingerprints {
         self.details().map_or(0, |details| details.account)
     }
 
-    /// About how many bytes it takes in the log beyond one fingerprint.
+    /// Estimates how many more bytes these fingerprints take in the log than a single fingerprint would.
     #[must_use]
     pub fn size_hint(&self) -> usize {
         self.details().map_or(0, |details| 48 + 25 * details.credentials.len())
@@ -153,7 +160,7 @@ impl Fingerprints {
 
 impl Serialize for Fingerprints {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // The JSON of an audit record has `null` here.
+        // Serialize `None` like `Option::None`, so that an audit record's JSON shows `null` instead of the variant's name.
         if *self == Self::None { serializer.serialize_none() } else { Fingerprints::serialize(self, serializer) }
     }
 }

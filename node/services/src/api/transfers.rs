@@ -1,7 +1,9 @@
-//! The service that moves and copies secrets and folders.
+//! The service that moves and copies secrets and folders. A transfer has four steps:
 //!
-//! `plan` selects the secrets. `runner` then issues the same commands twice: on a copy of the state, and, if none is refused there, to the
-//! leader. In between, `effects` compares the two states for the report.
+//! 1. `plan` selects the secrets.
+//! 2. `runner` simulates the commands on a copy of the state. A rejection here stops the transfer.
+//! 3. `effects` compares the original and simulated states to build the report for the caller.
+//! 4. `runner` submits the same commands to the leader, unless the request is a dry run or still needs confirmation.
 
 mod effects;
 mod plan;
@@ -40,7 +42,8 @@ impl TransfersService {
             Err(TransferError::Recorded(refused)) => return Err(refused),
             Err(TransferError::Unrecorded(rejection)) => *rejection,
         };
-        // Submitting a rejection succeeds only if the leader finds that an earlier attempt of this request has completed.
+        // Send the rejection to the leader to be journaled, which normally returns it as an error. If an earlier attempt of
+        // this request has already completed, the leader returns that attempt's result instead.
         let done = self.0.submit(&transfer.with_new_deadline(), &message, Err(rejection)).await?;
         if !message.is_direct() {
             caller.warn("an earlier attempt has already done this, so the secrets are not listed");
@@ -50,7 +53,8 @@ impl TransfersService {
     }
 }
 
-/// Why a transfer fails, and whether the leader has been asked to record that.
+/// The reason why a transfer failed. An `Unrecorded` rejection must still be sent to the leader to be journaled; a `Recorded`
+/// one can be returned to the caller directly.
 enum TransferError {
     Recorded(Refused),
     Unrecorded(Box<Rejection>),
@@ -140,7 +144,7 @@ impl RequestScope for v1::TransferRequest {
         &self.from
     }
 
-    /// The size of a folder is not known yet.
+    /// A folder is weighted like the largest allowed transaction, because its secrets are not counted until it is planned.
     fn weight(&self) -> usize {
         if self.is_of_folder() { limits::TRANSACTION_ITEMS_MAX } else { 1 }
     }

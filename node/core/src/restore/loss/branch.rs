@@ -1,5 +1,7 @@
-//! Lists the changes that an old primary made but never replicated to the promoted standbys (its branch). None of them is
-//! applied, because the live timeline has moved on.
+//! Reports the changes that a former primary had not replicated when its standbys were promoted.
+//!
+//! These records are called the former primary's branch. They are listed but never applied, because the promoted cluster has
+//! continued without them.
 
 use super::records::Record;
 use super::report::Loss;
@@ -9,7 +11,8 @@ use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 
 impl Loss {
-    /// Adds one record of a branch to `to_review` or `lost`, if it is a change.
+    /// Adds an unreplicated journal record to `to_review` or `lost` if it describes a change. A record that cannot be decoded
+    /// is counted in `unreadable_records`.
     pub fn note_unreplicated(&mut self, live: &State, leaf: &[u8]) {
         let decoded = Leaf::decode(leaf).ok().and_then(|Leaf { epoch, seq, stamp_us, detail, .. }| {
             Some(Record { epoch, seq, stamp_us, event: codec::decode(Kind::Event, detail).ok()? })

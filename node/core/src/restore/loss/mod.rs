@@ -1,7 +1,9 @@
-//! Determines from the backup location what happened after the restore point.
+//! Finds the changes that a restore loses, by reading the backed-up records that are newer than the restore point.
 //!
-//! [`records`] reads the later records. [`Restore`] turns revocations and destructions into events of the new timeline,
-//! [`versions`] reserves the version numbers already assigned, and [`report`] lists the rest.
+//! [`records`] reads those records. [`Restore`] selects the revocations and destructions to repeat in the restored cluster.
+//! [`versions`] keeps lost version numbers from being reused, and [`report`] lists the changes for the operator.
+//!
+//! A timeline is one history of the cluster, identified by its epoch. A restore starts a new timeline.
 
 mod branch;
 mod records;
@@ -20,21 +22,21 @@ use std::collections::BTreeSet;
 use storage_backup::StoreError;
 use versions::Versions;
 
-/// Reapplied events all go into the first log entry, so that no request is served before them. The rest of that entry is for
-/// reserved versions.
+/// The size limit for reapplied events. They must all fit in the new timeline's first log entry, so that no request is served
+/// before they take effect. The rest of that entry is left for version reservations.
 const REAPPLIED_BYTES_MAX: usize = raft::PAYLOAD_BYTES_MAX / 2;
 const REAPPLIED_MAX: usize = 20_000;
 
-/// Which of the later records are applied again.
+/// Which records from after the restore point are applied to the restored state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reapply {
     Nothing,
     Revocations,
-    /// Also revocations of tokens, for a timeline that keeps its tokens.
+    /// Like `Revocations`, but includes token revocations. Used for a standby promotion, which keeps existing tokens valid.
     WithTokens,
 }
 
-/// Returns what was lost, and the events with which the new timeline compensates.
+/// Returns a report of the lost changes, and the events that reapply revocations and reserve lost version numbers.
 pub(super) async fn assess(
     sources: &Sources<'_>,
     restored: &State,
@@ -43,7 +45,7 @@ pub(super) async fn assess(
 ) -> Result<(Loss, Vec<Event>), StoreError> {
     let mut replay = Replay { restored, current: restored.clone(), events: Vec::new(), bytes: 0, loss: Loss::default() };
     let mut versions = Versions::default();
-    // An abandoned timeline may have been a trial. Its revocations are only listed.
+    // An abandoned timeline may come from a trial restore, so its revocations are reported but not reapplied.
     let followed: BTreeSet<u32> = sources.followed.entries.iter().map(|entry| entry.epoch).chain([restored.epoch()]).collect();
     let mut visit = |record: Record| {
         versions.note(restored, &record.event);
@@ -58,7 +60,7 @@ pub(super) async fn assess(
 
 struct Replay<'a> {
     restored: &'a State,
-    /// With `events` applied.
+    /// The restored state with `events` applied.
     current: State,
     events: Vec<Event>,
     bytes: usize,
@@ -86,8 +88,8 @@ impl Replay<'_> {
         }
     }
 
-    /// Applies an event, and returns whether it could. It cannot beyond the limits, or if its object was created after the
-    /// restore point.
+    /// Applies an event to `current`. Returns `false` if the event exceeds the limits of the first log entry, or if the state
+    /// rejects it, as when its object was created after the restore point.
     fn apply(&mut self, event: Event) -> bool {
         let bytes = self.bytes + codec::encode(Kind::Event, &event).len();
         if bytes > REAPPLIED_BYTES_MAX || self.events.len() >= REAPPLIED_MAX {

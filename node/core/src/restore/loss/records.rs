@@ -1,4 +1,6 @@
-//! Reads the records after a restore point, from incremental snapshots and from the audit backup: either can be ahead, or have gaps.
+//! Reads the journal records that are newer than a restore point.
+//!
+//! Both the incremental snapshots and the audit backup are read, because each may contain records that the other lacks.
 
 use crate::archive::backup::{self, AuditFile};
 use crate::restore::fold::open_snapshot;
@@ -11,10 +13,10 @@ use std::error::Error;
 use storage::Disk;
 use storage_backup::{BackupSet, Entry, EntryKind, Store, StoreError, Succession};
 
-/// Where the later records are.
+/// The backup files that hold records from after the restore point, and the keys to decrypt them.
 pub(in crate::restore) struct Sources<'a> {
     pub(in crate::restore) store: &'a Store,
-    /// The files of the timeline that is followed.
+    /// The snapshot files of the timeline being restored, excluding abandoned timelines.
     pub(in crate::restore) followed: &'a BackupSet,
     pub(in crate::restore) successions: &'a [Succession],
     pub(in crate::restore) unsealed: &'a Unsealed,
@@ -38,8 +40,8 @@ type Visit<'a> = &'a mut (dyn FnMut(Record) + Send);
 type ReadResult = Result<(), Box<dyn Error + Send + Sync>>;
 
 impl Sources<'_> {
-    /// Visits each record once, in order: those of the restored epoch, then those of later live epochs. Returns how many more are known to
-    /// have existed, but are in no readable file.
+    /// Visits each record after the restore point once, in order of epoch and sequence number. Returns the number of records
+    /// that are known to have existed but could not be read.
     pub(super) async fn read_after(&self, restored: &State, visit: Visit<'_>) -> Result<u64, StoreError> {
         let audit = backup::list(self.store, restored.cluster()).await?;
         let saved = self.followed.entries.iter().map(|entry| entry.epoch);
@@ -89,7 +91,7 @@ impl Sources<'_> {
         let key = backup::backup_key(self.unsealed.keyring.identity(), &cluster);
         for bytes in backup::read(self.store, &cluster, key, file).await?.leaves {
             let Leaf { epoch, seq, stamp_us, detail, .. } = Leaf::decode(&bytes)?;
-            // A record of a newer release leaves a gap, which is counted.
+            // An event written by a newer release may not decode. `read_epoch` counts the skipped record as unreadable.
             if let Ok(event) = codec::decode(Kind::Event, detail) {
                 visit(Record { epoch, seq, stamp_us, event });
             }

@@ -6,34 +6,34 @@ use node_domain::{Event, role_ids};
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
-/// Objects in one list.
+/// The maximum number of entries in a `ChangeList`. Further changes are only counted.
 const LISTED_MAX: usize = 10_000;
 
-/// What the backup location shows of the time after the restore point.
+/// A report of the changes made after the restore point, as far as the backup location has recorded them.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Loss {
-    /// Later records that were read, including reads of secrets.
+    /// The number of records found after the restore point, including those that only record a read.
     pub records: u64,
-    /// The time of the newest, in microseconds since 1970; 0 if there is none.
+    /// The time of the newest record found, in microseconds since 1970; 0 if none was found.
     pub newest_us: u64,
-    /// Later records that are known to have existed, but are in no readable file.
+    /// The number of records after the restore point that are known to have existed but could not be read.
     pub unreadable_records: u64,
     /// Revocations and destructions that are in effect again.
     pub reapplied: ChangeList,
-    /// Changes of access, destinations and safeguards that are not or only partly in effect.
+    /// Changes to access, destinations and safeguards that were not fully reapplied, and that the operator should review.
     pub to_review: ChangeList,
-    /// All other changes.
+    /// Lost changes that belong in neither `reapplied` nor `to_review`.
     pub lost: ChangeList,
-    /// Secrets and transit keys whose next version skips lost numbers.
+    /// The number of secrets and transit keys whose next version skips the numbers of lost versions.
     pub reserved: u64,
-    /// Revocations and reservations that exceeded the limits of the first log entry.
+    /// The number of revocations and version reservations omitted because the first log entry had no room for them.
     pub over_limit: u64,
 }
 
 /// Changes, grouped by operation and object.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct ChangeList {
-    /// All changes, including those beyond the bound of the list.
+    /// The total number of changes, including those omitted because the list was full.
     pub count: u64,
     #[serde(serialize_with = "values")]
     changes: BTreeMap<Key, LostChange>,
@@ -47,9 +47,9 @@ pub struct LostChange {
     pub operation: &'static str,
     pub environment: String,
     pub subject: String,
-    /// How often it was done. The fields below describe the last time.
+    /// How often the operation was performed on the object. The fields below describe the last occurrence.
     pub count: u64,
-    /// 0 if the object has no versions.
+    /// The affected version, or 0 if the object has no versions.
     pub version: u64,
     pub epoch: u32,
     pub seq: u64,
@@ -66,7 +66,7 @@ impl ChangeList {
         let masked = role_ids::masked(&record.event);
         let target = masked.as_ref().unwrap_or(&record.event).audit_target();
         let subject = match &record.event {
-            // Revoking it again needs the accessor.
+            // Include the accessor, which the operator needs to revoke the token again.
             Event::TokenRevoked { accessor, .. } | Event::Identity(IdentityEvent::TokenRevokedAlone { accessor, .. }) => {
                 format!("{accessor} of {}", target.subject)
             }

@@ -1,4 +1,5 @@
-//! Reserves the numbers that were given out after the restore point: of secrets, transit keys and certificate revocation lists (CRLs).
+//! Keeps a restored cluster from reusing numbers that were assigned after the restore point: versions of secrets and transit
+//! keys, and numbers of certificate revocation lists (CRLs).
 
 use super::report::Loss;
 use node_domain::areas::AreaEvent;
@@ -12,13 +13,13 @@ use node_domain::{Event, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The share of the first log entry: about 70,000 paths of 30 bytes.
+/// The space for version reservations in the first log entry after a restore: about 70,000 paths of 30 bytes.
 const BYTES_MAX: usize = raft::PAYLOAD_BYTES_MAX * 3 / 8;
 /// Encoded bytes per path, besides its text.
 const PATH_OVERHEAD_BYTES: usize = 14;
 const PATHS_PER_RECORD: usize = 256;
 
-/// The highest numbers seen.
+/// The highest number assigned after the restore point, for each secret, transit key and CRL.
 #[derive(Default)]
 pub(super) struct Versions {
     secrets: BTreeMap<EnvironmentName, BTreeMap<SecretPath, (SecretId, u64)>>,
@@ -63,7 +64,7 @@ impl Versions {
         }
     }
 
-    /// The events that make `state` skip these numbers.
+    /// Returns the events that make `state` skip the lost numbers, and counts the version reservations in `loss`.
     pub(super) fn reserve(self, state: &State, now: ClockTime, loss: &mut Loss) -> Vec<Event> {
         let mut events: Vec<Event> =
             self.crls.into_values().filter_map(|(target, number)| next_crl(state, target, number, now)).collect();
@@ -95,7 +96,8 @@ impl Versions {
     }
 }
 
-/// Relying parties ignore a CRL whose number is not above that of their cached one.
+/// Returns the event that raises a certificate authority's CRL number above `newest`, or `None` if the authority does not
+/// exist. Clients ignore a CRL unless its number is higher than that of the CRL they have cached.
 fn next_crl(state: &State, target: PkiTarget, newest: u64, now: ClockTime) -> Option<Event> {
     let settings = state.areas().pki.authority(&target.environment, &target.authority)?.settings();
     let settings = PkiSettings { crl_number: newest.max(settings.crl_number) + 1, crl_begins: now.as_stamp(), ..settings };

@@ -1,8 +1,8 @@
-//! Decides whether two participants in an approval are treated as one person. Used by break-glass, promotions and emergency
-//! rotations.
+//! Decides whether two participants in an approval are treated as one person. Used by break-glass, promotions, emergency
+//! rotations, change requests, administration requests and identity provider changes.
 //!
-//! They are one person if they are logins of one entity or likely duplicates, if one created the other's login or token, or if a
-//! credential reset links them. A common creator is not enough: in most teams, one administrator has created every account.
+//! They are one person if they are logins of one entity or likely duplicates, if one created the other's login or token, or if
+//! a credential reset links them. A common creator is not enough: in most teams, one administrator has created every account.
 
 use crate::decide::SYSTEM_PRINCIPAL;
 use crate::ids::{PrincipalName, Stamp};

@@ -1,4 +1,5 @@
-//! Checks whether a profile would work now: which of its people can still log in, and who could approve for whom.
+//! Checks whether a break-glass (emergency access) profile is usable: whether the people it names can still log in, and whether
+//! each requester has enough independent approvers.
 
 use crate::areas::administration::Grantee;
 use crate::areas::break_glass::{Approver, Profile, Requester};
@@ -9,7 +10,7 @@ use crate::state::{NameMatch, State};
 use std::collections::BTreeSet;
 
 impl State {
-    /// What would hinder a request with this profile today, one sentence each.
+    /// Returns one warning for each problem that could currently block a break-glass request under this profile.
     #[must_use]
     pub fn break_glass_warnings(&self, profile: &Profile) -> Vec<String> {
         let missing = profile.policies.iter().filter(|name| self.policy(name).is_none());
@@ -52,8 +53,10 @@ fn unconfirmed_providers(state: &State, profile: &Profile) -> BTreeSet<String> {
     changes.map(|change| format!("new logins count as one person, because {}", state.explain_provider_change(change))).collect()
 }
 
-/// The people whom the profile needs, and whose provider could prove a second factor but did not at their last login. This never refuses a
-/// request: their next login may prove one.
+/// Warns about people whose last login proved no second factor, although the profile requires one and their identity provider
+/// supports it. Approvers are included only if too few would remain without them.
+///
+/// This is only a warning, because their next login may prove a second factor.
 fn unproven_factors(state: &State, profile: &Profile) -> Vec<String> {
     if !profile.require_mfa {
         return Vec::new();
@@ -81,13 +84,14 @@ pub(super) fn is_present(state: &State, profile: &Profile, name: &PrincipalName)
     }
 }
 
-/// Like `is_present`, for a requester. A JWT login may request but never approve, because it does not distinguish people from
-/// machines.
+/// Whether a requester can still log in. Unlike `is_present`, this accepts JWT logins. They may request access but never
+/// approve it, because a JWT login does not distinguish people from machines.
 pub(super) fn can_request(state: &State, profile: &Profile, name: &PrincipalName) -> bool {
     is_present(state, profile, name) || matches!(state.identity.login_source(name), Some(LoginSource::Issuer(_)))
 }
 
-/// Refuses a profile with which this requester, or anyone at all, could not get enough approvals.
+/// Checks that the profile has enough eligible, independent approvers. If `requester` is given, approvers who may be the same
+/// person as the requester are excluded.
 pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Option<&PrincipalName>) -> Result<(), Rejection> {
     let (mut reasons, mut candidates) = (Vec::new(), Vec::new());
     for approver in &profile.approvers {
@@ -111,7 +115,8 @@ pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Optio
     )))
 }
 
-/// Why an approver cannot approve for this requester, or for anyone.
+/// Returns the reason why an approver cannot approve, or `None` if they can. Without a `requester`, only the approver's own
+/// login, second factor and SSH keys are checked.
 pub(super) fn why_ineligible(
     state: &State,
     profile: &Profile,
@@ -150,7 +155,7 @@ fn why_no_second_factor(state: &State, name: &PrincipalName) -> Option<String> {
     Some(format!("{} has no second factor{why}", state.label(name)))
 }
 
-/// Why these two names may be one person.
+/// Returns the reason why the approver and the requester may be the same person, or `None` if they are independent.
 fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalName) -> Option<String> {
     if state.areas.entities.all_logins_of(requester).contains(approver) {
         return Some(format!("{approver} is the requester"));
@@ -163,7 +168,7 @@ fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalNam
     state.person(approver).why_same(&state.person(requester)).or_else(controls_login)
 }
 
-/// The requesters that the state knows: those named, and users with one of the roles.
+/// Returns the requesters whom the profile names directly, and the enabled users who hold one of its requester roles.
 pub(super) fn requesters(state: &State, profile: &Profile) -> BTreeSet<PrincipalName> {
     let expand = |requester: &Requester| match requester {
         Requester::Person(name) => vec![name.clone()],

@@ -1,6 +1,7 @@
-//! Prevents moving, replacing or disabling a Vault API mount that serves a protected folder.
+//! Prevents moving, replacing or disabling a Vault API mount that serves a folder protected by a change rule.
 //!
-//! Replacing a mount changes no secret, but its clients would read other values at the same path.
+//! Replacing a mount writes no protected secret, but clients would read different values at the same path. That would bypass
+//! the approval that the rule requires.
 
 use crate::areas::changes::ChangeRule;
 use crate::decide::RequestContext;
@@ -13,7 +14,7 @@ use crate::state::State;
 
 const ADVICE: &str = "first have the rule removed, with `holdfast change rule delete --propose`";
 
-/// The settings of a mount that decide where it leads.
+/// The settings that determine which secrets a mount serves.
 #[derive(PartialEq, Eq)]
 struct Target<'a> {
     folder: Option<&'a String>,
@@ -28,7 +29,8 @@ pub(super) fn check(ctx: &RequestContext<'_>, events: &[Event]) -> Result<(), Re
     }
     let (before, after) = (ctx.state, ctx.state.after_events(events, ctx.context.stamp, &ctx.token.principal)?);
     for mount in mounts.into_iter().filter(|mount| target(before, mount) != target(&after, mount)) {
-        // A move begins by giving the folder a second path.
+        // Moving a mount first creates a second mount for the same folder. So treat the change as a move if an enabled mount
+        // already serves that folder.
         let folder = target(&after, mount).and_then(|new| new.folder);
         let is_move = before
             .vault_mounts(MOUNTS)
@@ -56,14 +58,16 @@ fn target<'a>(state: &'a State, mount: &str) -> Option<Target<'a>> {
     Some(Target { folder: settings.get(FOLDER), kind: settings.get("type"), is_disabled: settings.contains_key(UNMOUNTED) })
 }
 
-/// Whether clients find the rule's secrets at this path, through a mount there or above it.
+/// Whether the Vault API serves secrets protected by `rule` at `path`, through a mount at that path or at a parent path.
 fn serves(state: &State, path: &str, rule: &ChangeRule) -> bool {
     let environment = rule.environment.as_str();
     let mut mounts = path.match_indices('/').map(|(at, _)| path.split_at(at)).chain([(path, "")]);
     mounts.any(|(mount, rest)| match target(state, mount) {
         Some(found) if found.is_disabled => false,
         Some(found) if found.folder.is_some() => protects(rule, found.folder),
-        // `secret/` leads to each caller's own environment. Other paths below an environment's name belong to its namespace.
+        // No folder is configured, so check the built-in mounts: `secret/` serves the caller's own environment, while
+        // `<environment>/` and `<environment>/secret/` serve the named one. Other paths below an environment's name belong to
+        // its Vault namespace.
         _ => {
             let is_built_in = mount == "secret" || matches!(mount.strip_prefix(environment), Some("" | "/secret"));
             environment != VAULT_ENV && is_built_in && matches!(rest.split('/').nth(1), None | Some("data"))
