@@ -2,6 +2,7 @@
 """Prints the third-party notices for `holdfastd` and `holdfast`: each crate that they depend on, with its license texts.
 
 Fails if it has no license text for a crate, so that no package ships without one.
+Usage: ops/deploy/notices.py [RUST_TARGET]
 """
 
 import json
@@ -22,7 +23,8 @@ Third-party notices for Holdfast
 The programs are built from the following Rust crates, without modification. The source code of each is available
 from its repository, and from the Rust package registry under the name and version shown.
 After the list, each license text is printed once, below the names of the crates that it applies to.
-
+"""
+GLIBC_NOTICE = """\
 The packaged program holdfast is also linked statically with the GNU C Library of the system that built it, without
 modification. That library is licensed under the GNU Lesser General Public License, version 2.1 or later. That
 license is the last text below. The source code is available from https://www.gnu.org/software/libc/. To link
@@ -45,12 +47,17 @@ def cargo(*arguments: str) -> str:
     return subprocess.run(command, cwd=HERE, check=True, stdout=subprocess.PIPE, encoding="utf-8").stdout
 
 
-def dependencies() -> list[Crate]:
+def host() -> str:
+    return subprocess.run(["rustc", "--print", "host-tuple"], check=True, stdout=subprocess.PIPE, encoding="utf-8").stdout.strip()
+
+
+def dependencies(target: str) -> list[Crate]:
     # `cargo metadata` also lists what only tests and other workspace members need; `cargo tree` resolves these two programs.
-    tree = cargo("tree", "-p", "node", "-p", "ops-cli", "--edges", "normal", "--prefix", "none", "--color", "never")
+    tree = cargo(
+        "tree", "-p", "node", "-p", "ops-cli", "--target", target, "--edges", "normal", "--prefix", "none", "--color", "never"
+    )
     used = {tuple(line.split()[:2]) for line in tree.splitlines()}
-    host = subprocess.run(["rustc", "--print", "host-tuple"], check=True, stdout=subprocess.PIPE, encoding="utf-8").stdout.strip()
-    packages = json.loads(cargo("metadata", "--format-version", "1", "--filter-platform", host))["packages"]
+    packages = json.loads(cargo("metadata", "--format-version", "1", "--filter-platform", target))["packages"]
     return sorted(
         Crate(
             name=package["name"],
@@ -78,20 +85,24 @@ def license_files(crate: Crate) -> list[Path]:
     sys.exit(f"{crate.name} {crate.version} has no license file. Add the text of {crate.license} to STANDARD_TEXTS in {__file__}")
 
 
-def notices(crates: list[Crate]) -> str:
+def notices(crates: list[Crate], *, has_glibc: bool) -> str:
     by_text: dict[str, set[Crate]] = {}
     for crate in crates:
         for path in license_files(crate):
             by_text.setdefault(path.read_text(encoding="utf-8", errors="replace").strip("\n"), set()).add(crate)
-    lines = [HEADER]
+    lines = [HEADER, GLIBC_NOTICE] if has_glibc else [HEADER]
     for crate in crates:
         lines.append(f"{crate.name} {crate.version}: {crate.license}")
         lines.extend(f"    {detail}" for detail in (crate.authors, crate.repository) if detail)
     for text, users in by_text.items():
         lines.extend(["", "=" * 80, *(f"{crate.name} {crate.version}" for crate in sorted(users)), "-" * 80, text])
-    lines.extend(["", "=" * 80, "GNU C Library", "-" * 80, (HERE / "licenses/LGPL-2.1").read_text(encoding="utf-8").strip("\n")])
+    if has_glibc:
+        lines.extend(
+            ["", "=" * 80, "GNU C Library", "-" * 80, (HERE / "licenses/LGPL-2.1").read_text(encoding="utf-8").strip("\n")]
+        )
     return "\n".join(lines) + "\n"
 
 
 if __name__ == "__main__":
-    sys.stdout.buffer.write(notices(dependencies()).encode())
+    triple = sys.argv[1] if len(sys.argv) > 1 else host()
+    sys.stdout.buffer.write(notices(dependencies(triple), has_glibc="linux" in triple).encode())

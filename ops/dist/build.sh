@@ -2,20 +2,28 @@
 # Builds the programs that are shipped and measured, into target/dist:
 #
 #   holdfastd              with link-time optimization (LTO)
-#   holdfast, ops-bench    with LTO, and linked statically
+#   holdfast, ops-bench    with LTO, and linked statically on Linux
 #
 # It does nothing if the sources have not changed.
+# Usage: ops/dist/build.sh [TARGET]    a target of ops/package.sh. Cross-compiled programs go into target/dist-TARGET.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
+# shellcheck source=target.sh
+. ops/dist/target.sh
+select_target "$@"
+if [ -n "$cross" ]; then
+    require "On Debian, install crossbuild-essential-$architecture" "${cross}gcc"
+    linker=CARGO_TARGET_$(tr 'a-z-' 'A-Z_' <<< "$triple")_LINKER
+    export "$linker=${!linker:-${cross}gcc}"
+fi
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
-out=$target/dist work=$target/dist-build
-host=$(rustc --print host-tuple)
+out=$(realpath -m "$dist") work=$target/dist-build
 
 # build FLAG CARGO_ARGUMENT...: with --target, the compiler flag does not apply to build scripts and macros.
-build() { CARGO_ENCODED_RUSTFLAGS=$1 cargo build --locked --profile dist --target "$host" --target-dir "$work" "${@:2}"; }
+build() { CARGO_ENCODED_RUSTFLAGS=$1 cargo build --locked --profile dist --target "$triple" --target-dir "$work" "${@:2}"; }
 # take DIRECTORY PROGRAM...
-take() { (cd "$work/$host/dist" && install -D -t "$1" "${@:2}"); }
+take() { (cd "$work/$triple/dist" && install -D -t "$1" "${@:2}"); }
 
 # Identifies the sources and the tools. Outside a Git checkout it is never the same twice.
 fingerprint() {
@@ -29,12 +37,21 @@ sources=$(fingerprint)
 if [ "$(cat "$out/sources" 2> /dev/null)" != "$sources" ]; then
     rm -f "$out/sources"
     # The CPU jitter entropy source of AWS-LC takes 35 ms of each process. ops/docs/audit/security.md says why the CLI is safe without it.
-    # In a static program, getrandom cannot look up its libc function, and would need /dev/urandom. 0x1f separates the flags.
-    AWS_LC_SYS_NO_JITTER_ENTROPY=1 build $'-Ctarget-feature=+crt-static\x1f--cfg=getrandom_backend="linux_getrandom"' \
-        -p ops-cli -p ops-bench --bin holdfast --bin ops-bench
-    take "$out" holdfast ops-bench
+    if [ "$system" = macos ]; then
+        AWS_LC_SYS_NO_JITTER_ENTROPY=1 build '' -p ops-cli --bin holdfast
+        take "$out" holdfast
+    else
+        # In a static program, getrandom cannot look up its libc function, and would need /dev/urandom. 0x1f separates the flags.
+        AWS_LC_SYS_NO_JITTER_ENTROPY=1 build $'-Ctarget-feature=+crt-static\x1f--cfg=getrandom_backend="linux_getrandom"' \
+            -p ops-cli -p ops-bench --bin holdfast --bin ops-bench
+        take "$out" holdfast ops-bench
+    fi
     AWS_LC_SYS_NO_JITTER_ENTROPY=0 build '' -p node --bin holdfastd
     take "$out" holdfastd
     echo "$sources" > "$out/sources"
 fi
-echo "$out has holdfastd (LTO), and holdfast and ops-bench (LTO, static)"
+if [ "$system" = macos ]; then
+    echo "$out has holdfastd and holdfast (LTO)"
+else
+    echo "$out has holdfastd (LTO), and holdfast and ops-bench (LTO, static)"
+fi

@@ -15,17 +15,20 @@ _PROGRAMS = ("holdfast", "holdfastd")
 _STANDARD_LIBRARY = re.compile(r"(libc|libm|libdl|librt|libpthread|libgcc_s|ld-linux[\w-]*)\.so\.\d+")
 
 
-def platform_tag(programs: list[Path]) -> str:
-    """The oldest glibc that has every symbol that the programs need."""
+def platform_tag(programs: list[Path], target: str | None) -> str:
+    """The oldest glibc that has every symbol that the programs need, or Rust's oldest macOS."""
+    machine = target.split("-")[0] if target else platform.machine()
+    if target.endswith("-darwin") if target else platform.system() == "Darwin":
+        return f"macosx_11_0_{machine.replace('aarch64', 'arm64')}"
     headers = subprocess.check_output(["objdump", "-p", *programs], text=True)
     minors = [int(minor) for minor in re.findall(r"GLIBC_2\.(\d+)", headers)]
     is_portable = minors and all(_STANDARD_LIBRARY.fullmatch(name) for name in re.findall(r"NEEDED\s+(\S+)", headers))
-    return f"manylinux_2_{max(minors)}_{platform.machine()}" if is_portable else f"linux_{platform.machine()}"
+    return f"manylinux_2_{max(minors)}_{machine}" if is_portable else f"linux_{machine}"
 
 
-def build(directory: Path, out: Path, version: str, licenses: list[Path], compression: int) -> Path:
+def build(directory: Path, out: Path, version: str, licenses: list[Path], compression: int, *, target: str | None) -> Path:
     programs = [directory / name for name in _PROGRAMS]
-    name, tag = f"holdfast_bin-{version}", f"py3-none-{platform_tag(programs)}"
+    name, tag = f"holdfast_bin-{version}", f"py3-none-{platform_tag(programs, target)}"
     metadata = [
         "Metadata-Version: 2.4",
         "Name: holdfast-bin",
@@ -61,11 +64,12 @@ def main() -> None:
     parser.add_argument("out", type=Path, help="the directory for the wheel")
     parser.add_argument("version")
     parser.add_argument("--licenses", type=Path, metavar="DIR", help="the directory with LICENSE and THIRD-PARTY-NOTICES")
+    parser.add_argument("--target", help="the Rust target of the programs (default: this machine)")
     parser.add_argument("--uncompressed", action="store_true", help="faster, for tests")
     options = parser.parse_args()
     compression = zipfile.ZIP_STORED if options.uncompressed else zipfile.ZIP_DEFLATED
     licenses = [file for name in ("LICENSE*", "*NOTICES") for file in options.licenses.glob(name)] if options.licenses else []
-    print(build(options.programs, options.out, options.version, licenses, compression))
+    print(build(options.programs, options.out, options.version, licenses, compression, target=options.target))
 
 
 if __name__ == "__main__":
