@@ -151,7 +151,7 @@ impl State {
             StateRow::Guard(row) => self.guard.load_row(row),
             StateRow::Recovery(row) => self.recovery.load_row(row),
             StateRow::Members(row) => self.members.load_row(row),
-            StateRow::Area(area_row) => self.areas.take(*area_row),
+            StateRow::Area(area_row) => self.areas.load_row(*area_row),
             StateRow::Rotation(row) => self.rotation.load_row(row),
             StateRow::Receipt(receipt) => self.receipts.remember(receipt),
             StateRow::FinalAnswer(answer) => self.final_answers.remember(*answer),

@@ -90,7 +90,7 @@ fn an_area_is_asked_folded_and_brought_back_by_its_line_in_the_list() {
     assert_eq!([1, 2].map(|version| areas.sealed_by(&home, version)), [Some("a word"), None]);
 
     let mut again = Areas::default();
-    areas.rows().for_each(|row| again.take(row));
+    areas.rows().for_each(|row| again.load_row(row));
     assert_eq!((&again.others, again.words.clone()), (&areas.others, Words::default()));
     let mut anew = Digest::default();
     again.add_rows(&mut anew);

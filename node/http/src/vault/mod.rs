@@ -225,7 +225,7 @@ impl Vault {
     async fn route_mount(&self, call: &Call) -> Result<Reply, Refusal> {
         let (mount, rest) = self.resolve_mount(call).await?;
         match mount.engine() {
-            Some(DATABASE) => database::answer_mount(self, call, &mount, &rest).boxed().await,
+            Some(DATABASE) => database::route_mount(self, call, &mount, &rest).boxed().await,
             Some(SSH) => ssh::route(self, call, &mount, &rest).boxed().await,
             Some(PKI) => pki::route(self, call, &mount, &rest).boxed().await,
             Some(_) => transit::route(self, call, &mount, &rest).boxed().await,

@@ -11,7 +11,7 @@ use node_core::status::{Refused, problem};
 use node_core::unauthenticated::poll_limit::PollLimiter;
 use node_core::unauthenticated::rate_limit::NetworkLimiter;
 use node_core::unauthenticated::slots::{SlotGuard, SlotPool};
-use node_core::unauthenticated::{CALLS_MAX, RESPONSES, STREAMS_MAX, TOKENLESS_CALLS_MAX, slots};
+use node_core::unauthenticated::{CALLS_MAX, RESPONSES, STREAMS_MAX, TOKENLESS_CALLS_MAX, slot_pool};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::net::IpAddr;

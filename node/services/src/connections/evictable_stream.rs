@@ -143,7 +143,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Unpin> AsyncWrite for EvictableStream
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_core::unauthenticated::slots;
+    use node_core::unauthenticated::slot_pool;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     #[tokio::test]

@@ -82,7 +82,7 @@ impl Drop for UnsentBytes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_core::unauthenticated::slots;
+    use node_core::unauthenticated::slot_pool;
     use std::time::Duration;
 
     #[tokio::test(start_paused = true)]

@@ -17,7 +17,7 @@ use axum::serve::Listener;
 use node_core::network::network;
 use node_core::seal::SealManager;
 use node_core::unauthenticated::slots::{SlotGuard, SlotPool};
-use node_core::unauthenticated::{HEALTH_CONNECTIONS_MAX, slots};
+use node_core::unauthenticated::{HEALTH_CONNECTIONS_MAX, slot_pool};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -211,5 +211,5 @@ fn write_rules<S: Serializer>(rules: &[v1::Rule], serializer: S) -> Result<S::Ok
 
 fn read_rules<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<v1::Rule>, D::Error> {
     let rules = Vec::<rule::Rule>::deserialize(deserializer)?.into_iter();
-    rules.map(|rule| rule.message().map_err(|failure| D::Error::custom(failure.why()))).collect()
+    rules.map(|rule| rule.into_proto().map_err(|failure| D::Error::custom(failure.why()))).collect()
 }

@@ -386,7 +386,7 @@ impl IdentityState {
                 user.totp_pending = Some(Totp::new(sealed.clone(), recovery.clone()));
             }),
             E::TotpConfirmed { name, step } => self.users.change(name, digest, |user| {
-                user.totp = user.totp_pending.load_row().map(|totp| Totp { last_step: *step, ..totp });
+                user.totp = user.totp_pending.take().map(|totp| Totp { last_step: *step, ..totp });
                 user.credential += 1;
             }),
             E::TotpRemoved { name } => self.users.change(name, digest, |user| {

@@ -6,7 +6,7 @@ use super::leases::revoke_orphans;
 use super::roles::{PASSWORD_RULES_IGNORED, STATEMENTS_IGNORED};
 use super::rotation::{NO_GRACE, rotate_now, schedules};
 use super::url::{Address, may_hold_password, normalize, parse_credentials};
-use super::{delete_settings, verbatim_settings};
+use super::{delete_settings, load_settings};
 use crate::vault::call::Call;
 use crate::vault::reply::{Refusal, Reply, ignore_code};
 use crate::vault::settings_store::names_below;

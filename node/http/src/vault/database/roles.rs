@@ -1,7 +1,7 @@
 //! `database/roles/`: roles for dynamic credentials. Holdfast creates users itself, so SQL creation statements are parsed only
 //! for the privileges and defaults that they give the user.
 
-use super::{delete_settings, verbatim_settings};
+use super::{delete_settings, load_settings};
 use crate::vault::call::Call;
 use crate::vault::mounts::Mount;
 use crate::vault::paths::to_holdfast;

@@ -4,7 +4,7 @@
 use super::config::put_secret;
 use super::roles::{PASSWORD_RULES_IGNORED, STATEMENTS_IGNORED};
 use super::rotation::{NO_GRACE, rotate_now, schedules};
-use super::{delete_settings, verbatim_settings};
+use super::{delete_settings, load_settings};
 use crate::vault::call::Call;
 use crate::vault::reply::{Refusal, Reply, or_not_found};
 use crate::vault::settings_store::names_below;

@@ -161,7 +161,7 @@ impl PkiService {
         if *ca == Authority::default() {
             return Err(Rejection::not_found("certificate authority", &message.authority).into());
         }
-        let ca_id = message.place()?;
+        let ca_id = message.ca_id()?;
         Ok(to_proto::authority(&ca_id, &ca, done.index))
     }
 
@@ -205,7 +205,7 @@ impl PkiService {
         let (caller, message) = self.0.receive(call, Operation::PkiList);
         let action = PkiAction::Look { path: "roles".to_owned(), lists: true };
         let (done, ca) = self.submit(&caller, &message, Ok(action)).await?;
-        let ca_id = message.place()?;
+        let ca_id = message.ca_id()?;
         let roles = ca.roles.values().map(|role| roles::to_proto(&ca_id, role, 0)).collect();
         Ok(v1::ListPkiRolesResponse { roles, index: done.index })
     }

@@ -111,7 +111,7 @@ pub(crate) struct Query {
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     to_seq: u64,
     /// Only the records of this request id.
-    #[arg(long, value_name = "UUID", value_parser = request_id)]
+    #[arg(long, value_name = "UUID", value_parser = parse_request_id)]
     request: Option<uuid::Uuid>,
     /// Only the records of the token with this accessor, as `token list` shows it.
     #[arg(long, value_name = "ACCESSOR", default_value = "", hide_default_value = true)]

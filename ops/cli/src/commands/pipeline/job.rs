@@ -89,7 +89,7 @@ pub(crate) struct End {
     /// End only the run of this pipeline [default: all runs of this job].
     name: Option<String>,
     /// succeeded, failed or cancelled. The words of CI systems work too, and so does an exit code.
-    #[arg(long, value_name = "OUTCOME", value_parser = outcome)]
+    #[arg(long, value_name = "OUTCOME", value_parser = parse_outcome)]
     outcome: &'static str,
     /// Revoke the access of a failed run now, instead of holding it for debugging.
     #[arg(long)]

@@ -21,7 +21,7 @@ const OTHER_OPTIONS: [&str; 18] = [
 #[group(multiple = false)]
 pub(super) struct TriggerFlags {
     /// Rotate at this interval: a duration such as 36h, or hourly, daily, weekly, monthly.
-    #[arg(long, value_name = "DURATION", value_parser = every, required_unless_present_any = OTHER_OPTIONS)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_interval, required_unless_present_any = OTHER_OPTIONS)]
     every: Option<Due>,
     /// Rotate on a cron schedule: minute, hour, day of the month, month, day of the week.
     #[arg(long, value_name = "FIELDS")]

@@ -6,7 +6,7 @@
 //! set, are never removed.
 
 use super::external_groups::with_members;
-use super::{ALL, apply_changes, changed_result};
+use super::{ENTITIES_FOLDER, apply_changes, changed_result};
 use crate::areas::entities::{Change, EntitiesSystemCommand, EntityId, Entry};
 use crate::decide::{Context, DecideResult};
 use crate::ids::{PrincipalName, Stamp, Times};
@@ -77,7 +77,7 @@ pub(super) fn delete(state: &State, context: &Context, entities: &[EntityId]) ->
         return Err(no_longer_idle());
     }
     apply_changes(table, &changes, context)?;
-    changed_result(Operation::EntityDelete, ALL, changes)
+    changed_result(Operation::EntityDelete, ENTITIES_FOLDER, changes)
 }
 
 fn idle_members(state: &State, entry: &Entry, now: Stamp) -> Vec<EntityId> {

@@ -6,7 +6,7 @@
 //!
 //! An alias named after the principal itself, such as `jwt/idp/ana`, is exempt: it follows the issuer, whatever its keys.
 
-use super::ALL;
+use super::ENTITIES_FOLDER;
 use crate::areas::entities::{Alias, Entry};
 use crate::decide::RequestContext;
 use crate::identity::{Issuer, IssuerKeys, LoginSource};
@@ -73,6 +73,6 @@ impl RequestContext<'_> {
             return Ok(());
         }
         let why = format!("; users of {} have aliases at an auth mount, and these keys are not that mount's keys", issuer.name);
-        self.permit_system(Capability::Identities, ALL).map(drop).map_err(|denied| denied.with_detail(&why))
+        self.permit_system(Capability::Identities, ENTITIES_FOLDER).map(drop).map_err(|denied| denied.with_detail(&why))
     }
 }
