@@ -1,7 +1,7 @@
 //! The audit backup: a continuous copy of the journal in the backup store, from which a restored cluster recovers its history.
 //!
 //! Unlike the archive, its files are not recorded in the Raft log: they must be found even if all nodes are lost, and an idle
-//! cluster must stay idle. Each file's name gives its record range ([`file`]), and the hash chain authenticates its contents. The
+//! cluster must stay idle. Each file's name gives its record range ([`mod@file`]), and the hash chain authenticates its contents. The
 //! leader writes the files ([`upload`]). A node that lacks older records prepends them to its journal ([`reattach`]). Records
 //! after a restore point belong to no journal, but can be searched ([`unrestored`]). After a standby promotion, the old primary's
 //! nodes upload their remaining records ([`branch`]).
