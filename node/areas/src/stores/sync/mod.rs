@@ -1,6 +1,6 @@
 //! The leader's sync tasks, which keep the copies in external stores consistent with their secrets.
 //!
-//! Each store that has a route gets a [monitor](monitor) and two [lanes](lane) (workers), one for each direction. All progress is
+//! Each store that has a route gets a [`monitor`] and two [lanes](lane) (workers), one for each direction. All progress is
 //! in the replicated state, so a new leader needs no handover: a send without a recorded outcome is repeated as the same
 //! conditional write.
 //!
