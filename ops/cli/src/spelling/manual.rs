@@ -30,6 +30,7 @@ fn with_earlier_flags(mut command: Command, path: &str) -> Command {
             // The earlier name may still be the id of the renamed flag.
             let id = if command.get_arguments().any(|flag| flag.get_id() == earlier) { standard } else { earlier };
             let help = format!("Earlier spelling of --{standard}");
+            command = command.mut_args(|flag| if flag.get_long() == Some(standard) { flag.alias(None) } else { flag });
             command = command.arg(Arg::new(id).long(earlier).action(ArgAction::SetTrue).help(help));
         }
     }
