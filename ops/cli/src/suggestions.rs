@@ -127,7 +127,11 @@ fn command_tip(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
         return Some(format!("in holdfast, use {suggestion}"));
     }
     let names: Vec<&str> = noun.get_subcommands().flat_map(clap::Command::get_name_and_visible_aliases).collect();
-    let closest = correct_typo(word, names.iter().copied()).or_else(|| find_variant(word, &names))?;
+    let renamed = || {
+        let alias = correct_typo(word, noun.get_subcommands().flat_map(clap::Command::get_all_aliases))?;
+        Some(noun.find_subcommand(alias)?.get_name())
+    };
+    let closest = correct_typo(word, names.iter().copied()).or_else(|| find_variant(word, &names)).or_else(renamed)?;
     Some(format!("did you mean `{closest}`?"))
 }
 
@@ -224,6 +228,12 @@ mod tests {
             let words = std::iter::once("holdfast").chain(own.iter().copied()).map(Into::into);
             assert!(cli::parse(words).is_ok(), "{own:?}");
         }
+    }
+
+    #[test]
+    fn a_typo_in_an_earlier_spelling_leads_to_the_standard_command() {
+        let error = refused(&["token", "lokup"]);
+        assert!(error.contains("did you mean `get`?"), "{error}");
     }
 
     #[test]
