@@ -121,15 +121,13 @@ pub async fn members(config: &Config, platform: &Platform) -> Vec<Finding> {
 
 fn check_data_dir(config: &Config, disk: &dyn Disk, is_running: bool) -> Finding {
     let directory = config.node.data.display();
-    let good = |message: String| match rustix::fs::statfs(&config.node.data)
-        .ok()
-        .and_then(|stat| ephemeral_reason(stat.f_type as u32))
-    {
-        Some(what) => {
-            Finding::warning("data", format!("{directory} will be lost {what}"), "put it on a persistent volume or disk")
-        }
-        None => Finding::good("data", message),
-    };
+    let good =
+        |message: String| match rustix::fs::statfs(&config.node.data).ok().and_then(|stat| ephemeral_reason(stat.f_type as _)) {
+            Some(what) => {
+                Finding::warning("data", format!("{directory} will be lost {what}"), "put it on a persistent volume or disk")
+            }
+            None => Finding::good("data", message),
+        };
     if let Ok(Some(marker)) = node_core::fencing::Marker::read(&config.node.data) {
         return Finding::failed("data", marker.reason, "let the machine rejoin the live cluster, or undo the fence");
     }

@@ -18,31 +18,27 @@ pub const THREAD_KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// The allocator itself, to be named as `#[global_allocator]`.
 pub const ALLOCATOR: Allocator = Allocator;
 
-/// Turns transparent huge pages off for this process, unless `MIMALLOC_ALLOW_THP` is set: mimalloc then acts on that variable itself.
+/// Turns Linux's transparent huge pages off for this process, unless `MIMALLOC_ALLOW_THP` is set: mimalloc then acts on that variable itself.
 ///
 /// mimalloc gives each thread and size class its own pages, and uses few bytes of most. With huge pages, one used byte keeps 2 MiB resident,
 /// which doubles the memory of a small node. A kernel that refuses the call only leaves the node larger.
 #[allow(unsafe_code)]
 pub fn disable_huge_pages() {
-    use std::ffi::{c_int, c_ulong};
-    /// From `linux/prctl.h`.
-    const PR_SET_THP_DISABLE: c_int = 41;
-    unsafe extern "C" {
-        fn prctl(option: c_int, ...) -> c_int;
-    }
+    #[cfg(target_os = "linux")]
     if std::env::var_os("MIMALLOC_ALLOW_THP").is_none() {
-        let [disabled, unused]: [c_ulong; 2] = [1, 0];
+        let [disabled, unused]: [libc::c_ulong; 2] = [1, 0];
         // SAFETY: this option takes four integers and accesses no memory.
-        unsafe { prctl(PR_SET_THP_DISABLE, disabled, unused, unused, unused) };
+        unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, disabled, unused, unused, unused) };
     }
 }
 
-/// Disables core dumps, and tracing by other processes of the same user.
+/// Disables core dumps and, on Linux, tracing by other processes of the same user.
 ///
 /// A failure of either is only a warning.
 pub fn harden() {
-    use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior, setrlimit};
-    if let Err(error) = set_dumpable_behavior(DumpableBehavior::NotDumpable) {
+    use rustix::process::{Resource, Rlimit, setrlimit};
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable) {
         tracing::warn!(%error, "this process may be traced by others of the same user");
     }
     if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) }) {
@@ -51,6 +47,7 @@ pub fn harden() {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     #[test]
     fn the_kernel_reports_that_huge_pages_are_off() {

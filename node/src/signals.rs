@@ -9,10 +9,18 @@ use rustix::process::Signal;
 use std::sync::Arc;
 use tokio::signal::unix::{SignalKind, signal};
 
+const SHUTDOWN: &[Signal] = &[
+    Signal::TERM,
+    Signal::INT,
+    Signal::QUIT,
+    Signal::XCPU,
+    #[cfg(target_os = "linux")]
+    Signal::POWER,
+];
+
 /// Waits for a shutdown signal.
 pub async fn wait_for_shutdown() {
-    let uncommon = [Signal::POWER, Signal::XCPU].map(signal_kind);
-    let streams = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::quit()].into_iter().chain(uncommon).map(signal);
+    let streams = SHUTDOWN.iter().copied().map(signal_kind).map(signal);
     // Skip signals for which no handler can be installed.
     let mut streams: Vec<_> = streams.filter_map(Result::ok).collect();
     if streams.is_empty() {

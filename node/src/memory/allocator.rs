@@ -11,7 +11,7 @@ use std::alloc::{GlobalAlloc, Layout};
 use std::ptr::null_mut;
 use zeroizing_alloc::ZeroAlloc;
 
-/// The smallest page size of Linux.
+/// The smallest page size. The 16 and 64 KiB pages of arm64 are multiples of it, and the kernel rounds up the length of a mapping.
 const PAGE_BYTES: usize = 4096;
 /// From this size on, only the pages of a block that hold something are overwritten.
 const SPARSE_BYTES: usize = 256 << 10;
@@ -116,7 +116,10 @@ unsafe fn zero_used_pages(block: *mut u8, bytes: usize) {
         for offset in (0..bytes).step_by(PAGE_BYTES) {
             let (page, length) = (block.add(offset).cast::<libc::c_void>(), PAGE_BYTES.min(bytes - offset));
             if libc::memcmp(page, ZEROES.as_ptr().cast(), length) != 0 {
+                #[cfg(not(target_os = "macos"))]
                 libc::explicit_bzero(page, length);
+                #[cfg(target_os = "macos")]
+                libc::memset_s(page, length, 0, length);
             }
         }
     }
