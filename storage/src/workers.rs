@@ -39,8 +39,12 @@ pub fn are_simulated() -> bool {
 }
 
 /// Sets this thread's nice value. Higher values, up to 19, mean lower priority.
+///
+/// Does nothing outside Linux, because there the value would apply to the whole process.
 pub fn lower_priority(nice: i32) {
-    if let Err(error) = rustix::process::setpriority_process(None, nice) {
+    if cfg!(target_os = "linux")
+        && let Err(error) = rustix::process::setpriority_process(None, nice)
+    {
         tracing::debug!(%error, "the priority of a background thread could not be lowered");
     }
 }
