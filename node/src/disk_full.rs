@@ -130,7 +130,7 @@ fn has_space(directory: &Path, bytes: u64) -> bool {
 fn probe(directory: &Path, bytes: u64) -> io::Result<()> {
     let mut file = tempfile::tempfile_in(directory)?;
     match fallocate(&file, FallocateFlags::empty(), 0, bytes) {
-        Err(Errno::OPNOTSUPP) => file.write_all(&[0; 4096]).and_then(|()| file.sync_data()),
+        Err(Errno::NOTSUP) => file.write_all(&[0; 4096]).and_then(|()| file.sync_data()),
         allocated => Ok(allocated?),
     }
 }

@@ -14,8 +14,8 @@ use std::{
 };
 
 const EIO: i32 = 5;
-/// The error numbers of a failing disk. The last two are EBADMSG and EUCLEAN, which report file system corruption.
-const FAILURE_ERRNOS: [i32; 3] = [EIO, 74, 117];
+/// The error numbers of a failing disk. EBADMSG and Linux's EUCLEAN (117, unused on macOS) report file system corruption.
+const FAILURE_ERRNOS: [i32; 3] = [EIO, rustix::io::Errno::BADMSG.raw_os_error(), 117];
 
 /// Whether an error indicates a disk failure or corruption, as opposed to a missing file or a full disk.
 #[must_use]
