@@ -5,12 +5,17 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// File descriptors reserved for logs, databases, snapshots and peer connections.
 const RESERVED_FILES: usize = 256;
+/// `OPEN_MAX` of macOS. Its soft limit starts at 256, and setrlimit(2) may refuse to raise it to the unlimited hard limit.
+const FALLBACK_FILES: u64 = 10_240;
 
 /// Raises the soft open-file limit to the hard limit. Services usually start with 1,024 and may have half a million.
 pub fn raise_limit() {
     let limit = getrlimit(Resource::Nofile);
-    // On failure fewer connections are admitted, which `connection_limits` logs.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
+    let raise_to = |current| setrlimit(Resource::Nofile, Rlimit { current, ..limit });
+    if raise_to(limit.maximum).is_err() && limit.current.is_some_and(|files| files < FALLBACK_FILES) {
+        // On failure fewer connections are admitted, which `connection_limits` logs.
+        let _ = raise_to(Some(FALLBACK_FILES));
+    }
 }
 
 /// Limits on the number of client connections.
