@@ -17,11 +17,11 @@ use zeroize::Zeroize as _;
 
 /// Bytes in a key.
 pub const KEY_BYTES: usize = 32;
-/// Bytes that are mapped at once: four pages, 512 keys.
-const CHUNK_BYTES: usize = 16 * 1024;
+/// Bytes that are mapped at once: whole pages, because a partly used one counts fully as locked memory. On arm64 a page has up to 64 KiB.
+const CHUNK_BYTES: usize = if cfg!(target_arch = "aarch64") { 64 << 10 } else { 16 << 10 };
 const KEYS_PER_CHUNK: usize = CHUNK_BYTES / KEY_BYTES;
 /// 4 MiB: half of the usual limit for locked memory.
-const CHUNKS_MAX: usize = 256;
+const CHUNKS_MAX: usize = (4 << 20) / CHUNK_BYTES;
 
 /// Maximum number of keys in protected pages. Further ones go on the heap.
 pub const KEYS_MAX: usize = CHUNKS_MAX * KEYS_PER_CHUNK;
