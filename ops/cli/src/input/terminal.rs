@@ -5,11 +5,12 @@ use std::{
     fs::OpenOptions,
     io::{self, Write},
     sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
-    io::retry_on_intr,
+    io::{ioctl_fionread, retry_on_intr},
     process::{Signal, getpid, kill_process},
     termios::{InputModes, LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcsetattr},
 };
@@ -177,7 +178,17 @@ fn drain() -> io::Result<()> {
 }
 
 fn has_input(within: &Timespec) -> io::Result<bool> {
-    Ok(retry_on_intr(|| poll(&mut [PollFd::new(&io::stdin(), PollFlags::IN)], Some(within)))? > 0)
+    let stdin = io::stdin();
+    let mut polled = [PollFd::new(&stdin, PollFlags::IN)];
+    let ready = retry_on_intr(|| poll(&mut polled, Some(within)))?;
+    if !polled[0].revents().contains(PollFlags::NVAL) {
+        return Ok(ready > 0);
+    }
+    // macOS cannot poll `/dev/tty`, which scripts pass with `< /dev/tty`.
+    if ioctl_fionread(&stdin)? == 0 {
+        std::thread::sleep(Duration::try_from(*within).unwrap_or_default());
+    }
+    Ok(ioctl_fionread(&stdin)? > 0)
 }
 
 fn fill(pending: &mut VecDeque<u8>) -> io::Result<usize> {
