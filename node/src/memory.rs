@@ -8,6 +8,7 @@ mod spare_mappings;
 mod trim;
 
 pub use allocator::Allocator;
+use std::io::{Write, stderr};
 use std::time::Duration;
 pub use trim::trim_if_due;
 
@@ -34,15 +35,15 @@ pub fn disable_huge_pages() {
 
 /// Disables core dumps and, on Linux, tracing by other processes of the same user.
 ///
-/// A failure of either is only a warning.
+/// A failure of either is only a warning. It goes to standard error, because this runs before logging starts.
 pub fn harden() {
     use rustix::process::{Resource, Rlimit, setrlimit};
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable) {
-        tracing::warn!(%error, "this process may be traced by others of the same user");
+        let _ = writeln!(stderr(), "warning: this process may be traced by others of the same user: {error}");
     }
     if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) }) {
-        tracing::warn!(%error, "this process may leave core files");
+        let _ = writeln!(stderr(), "warning: this process may leave core files: {error}");
     }
 }
 

@@ -102,3 +102,16 @@ async fn a_result_that_differs_from_the_command_line_is_stated() {
         assert_eq!(run(line).0, Some(2), "{line}");
     }
 }
+
+#[test]
+fn a_failure_to_harden_the_process_is_a_warning() {
+    let ordinary = Command::new(binary("holdfastd")).arg("--version").output().unwrap();
+    assert!(ordinary.stderr.is_empty(), "{ordinary:?}");
+    let mut strace = Command::new("strace");
+    strace.args(["-o", "/dev/null", "-e", "inject=prctl:error=EPERM"]).arg(binary("holdfastd")).arg("--version");
+    let Some(output) = strace.output().ok().filter(|output| !output.stderr.starts_with(b"strace:")) else {
+        eprintln!("NOT CHECKED: strace is missing or cannot trace here");
+        return;
+    };
+    assert!(output.status.success() && output.stderr.starts_with(b"warning: this process may be traced"), "{output:?}");
+}
