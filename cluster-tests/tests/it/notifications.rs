@@ -129,10 +129,14 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_users_text_stays_text
     let letter = mail.next_with("planted").await;
     assert!(letter.body.contains("Content-Type: text/plain") && !letter.body.contains("\r\nBcc:"), "{}", letter.body);
 
-    // A governance alert, then the longest text. Sinks get alerts in order, so PagerDuty has skipped the first.
+    // Sinks get the most severe alert first, then the oldest. A later note therefore cannot overtake the governance warning.
     desk.says(&["env", "set", "staging", "--approvals", "0"]);
+    desk.says(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
+    let (to_chat, to_pager) = (chat.next().await.body, pager.next().await.body);
+    assert!(to_chat.contains("without any approval"), "{to_chat}");
+    assert!(to_pager.contains("after the warning"), "PagerDuty skips governance alerts: {to_pager}");
+
     desk.says(&["alert", "test", "--severity", "critical", "--text", &format!("longest{}", "a".repeat(1017))]);
-    assert!(chat.next().await.body.contains("without any approval"));
     chat.next_with("longest").await;
     mail.next_with("longest").await;
     let next = json_of(&pager.next().await).unwrap();
