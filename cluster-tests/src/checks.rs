@@ -52,7 +52,7 @@ pub async fn all_nodes_agree(clients: &[Client]) {
 pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
     let mut clients = Vec::new();
     for node in 0..cluster.len() {
-        clients.push(cluster.client(Some(node)).await);
+        clients.push(cluster.checking_client(Some(node)).await);
     }
     all_nodes_agree(&clients).await;
     let operations: Vec<Operation> = history.writes.iter().flatten().chain(&history.reads).cloned().collect();

@@ -9,7 +9,8 @@ use chaos_rig::{Server, Signal, last_lines, node_arguments};
 use futures::future::join_all;
 use node::kit::{self, NodePlan};
 use proto::v1;
-use proto_client::{Client, Token};
+use proto_client::testing::connect_with_long_ping_timeout;
+use proto_client::{Client, ClientConfig, Token};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -96,7 +97,7 @@ impl ProcessCluster {
         ProcessCluster { kit, plans, homes, children, base_settings, settings, programs, variables: Vec::new(), open_files: None }
     }
 
-    /// Keeps the shipped election timeouts and password hash cost, for tests of timing and failover.
+    /// Keeps the shipped election timeouts, client ping timeout and password hash cost, for tests of timing and failover.
     #[must_use]
     pub fn with_shipped_defaults(mut self) -> ProcessCluster {
         self.base_settings.clear();
@@ -359,8 +360,17 @@ impl ProcessCluster {
     /// # Panics
     /// When the kit is not whole.
     pub async fn client(&self, only: Option<usize>) -> Client {
-        let chosen = self.plans.iter().enumerate().filter(|(at, _)| only.is_none_or(|only| only == *at));
-        self.client_of(chosen.map(|(_, plan)| plan)).await
+        self.client_of(self.plans_of(only)).await
+    }
+
+    /// Like [`client`](Self::client), but it outlasts a stalled node even with the shipped defaults. For streams and raw calls
+    /// that check the result of a failover.
+    ///
+    /// # Panics
+    /// When the kit is incomplete.
+    pub async fn checking_client(&self, only: Option<usize>) -> Client {
+        let config = self.client_config(self.plans_of(only));
+        connect_with_long_ping_timeout(config).await.expect("a kit's settings can be used")
     }
 
     /// A client of all nodes that begins with one of them.
@@ -369,14 +379,25 @@ impl ProcessCluster {
     /// When the kit is not whole.
     pub async fn client_from(&self, first: usize) -> Client {
         let (before, from) = self.plans.split_at(first);
-        self.client_of(from.iter().chain(before)).await
+        self.client_of(from.iter().chain(before).collect()).await
     }
 
-    async fn client_of(&self, plans: impl Iterator<Item = &NodePlan>) -> Client {
-        let addresses = plans.map(|plan| plan.client.clone());
+    fn plans_of(&self, only: Option<usize>) -> Vec<&NodePlan> {
+        only.map_or_else(|| self.plans.iter().collect(), |node| vec![&self.plans[node]])
+    }
+
+    async fn client_of(&self, plans: Vec<&NodePlan>) -> Client {
+        let (config, has_shipped_defaults) = (self.client_config(plans), self.base_settings.is_empty());
+        let client =
+            if has_shipped_defaults { Client::connect(config).await } else { connect_with_long_ping_timeout(config).await };
+        client.expect("a kit's settings can be used")
+    }
+
+    fn client_config(&self, plans: Vec<&NodePlan>) -> ClientConfig {
+        let addresses = plans.into_iter().map(|plan| plan.client.clone());
         let mut config = chaos_rig::kit::client_config(&self.kit, addresses).expect("the kit is whole");
         config.timeout = Duration::from_secs(20);
-        Client::connect(config).await.expect("a kit's settings can be used")
+        config
     }
 
     /// The first token.

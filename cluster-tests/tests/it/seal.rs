@@ -14,7 +14,7 @@ pub(crate) async fn stranger(cluster: &ProcessCluster, node: usize) -> Client {
     config.ca_pem = Some(std::fs::read(cluster.kit().join("ca.pem")).unwrap());
     // Passphrases are stretched, on a busy machine.
     config.timeout = Duration::from_secs(20);
-    Client::connect(config).await.unwrap()
+    proto_client::testing::connect_with_long_ping_timeout(config).await.unwrap()
 }
 
 pub(crate) async fn strangers(cluster: &ProcessCluster) -> Vec<Client> {

@@ -76,38 +76,17 @@ async fn put(root: &Client, path: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn five_hundred_readers_are_told_only_of_the_secrets_they_name_and_only_while_they_may_read_them() {
+async fn a_stalled_node_does_not_break_the_streams_of_a_test_client() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
-    cluster.start_all();
-    cluster.ready().await;
-    let root = cluster.client(None).await;
-    allow_reading(&root, "*").await;
-    let request = v1::CreateTokenRequest { principal: "app".into(), policies: vec!["app".into()], ..Default::default() };
-    cluster.keep_root_token(&root.tokens().create(request).await.unwrap().token);
-    let (app, start) = (cluster.client(None).await, put(&root, "a").await);
-    let secrets = app.secrets();
-    let mut watches = futures::future::try_join_all((0..500).map(|_| secrets.watch_paths(named(start)))).await.unwrap();
-
-    put(&root, "unnamed").await;
-    for (from, to) in [("a", "b"), ("b", "hidden")] {
-        let request =
-            v1::CopyRequest { environment: "production".into(), from: from.into(), to: to.into(), ..Default::default() };
-        root.secrets().r#move(request).await.unwrap();
-    }
-    for events in &mut watches {
-        let changes = events.map(Result::unwrap).filter(|event| std::future::ready(!event.progress));
-        let seen: Vec<String> = changes.take(3).map(|event| format!("{} {}", event.change, event.path)).collect().await;
-        assert_eq!(seen, ["move a", "move b", "move b"]);
-    }
-
-    allow_reading(&root, "a").await;
-    put(&root, "b").await;
-    for events in watches {
-        let mut rest = events.filter(|event| std::future::ready(!event.as_ref().is_ok_and(|event| event.progress)));
-        assert_eq!(rest.next().await.unwrap().unwrap_err().code, Code::PermissionDenied);
-    }
-    assert_eq!(secrets.watch_paths(named(start)).await.unwrap_err().code, Code::PermissionDenied);
+    let (cluster, root) = world(directory.path()).await;
+    let events = root.secrets().watch(watch()).await.unwrap();
+    cluster.signal(0, libc::SIGSTOP);
+    // Longer than the 0.8 s after which the shipped client abandons the connection.
+    tokio::time::sleep(Duration::from_millis(1200)).await;
+    cluster.signal(0, libc::SIGCONT);
+    put(&root, "a").await;
+    let mut changes = events.map(Result::unwrap).filter(|event| std::future::ready(!event.progress));
+    assert_eq!(changes.next().await.unwrap().path, "a");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -135,5 +114,45 @@ async fn a_minority_with_the_leader_ends_watches_of_named_secrets_but_not_of_fol
     }
     for _ in 0..2 {
         assert!(folder.next().await.unwrap().unwrap().progress);
+    }
+}
+
+mod timed {
+    use super::*;
+
+    /// The node must also answer pings in time while all of them catch up.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn five_hundred_readers_are_told_only_of_the_secrets_they_name_and_only_while_they_may_read_them() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut cluster = ProcessCluster::prepare(directory.path(), 1).with_shipped_defaults();
+        cluster.start_all();
+        cluster.ready().await;
+        let root = cluster.client(None).await;
+        allow_reading(&root, "*").await;
+        let request = v1::CreateTokenRequest { principal: "app".into(), policies: vec!["app".into()], ..Default::default() };
+        cluster.keep_root_token(&root.tokens().create(request).await.unwrap().token);
+        let (app, start) = (cluster.client(None).await, put(&root, "a").await);
+        let secrets = app.secrets();
+        let mut watches = futures::future::try_join_all((0..500).map(|_| secrets.watch_paths(named(start)))).await.unwrap();
+
+        put(&root, "unnamed").await;
+        for (from, to) in [("a", "b"), ("b", "hidden")] {
+            let request =
+                v1::CopyRequest { environment: "production".into(), from: from.into(), to: to.into(), ..Default::default() };
+            root.secrets().r#move(request).await.unwrap();
+        }
+        for events in &mut watches {
+            let changes = events.map(Result::unwrap).filter(|event| std::future::ready(!event.progress));
+            let seen: Vec<String> = changes.take(3).map(|event| format!("{} {}", event.change, event.path)).collect().await;
+            assert_eq!(seen, ["move a", "move b", "move b"]);
+        }
+
+        allow_reading(&root, "a").await;
+        put(&root, "b").await;
+        for events in watches {
+            let mut rest = events.filter(|event| std::future::ready(!event.as_ref().is_ok_and(|event| event.progress)));
+            assert_eq!(rest.next().await.unwrap().unwrap_err().code, Code::PermissionDenied);
+        }
+        assert_eq!(secrets.watch_paths(named(start)).await.unwrap_err().code, Code::PermissionDenied);
     }
 }

@@ -66,6 +66,7 @@ struct Node {
     address: String,
     endpoint: Endpoint,
     dialer: Option<TlsDialer>,
+    ping_timeout_min: Duration,
     links: Arc<Mutex<Links>>,
 }
 
@@ -76,15 +77,15 @@ struct Links {
 }
 
 impl Links {
-    fn new(endpoint: &Endpoint, dialer: Option<&TlsDialer>) -> Links {
-        Links { regular: Link::new(endpoint, dialer, PING_TIMEOUT_MIN), bulk: Link::new(endpoint, dialer, PING_TIMEOUT_MAX) }
+    fn new(endpoint: &Endpoint, dialer: Option<&TlsDialer>, ping_timeout_min: Duration) -> Links {
+        Links { regular: Link::new(endpoint, dialer, ping_timeout_min), bulk: Link::new(endpoint, dialer, PING_TIMEOUT_MAX) }
     }
 }
 
 impl Node {
-    fn new(address: &str, endpoint: Endpoint, dialer: Option<TlsDialer>) -> Node {
-        let links = Arc::new(Mutex::new(Links::new(&endpoint, dialer.as_ref())));
-        Node { address: address.to_owned(), endpoint, dialer, links }
+    fn new(address: &str, endpoint: Endpoint, dialer: Option<TlsDialer>, ping_timeout_min: Duration) -> Node {
+        let links = Arc::new(Mutex::new(Links::new(&endpoint, dialer.as_ref(), ping_timeout_min)));
+        Node { address: address.to_owned(), endpoint, dialer, ping_timeout_min, links }
     }
 
     fn link(&self, is_bulk: bool) -> Link {
@@ -94,7 +95,8 @@ impl Node {
 
     /// Replaces the connections. Behind a load balancer, the next call can then reach another node.
     fn reconnect(&self) {
-        *self.links.lock().unwrap_or_else(PoisonError::into_inner) = Links::new(&self.endpoint, self.dialer.as_ref());
+        *self.links.lock().unwrap_or_else(PoisonError::into_inner) =
+            Links::new(&self.endpoint, self.dialer.as_ref(), self.ping_timeout_min);
     }
 }
 
@@ -105,9 +107,13 @@ impl Client {
     /// If the configuration is invalid. Unreachable nodes are reported by the first call.
     #[allow(clippy::unused_async, reason = "connections live on the runtime that this is awaited in")]
     pub async fn connect(config: ClientConfig) -> Result<Client, ConfigError> {
+        Client::build(&config, PING_TIMEOUT_MIN)
+    }
+
+    pub(crate) fn build(config: &ClientConfig, ping_timeout_min: Duration) -> Result<Client, ConfigError> {
         let endpoints = config.endpoints()?;
         let nodes = config.endpoints.iter().zip(endpoints);
-        let nodes = nodes.map(|(address, (endpoint, dialer))| Node::new(address, endpoint, dialer));
+        let nodes = nodes.map(|(address, (endpoint, dialer))| Node::new(address, endpoint, dialer, ping_timeout_min));
         Ok(Client {
             nodes: nodes.collect(),
             choice: Arc::new(NodeChoice::new(config.endpoints.len())),

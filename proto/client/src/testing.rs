@@ -1,11 +1,27 @@
-//! Exposes internals to this crate's tests (`tests/it`) only: error classification, error messages and DNS lookups.
+//! Exposes internals to this workspace's tests only: error classification, error messages, DNS lookups and the ping timeout.
 
 use std::{error::Error, time::Duration};
 
 use tonic::{Status, transport::Uri};
 
 pub use crate::dns::{LookUp, Names};
-use crate::{error_text, proxy, retry};
+use crate::{
+    client::Client,
+    config::{ClientConfig, ConfigError},
+    error_text,
+    ping_timeout::PING_TIMEOUT_MAX,
+    proxy, retry,
+};
+
+/// Like [`Client::connect`], with the longest ping timeout. A busy test machine can stall a node for longer than the default,
+/// which fails streams and raw calls, because they are not retried.
+///
+/// # Errors
+/// If the configuration is invalid.
+#[allow(clippy::unused_async, reason = "connections live on the runtime that this is awaited in")]
+pub async fn connect_with_long_ping_timeout(config: ClientConfig) -> Result<Client, ConfigError> {
+    Client::build(&config, PING_TIMEOUT_MAX)
+}
 
 /// Whether `node` is reached through a proxy when `NO_PROXY` is `exceptions`.
 #[must_use]

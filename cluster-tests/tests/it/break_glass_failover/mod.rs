@@ -132,7 +132,7 @@ async fn check_that_every_api_ends(api: &mut Api, team: &Team, id: &Value, grant
         assert_eq!(api.send(&change).await.0, 403);
     }
     let follower = (api.cluster.ready().await + 1) % 3;
-    let grpc = api.cluster.client(Some(follower)).await.with_token(&Token::parse(&child).unwrap()).unwrap();
+    let grpc = api.cluster.checking_client(Some(follower)).await.with_token(&Token::parse(&child).unwrap()).unwrap();
     let get = || v1::GetRequest { environment: "production".into(), path: "db/password".into(), version: 0 };
     grpc.secrets().get(get()).await.unwrap();
     let watch = v1::WatchRequest { environment: "production".into(), prefix: String::new(), after_index: 0 };
@@ -170,7 +170,7 @@ async fn check_expiry_without_a_leader(api: &mut Api, team: &Team, keys: &Path) 
     api.cluster.start(leader);
     api.ok_while_killing_the_leader(&show(&team.ana, &id, "")).await;
     let report = cleaned_up(api, team, &id).await;
-    let mut grpc = BreakGlassClient::new(api.cluster.client(Some(api.cluster.ready().await)).await.service());
+    let mut grpc = BreakGlassClient::new(api.cluster.checking_client(Some(api.cluster.ready().await)).await.service());
     let request = grpc.get(v1::GetBreakGlassRequest { id: number(&id) }).await.unwrap().into_inner();
     let tag = text(&report["audit_tag"]);
     let reads: Vec<_> = records(api, "secret.read").await.into_iter().filter(|record| record.source.ends_with(&tag)).collect();
@@ -220,7 +220,7 @@ async fn signed_approval(api: &Api, (name, token): (&str, &String), id: &Value, 
 
 async fn records(api: &Api, operation: &str) -> Vec<v1::AuditRecord> {
     let query = v1::QueryRequest { operation: operation.into(), outcome: "done".into(), ..Default::default() };
-    api.cluster.client(None).await.audit().query(query).await.unwrap().try_collect().await.unwrap()
+    api.cluster.checking_client(None).await.audit().query(query).await.unwrap().try_collect().await.unwrap()
 }
 
 fn step(token: &str, id: &Value, verb: &str, body: Value) -> Call {
