@@ -97,6 +97,10 @@ class Paths(Case):
         for path in ["$APP/ZONE=eu", "$APP/CN=web", "urn:$APP", "Logging:$APP", "products:$APP"]:
             self.assertEqual(self.sh(f"exec 2>&1; printf 1 | holdfast put {path} > /dev/null; holdfast get {path}"), "1")
         self.sh("holdfast cp $APP/CN=web $APP/CN=api && holdfast edit $APP/CN=api", EDITOR="true")
+        self.sh("holdfast cp $APP/ZONE=eu $APP/ZONE=us && holdfast mv $APP/ZONE=us $APP/k/ZONE=ap")
+        self.assertEqual(self.sh("holdfast cp -r $APP/k $APP/TIER=web > /dev/null; holdfast get $APP/TIER=web/ZONE=ap"), "1")
+        for target in ["KEY=hunter2", "ZONE=ghp_" + "x" * 36]:
+            self.fails(2, "looks like a value", f"holdfast cp $APP/ZONE=eu $APP/{target}")
         self.sh("printf 1 | holdfast put $APP/YQ== && holdfast edit $APP/YQ==", EDITOR="true")
         self.sh("holdfast get $APP/ZONE=eu@v1 && holdfast rm $APP/ZONE=eu && holdfast undelete $APP/ZONE=eu")
         self.assertEqual(self.sh("holdfast get $APP/ZONE=eu", HOLDFAST_TOKEN=self.token("development:*:read")), "1")

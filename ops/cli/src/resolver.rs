@@ -66,14 +66,16 @@ pub(crate) async fn resolve_existing(session: &Session, client: &Client, text: &
     resolve(session, client, text, Purpose::Lookup).await
 }
 
-/// Resolves the target of a copy or move, which is in `environment` unless it names another.
+/// Resolves the target of a copy or move of the path `source`. It is in `environment` unless it names another.
 pub(crate) async fn resolve_target(
     session: &Session,
     client: &Client,
     environment: &str,
+    source: &str,
     text: &str,
 ) -> Result<(String, String), Failure> {
-    resolve(&session.clone().with_environment(environment), client, text, Purpose::Target).await
+    let purpose = if mistakes::is_equal_sign_intended(source, text) { Purpose::Write } else { Purpose::Target };
+    resolve(&session.clone().with_environment(environment), client, text, purpose).await
 }
 
 /// Resolves a path that must be in `environment`.

@@ -45,6 +45,16 @@ pub(super) async fn check_assignment(client: &Client, environment: &str, path: &
     Ok(())
 }
 
+/// Whether the source of a copy or move shows that a target like `ZONE=us` is a path: the source is a folder, which takes no
+/// value, or is itself named like `ZONE=eu`.
+pub(super) fn is_equal_sign_intended(source: &str, target: &str) -> bool {
+    let last = target.rsplit(['/', ':']).next().unwrap_or_default();
+    let Some((name, _)) = last.split_once('=') else { return false };
+    let is_folder = source.is_empty() || source.ends_with('/');
+    let has_same_name = source.split('/').filter_map(|segment| segment.split_once('=')).any(|(other, _)| other == name);
+    (is_folder || has_same_name) && !target.split(['/', '=', ':']).any(is_token)
+}
+
 /// Rejects a path that looks like an API token, without sending it to the server. `typed` is the argument that was resolved to
 /// `path`.
 pub(super) async fn check_token(

@@ -92,7 +92,7 @@ impl Paths {
         {
             return Ok(whole);
         }
-        let (environment, path) = resolver::resolve_target(session, client, environment, text).await?;
+        let (environment, path) = resolver::resolve_target(session, client, environment, &from.path, text).await?;
         let to = Location { environment, path };
         if self.to_env.is_some() || split_environment(client, text).await?.is_some() {
             return Ok(to);
