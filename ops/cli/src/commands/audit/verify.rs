@@ -52,7 +52,7 @@ pub(crate) struct Verify {
     /// Verify every member, and check that their chains match.
     #[arg(long)]
     all_nodes: bool,
-    /// First record to export (default: the oldest that the node holds).
+    /// First record to verify (default: the oldest that the node holds).
     #[arg(long, value_name = "RECORD", conflicts_with = "bundle")]
     from_seq: Option<u64>,
     /// A record number and its chain hash, saved earlier, that the first record must follow from.
