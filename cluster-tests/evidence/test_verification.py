@@ -79,7 +79,7 @@ class Recounts(Case):
         for verifier, code in zip(VERIFIERS, (8, 1), strict=True):
             self.fails(code, "not the built-in ones", f"{verifier} --keys keys --report report")
             self.fails(code, "not the one given", f"{verifier} --keys keys --report report --controls {'0' * 64}")
-            self.sh(f"{verifier} --keys keys --report report --controls {report['controls_digest']}")
+            self.sh(f"{verifier} --keys keys --report report --controls {report['controls_digest'].upper()}")
 
     def test_the_author_of_a_report_cannot_change_its_page_counts_or_verdicts(self):
         report = self.report()

@@ -764,7 +764,7 @@ INVALID = (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--keys", type=Path)
-    parser.add_argument("--controls", metavar="DIGEST")
+    parser.add_argument("--controls", type=str.lower, metavar="DIGEST")
     parser.add_argument("--policy", type=Path, action="append", default=[])
     for flag in ("--proof", "--checkpoint", "--bundle", "--report"):
         parser.add_argument(flag, type=Path, nargs="+", action="extend", default=[], metavar="PATH")

@@ -18,7 +18,8 @@ async fn a_drill_passes_with_good_snapshots_and_fails_with_a_wrong_canary() {
     let (set, seal) = (desk.set(), desk.cluster.home(0));
     let canaries = desk.directory.path().join("canaries");
     let digest = blake3::hash(b"sings").to_hex();
-    std::fs::write(&canaries, format!("# known secrets\n{ENVIRONMENT}:canary {digest}\n")).unwrap();
+    let uppercase = digest.to_ascii_uppercase();
+    std::fs::write(&canaries, format!("# known secrets\n{ENVIRONMENT}:canary {uppercase}\n")).unwrap();
     let report = desk.directory.path().join("drill.json");
     let drill = |canaries: &Path| {
         let fixed = ["drill", "--from", set.to_str().unwrap(), "--seal", seal.to_str().unwrap()];

@@ -33,7 +33,11 @@ pub(super) fn read_canaries(path: &Path) -> Result<Vec<Canary>, Failure> {
         let (location, digest) = line.split_once(char::is_whitespace)?;
         let (environment, path) = location.split_once(':')?;
         let is_valid = hex::decode(digest.trim()).is_ok_and(|bytes| bytes.len() == 32);
-        is_valid.then(|| Canary { environment: environment.into(), path: path.into(), digest: digest.trim().into() })
+        is_valid.then(|| Canary {
+            environment: environment.into(),
+            path: path.into(),
+            digest: digest.trim().to_ascii_lowercase(),
+        })
     };
     let invalid = |line: &str| {
         Failure::usage(

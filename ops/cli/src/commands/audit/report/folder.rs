@@ -235,7 +235,7 @@ fn verify_controls(digest: &str, expected: Option<&str>, generator: &Value) -> R
         |release: &str| release.split(['.', '-', '+']).take(3).map(|part| part.parse().ok()).collect::<Option<Vec<u64>>>();
     let release = generator.as_str().and_then(|text| text.strip_prefix("holdfast ")).unwrap_or_default();
     match expected {
-        Some(expected) if expected != digest => {
+        Some(expected) if !expected.eq_ignore_ascii_case(digest) => {
             Err(format!("its controls have the digest {digest}, not the one given with --controls"))
         }
         None if !catalog::is_built_in(digest) && parse_version(release) > parse_version(env!("CARGO_PKG_VERSION")) => {
