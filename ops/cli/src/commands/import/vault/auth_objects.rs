@@ -64,7 +64,7 @@ impl AuthObjects<'_> {
             )));
         }
         let path = format!("{}{}", self.path, name.path);
-        let mut body = document.clone();
+        let mut body = write_body(self.kind, &document);
         if self.kind == Kind::Users && outcome == Outcome::New {
             // The random password is never shown, so the user cannot log in until it is reset.
             let password = GenerateSpec::parse("40").map_err(ApiError::Refused)?.generate();
@@ -144,11 +144,18 @@ fn normalize_grants(response: &Value) -> Value {
     "token_no_default_policy": response["token_no_default_policy"] == true,
     "token_type": response["token_type"].as_str().filter(|kind| ["batch", "service"].contains(kind)).unwrap_or("default"),
         "token_max_ttl": max_ttl.unwrap_or(0),
-        "token_bound_cidrs": string_set(response, "token_bound_cidrs"),
-    "secret_id_bound_cidrs": string_set(response, "secret_id_bound_cidrs"),
+        "token_bound_cidrs": cidr_set(response, "token_bound_cidrs"),
+    "secret_id_bound_cidrs": cidr_set(response, "secret_id_bound_cidrs"),
         "secret_id_ttl": response["secret_id_ttl"].as_u64().unwrap_or(0),
         "secret_id_num_uses": response["secret_id_num_uses"].as_u64().unwrap_or(0),
     })
+}
+
+/// Omits the fields that the endpoint would warn about: a role id has its own endpoint, and users have no secret ids.
+fn write_body(kind: Kind, document: &Value) -> Value {
+    let mut fields = document.as_object().cloned().unwrap_or_default();
+    fields.retain(|name, _| name != "role_id" && (kind == Kind::Roles || !name.starts_with("secret_id_")));
+    Value::Object(fields)
 }
 
 /// Finds a rejected policy that the role or user has. Without its deny rules, the other policies would allow more than in Vault.
@@ -159,7 +166,7 @@ fn find_rejected_policy(document: &Value, rejected: &BTreeSet<String>) -> Option
 
 /// Lists the settings that would behave differently after the import, or be ignored.
 fn unsupported_settings(response: &Value) -> Vec<&'static str> {
-    let networks = ["token_bound_cidrs", "secret_id_bound_cidrs"].map(|name| string_set(response, name));
+    let networks = ["token_bound_cidrs", "secret_id_bound_cidrs"].map(|name| cidr_set(response, name));
     let is_set = |name: &str| response[name].as_u64().is_some_and(|count| count > 0);
     let unsupported = [
         (is_set("token_period"), "token_period"),
@@ -171,15 +178,34 @@ fn unsupported_settings(response: &Value) -> Vec<&'static str> {
     unsupported.into_iter().filter_map(|(applies, name)| applies.then_some(name)).collect()
 }
 
-/// Reads a list of names or CIDRs, and strips any trailing `/32` or `/128`.
 fn string_set(response: &Value, name: &str) -> BTreeSet<String> {
-    let values = response[name].as_array().into_iter().flatten().filter_map(Value::as_str);
-    values.map(|text| text.trim_end_matches("/32").trim_end_matches("/128").to_owned()).collect()
+    response[name].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+/// Reads a list of CIDRs, and strips the prefix length from single addresses.
+fn cidr_set(response: &Value, name: &str) -> BTreeSet<String> {
+    let normalize = |cidr: &str| cidr.strip_suffix(if cidr.contains(':') { "/128" } else { "/32" }).unwrap_or(cidr).to_owned();
+    string_set(response, name).iter().map(String::as_str).map(normalize).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_single_addresses_lose_their_prefix_length() {
+        let cidrs = ["10.0.0.1/32", "2001:db8::/32", "fd00::1/128"];
+        let grants = normalize_grants(&json!({ "token_policies": ["team/32"], "token_bound_cidrs": cidrs }));
+        assert_eq!(grants["token_bound_cidrs"], json!(["10.0.0.1", "2001:db8::/32", "fd00::1"]));
+        assert_eq!(grants["token_policies"], json!(["team/32"]));
+    }
+
+    #[test]
+    fn a_write_has_only_the_fields_of_its_endpoint() {
+        let document = json!({ "role_id": "web", "secret_id_ttl": 60, "token_ttl": 30 });
+        assert_eq!(write_body(Kind::Roles, &document), json!({ "secret_id_ttl": 60, "token_ttl": 30 }));
+        assert_eq!(write_body(Kind::Users, &document), json!({ "token_ttl": 30 }));
+    }
 
     #[test]
     fn the_same_grants_are_known_in_the_words_of_both_servers() {
