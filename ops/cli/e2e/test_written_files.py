@@ -2,7 +2,7 @@
 
 import os
 
-from harness import Case, until
+from harness import Case, shared_cluster, until
 
 ONCE = "holdfast agent --config agent.toml --once"
 EXPIRE = r"""sed -i -E 's/("expires_at_ms": )[0-9]+/\11/' .local/state/holdfast/sessions/*/session.json"""
@@ -50,6 +50,16 @@ class Rendering(Case):
         self.fails(2, "cannot write key", f"rm key && mkdir key && {ONCE}")
         self.assertEqual((self.read("cert"), list(self.home.glob(".holdfast-*"))), ("1", []))
         self.assertEqual(self.sh(f"rmdir key && {ONCE} && cat loaded"), "1133")
+
+
+class ReservedFiles(Case):
+    def start_cluster(self):
+        return shared_cluster("wrong seal key")
+
+    def test_a_refused_request_leaves_no_file_that_blocks_the_retry(self):
+        self.fails(3, "does not exist", "holdfast token create $APP --policy $APP --out token")
+        self.fails(4, "cannot create a new seal", "echo wrong | holdfast operator rekey --key-file key --yes")
+        self.assertEqual([name for name in ["token", "key"] if (self.home / name).exists()], [])
 
 
 class Cleanup(Case):

@@ -1,6 +1,7 @@
 //! Writes files that contain secrets: atomically, and without exposing them to other users while they are written.
 
 mod record;
+mod reserved;
 
 use std::{
     fs::{self, File, Metadata, Permissions},
@@ -12,6 +13,7 @@ use std::{
 use tempfile::NamedTempFile;
 
 pub(crate) use self::record::{FileId, FileRecord, FolderContents};
+pub(crate) use self::reserved::ReservedFile;
 use crate::{exit::Failure, platform};
 
 const MODE_DEFAULT: u32 = 0o600;

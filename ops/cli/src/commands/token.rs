@@ -14,7 +14,7 @@ use crate::{
     accessor,
     exit::{ErrorContext, Failure},
     output::{Format, display_names, table, time},
-    secret_file::new_private_file,
+    secret_file::ReservedFile,
     settings::Session,
 };
 
@@ -140,7 +140,7 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
     let (principal, has_lifetime) =
         (request.principal.clone(), request.ttl_ms > 0 || request.ttl_ms_max > 0 || request.renewal_ms > 0);
     // Create the file first: a token that cannot be saved would be lost.
-    let file = file.map(|path| new_private_file(path).map(|file| (file, path))).transpose()?;
+    let file = file.map(ReservedFile::create).transpose()?;
     let client = session.client().await?;
     let response = client.tokens().create(request).await.context(|| format!("create a token for {principal}"))?;
     response.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
@@ -157,10 +157,9 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
         ));
     }
     let text = Zeroizing::new(response.token);
-    if let Some((mut file, path)) = file {
-        let written = writeln!(file, "{}", text.as_str());
-        written.map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))?;
-        let message = format!("the token of {principal} is in {} (accessor {})", path.display(), details.accessor);
+    if let Some(file) = file {
+        file.write_line(&text)?;
+        let message = format!("the token of {principal} is in {} (accessor {})", file.path().display(), details.accessor);
         return session.out.done(&to_json(&details), &message);
     }
     if session.out.format() == Format::Raw {
@@ -178,8 +177,7 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
 
 /// Writes a secret to a new file that only its owner can read.
 pub(crate) fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
-    let mut file = new_private_file(path)?;
-    writeln!(file, "{text}").map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))
+    ReservedFile::create(path)?.write_line(text)
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {

@@ -116,10 +116,10 @@ impl Export {
         let before = link_before(&node, &head, first).await?;
         let header = Header::new(&head.cluster, head.message.epoch, first, last, before.as_ref());
         let failed = |error: std::io::Error| Failure::io(format!("cannot write {}", self.out.display()), &error);
+        let mut records = stream_records(&node, first, last).await?;
         let file = File::create_new(&self.out).map_err(failed)?;
         let mut bundle = Writer::new(BufWriter::new(file), &header).map_err(failed)?;
         let bar = session.out.progress(last + 1 - first, "exporting");
-        let mut records = stream_records(&node, first, last).await?;
         let mut link = Link::default();
         while let Some(record) = records.next().await {
             let record = record.context(|| "read all records".to_owned())?;

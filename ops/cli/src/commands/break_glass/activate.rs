@@ -1,8 +1,6 @@
 //! `holdfast break-glass activate`: waits for approval, starts the grant, and stores its token.
 
 use std::{
-    fs::File,
-    io::Write,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -17,7 +15,7 @@ use crate::{
     exit::{ErrorContext, Exit, Failure},
     numbers,
     output::{Format, time},
-    secret_file::new_private_file,
+    secret_file::ReservedFile,
     settings::{GRANTS_FOLDER, Session, state_home},
 };
 
@@ -55,7 +53,7 @@ impl Activate {
                 Err(Failure::usage("nothing was done", "-o env is only for secrets", "use -o raw to print the token"))
             }
             (Format::Raw, _) => Ok(()),
-            (_, Some(path)) => TokenFile::create(path.clone()).map(drop),
+            (_, Some(path)) => reserve(path.clone()).map(drop),
             (_, None) => grants_folder().map(drop),
         }
     }
@@ -72,18 +70,23 @@ impl Activate {
         let (token, request) = (Zeroizing::new(response.token), response.request.unwrap_or_default());
         response.warnings.iter().for_each(|warning| session.out.warn(warning));
         match file {
-            Some(file) => print_grant(session, &request, &file.store(&token)?),
+            Some(file) => {
+                let what = format!("the grant is active, but its token cannot be stored in {}", file.path().display());
+                let next = format!("run `holdfast break-glass end {id}` and request again");
+                file.write_line(&token).map_err(|failure| Failure::new(failure.exit, what, failure.why()).hint(next))?;
+                print_grant(session, &request, file.path())
+            }
             None if is_drill => status::print_change(session, &request),
             None => session.out.text(&token),
         }
     }
 
-    fn token_file(&self, session: &Session) -> Result<TokenFile, Failure> {
+    fn token_file(&self, session: &Session) -> Result<ReservedFile, Failure> {
         self.check_output(session)?;
         match &self.out {
-            Some(path) => TokenFile::create(path.clone()),
+            Some(path) => reserve(path.clone()),
             // The suffix avoids collisions between clusters and between attempts.
-            None => TokenFile::create(grants_folder()?.join(format!("{}-{:04x}.token", self.id, time::now_ms() % 0x1_0000))),
+            None => reserve(grants_folder()?.join(format!("{}-{:04x}.token", self.id, time::now_ms() % 0x1_0000))),
         }
     }
 }
@@ -169,33 +172,7 @@ fn grants_folder() -> Result<PathBuf, Failure> {
     Ok(folder)
 }
 
-/// A new private file. It is removed again unless a token is stored in it.
-struct TokenFile {
-    path: PathBuf,
-    file: File,
-    is_stored: bool,
-}
-
-impl TokenFile {
-    fn create(path: PathBuf) -> Result<TokenFile, Failure> {
-        let path = std::path::absolute(&path).unwrap_or(path);
-        Ok(TokenFile { file: new_private_file(&path)?, path, is_stored: false })
-    }
-
-    fn store(mut self, token: &str) -> Result<PathBuf, Failure> {
-        let failed = |error| {
-            Failure::io(format!("the grant is active, but its token cannot be stored in {}", self.path.display()), &error)
-        };
-        writeln!(&self.file, "{token}").map_err(failed)?;
-        self.is_stored = true;
-        Ok(self.path.clone())
-    }
-}
-
-impl Drop for TokenFile {
-    fn drop(&mut self) {
-        if !self.is_stored {
-            let _ = std::fs::remove_file(&self.path);
-        }
-    }
+/// The path is made absolute, because the printed commands must work in any directory.
+fn reserve(path: PathBuf) -> Result<ReservedFile, Failure> {
+    ReservedFile::create(&std::path::absolute(&path).unwrap_or(path))
 }

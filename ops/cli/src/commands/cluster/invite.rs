@@ -35,7 +35,6 @@
 //! cannot be bound to a machine that has no identity yet.
 
 use std::{
-    io::Write,
     net::SocketAddr,
     path::{Path, PathBuf},
 };
@@ -56,7 +55,7 @@ use crate::{
     node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS, SETUP_CODE},
     numbers,
     output::{Format, time},
-    secret_file::new_private_file,
+    secret_file::ReservedFile,
     settings::Session,
     ticket::Ticket,
 };
@@ -150,12 +149,11 @@ impl Invite {
         }
         super::certificate_check::warn_if_missing(&client, &files, &session.out).await;
         // Create the file first: the ticket is issued only once, and must not be lost to a bad path.
-        let mut out = self.out.as_deref().map(new_private_file).transpose()?;
-        let result = match wrap_and_add(&client, &files, &learner, (self.ttl, already_added)).await {
-            Ok(wrapped) if is_standby => super::standby::mark_standby(&client, learner.node_id).await.map(|_| wrapped),
-            result => result,
-        };
-        let wrapped = result.inspect_err(|_| self.out.iter().for_each(|path| drop(std::fs::remove_file(path))))?;
+        let out = self.out.as_deref().map(ReservedFile::create).transpose()?;
+        let wrapped = wrap_and_add(&client, &files, &learner, (self.ttl, already_added)).await?;
+        if is_standby {
+            super::standby::mark_standby(&client, learner.node_id).await?;
+        }
         let ticket = Ticket {
             addresses: ticket_addresses(&members, &session.addresses),
             server_name: session.server_name.clone(),
@@ -166,12 +164,10 @@ impl Invite {
             has_public_certificate: files.file(PUBLIC_CERTIFICATE).is_some(),
         };
         let text = ticket.encode();
-        if let Some((file, path)) = out.as_mut().zip(self.out.as_deref()) {
-            let written = writeln!(file, "{}", text.as_str()).and_then(|()| file.sync_all());
-            written.map_err(|error| {
-                drop(std::fs::remove_file(path));
-                Failure::io(format!("cannot write {}", path.display()), &error)
-                    .hint("the ticket was not saved: invite the node again")
+        if let Some(file) = out {
+            file.write_line(&text).map_err(|failure| {
+                drop(std::fs::remove_file(file.path()));
+                failure.hint("the ticket was not saved: invite the node again")
             })?;
         }
         self.print_ticket(session, &learner, &wrapped, &text)?;

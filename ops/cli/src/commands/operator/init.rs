@@ -13,7 +13,7 @@ use super::{NodeStatus, Seal, fetch_statuses, seal_input};
 use crate::{
     exit::{ErrorContext, Exit, Failure},
     nodes,
-    secret_file::new_private_file,
+    secret_file::{ReservedFile, new_private_file},
     settings::Session,
 };
 
@@ -35,7 +35,7 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
     check_uninitialized(&fetch_statuses(&nodes).await)?;
     let setup_code = seal_input::read_setup_code(session, setup_code.as_deref())?;
     let passphrase = if seal.passphrase { seal_input::prompt_new_passphrase()? } else { Default::default() };
-    let key_file = seal.key_file.as_deref().map(seal_input::NewKeyFile::create).transpose()?;
+    let key_file = seal.key_file.as_deref().map(ReservedFile::create).transpose()?;
     let request = v1::InitRequest {
         shares: seal.shares.unwrap_or(0),
         threshold: seal.threshold.unwrap_or(0),

@@ -10,6 +10,7 @@ use crate::{
     commands::confirm,
     exit::{ErrorContext, Failure},
     output::to_stderr,
+    secret_file::ReservedFile,
     settings::Session,
 };
 
@@ -42,7 +43,7 @@ impl Rekey {
         };
         let seal = self.seal;
         let passphrase = if seal.passphrase { seal_input::prompt_new_passphrase()? } else { Default::default() };
-        let key_file = seal.key_file.as_deref().map(seal_input::NewKeyFile::create).transpose()?;
+        let key_file = seal.key_file.as_deref().map(ReservedFile::create).transpose()?;
         let request = v1::RekeyRequest {
             current: current.iter().map(|text| String::clone(text)).collect(),
             shares: seal.shares.unwrap_or(0),

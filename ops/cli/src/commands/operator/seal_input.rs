@@ -1,6 +1,6 @@
-//! Reads unseal shares, passphrases, keys and setup codes, and writes new key files.
+//! Reads unseal shares, passphrases, keys and setup codes.
 
-use std::io::{self, BufRead, IsTerminal, Read, Write};
+use std::io::{self, BufRead, IsTerminal, Read};
 use std::path::Path;
 
 use proto_client::{Client, v1};
@@ -12,7 +12,6 @@ use crate::{
         self,
         terminal::{self, Accept},
     },
-    secret_file::new_private_file,
     settings::Session,
 };
 
@@ -87,21 +86,4 @@ pub(crate) async fn prompt_unseal_keys(client: &Client, kms: bool) -> Result<Vec
         kind => prompt_current_keys(kind, status.threshold)?,
     };
     Ok(current.iter().map(|text| String::clone(text)).collect())
-}
-
-/// A key file that is created before its key is generated: the key is returned only once, and must not be lost to a wrong path.
-pub(super) struct NewKeyFile {
-    file: std::fs::File,
-    path: std::path::PathBuf,
-}
-
-impl NewKeyFile {
-    pub(super) fn create(path: &Path) -> Result<NewKeyFile, Failure> {
-        Ok(NewKeyFile { file: new_private_file(path)?, path: path.to_owned() })
-    }
-
-    pub(super) fn write(mut self, text: &str) -> Result<(), Failure> {
-        let written = self.file.write_all(text.as_bytes()).and_then(|()| self.file.sync_all());
-        written.map_err(|error| Failure::io(format!("cannot write {}", self.path.display()), &error))
-    }
 }
