@@ -7,6 +7,7 @@ import json
 import os
 import re
 import ssl
+import subprocess
 import time
 import urllib.error
 import urllib.parse
@@ -407,6 +408,21 @@ class Features(PostureCase):
         self.assertEqual(self.json("holdfast policy get $APP")["rules"], smaller)
         self.sh("holdfast get $APP/a -e production", HOLDFAST_TOKEN=token)
         self.fails(4, "may not", "holdfast policy review", HOLDFAST_TOKEN=token)
+
+    def test_the_server_refuses_a_proposal_for_a_policy_that_was_edited_meanwhile(self):
+        self.put("a", "x", "production")
+        self.sh("holdfast get $APP/a -e production", HOLDFAST_TOKEN=self.token("*:*:read,update"))
+        keyboard, terminal = os.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        command = ["bash", "-c", "exec holdfast policy review $APP --apply 2> log"]
+        review = subprocess.Popen(command, cwd=self.home, env=self.variables, stdin=terminal, start_new_session=True)
+        self.addCleanup(review.kill)
+        self.expect("log", "Type yes")
+        edited = self.json("holdfast policy put $APP --deny '*:*:read' --yes")["rules"]
+        os.write(keyboard, b"yes\n")
+        self.assertEqual((review.wait(30), self.json("holdfast policy get $APP")["rules"]), (6, edited))
+        self.assertIn("is at v2, not v1", self.read("log"))
 
     def test_the_fix_for_a_new_or_administrative_wide_policy_needs_a_folder(self):
         for capabilities in ["read", "read,policies"]:

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use proto_client::v1;
+use proto_client::{Client, ClientError, v1};
 use serde_json::json;
+use tonic::Code;
 
 use crate::{
     exit::{ErrorContext, Exit, Failure},
@@ -74,7 +75,7 @@ impl Renew {
         };
         let roles = client.pki().list_roles(ca_request.clone()).await.context(action)?.roles;
         for role in roles.into_iter().filter(|role| is_named(old, &role.issuer)) {
-            client.pki().put_role(v1::PkiRole { issuer: new.id.clone(), ..role }).await.context(action)?;
+            set_issuer(&client, role, new.id.clone()).await.context(action)?;
         }
         if before.issuer == old.id {
             let v1::PkiRequest { environment, authority, .. } = ca_request;
@@ -86,6 +87,25 @@ impl Renew {
         }
         let body = json!({ "name": self.authority, "certificate": new.certificate, "expires": time::utc(new.ends_at_ms) });
         session.out.done(&body, &format!("renewed the CA {}, valid until {}", self.authority, time::local(new.ends_at_ms)))
+    }
+}
+
+/// Changes only the issuer, so that a concurrent edit or deletion of the role is not undone.
+async fn set_issuer(client: &Client, role: v1::PkiRole, issuer: String) -> Result<(), ClientError> {
+    let key = [("environment", &role.environment), ("authority", &role.authority), ("name", &role.name)];
+    let request = v1::UpdateObjectRequest {
+        kind: "pki-role".to_owned(),
+        key: key.into_iter().map(|(field, value)| (field.to_owned(), value.clone())).collect(),
+        updates: vec![v1::FieldUpdate { field: "issuer".to_owned(), action: "set".to_owned(), values: vec![issuer.clone()] }],
+        options: None,
+    };
+    match client.update_object(request).await {
+        Err(error) if error.code == Code::NotFound => Ok(()),
+        // An update also needs permission to read the role, which a renewal does not require. Older nodes have no updates.
+        Err(error) if matches!(error.code, Code::PermissionDenied | Code::Unimplemented) => {
+            client.pki().put_role(v1::PkiRole { issuer, ..role }).await.map(drop)
+        }
+        updated => updated.map(drop),
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{rule, simulate};
 use crate::{
-    commands::confirm,
+    commands::{confirm, expectation},
     exit::{ErrorContext, Exit, Failure},
     output::{self, coverage, display_names, table, time},
     settings::Session,
@@ -84,16 +84,14 @@ async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) 
         return Err(Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), why).hint(next));
     }
     confirm(session, &format!("This replaces the policy {name} for all its holders."))?;
-    // The policy may have changed while the prompt was open.
-    let current =
-        client.policies().get(v1::GetPolicyRequest { name: name.clone() }).await.context(|| format!("get the policy {name}"))?;
-    if current.version != proposal.version {
-        let failure =
-            Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), "it was written during the review");
-        return Err(failure.hint("review it again"));
-    }
-    let stored = client.policies().put(v1::PutPolicyRequest { policy: Some(to_policy(proposal)), expect: None }).await;
-    let version = stored.context(|| format!("put the policy {name}"))?.version;
+    let request = v1::PutPolicyRequest { policy: Some(to_policy(proposal)), expect: expectation(Some(proposal.version)) };
+    let version = match client.policies().put(request).await {
+        Err(error) if error.case.as_deref() == Some("conflict") => {
+            let failure = Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), error.message);
+            return Err(failure.hint("review it again"));
+        }
+        stored => stored.context(|| format!("put the policy {name}"))?.version,
+    };
     let body = json!({ "name": name, "changed": true, "version": version, "proposal": proposal_to_json(simulation) });
     session.out.done(&body, &format!("the policy {name} is at v{version}"))
 }
