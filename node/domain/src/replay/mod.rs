@@ -79,9 +79,15 @@ impl Replay {
     pub fn new(state: &State, name: PolicyName, rules: Vec<Rule>) -> Replay {
         let version = state.policy(&name).map_or(1, |policy| policy.version() + 1);
         let proposed = state.with_policy(Policy { name, rules, version, updated: state.stamp() });
+        Replay { proposed, ..Replay::unchanged(state) }
+    }
+
+    /// Starts a simulation of a write that leaves the policy as it is.
+    #[must_use]
+    pub fn unchanged(state: &State) -> Replay {
         Replay {
             current: state.clone(),
-            proposed,
+            proposed: state.clone(),
             changes: BTreeMap::new(),
             counts: ReplayCounts::default(),
             logins: BTreeMap::new(),

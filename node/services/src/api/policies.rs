@@ -2,7 +2,7 @@
 
 use crate::api::audit::coverage::SearchDepth;
 use crate::api::{convert, people, policy_rules, policy_simulation, warnings};
-use crate::request::{Call, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use crate::vault_policy;
 use node_core::status::Refused;
 use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
@@ -37,21 +37,23 @@ impl PoliciesService {
     async fn put(&self, call: Call<v1::PutPolicyRequest>) -> Reply<v1::Policy> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyPut);
         let policy = message.policy.clone().unwrap_or_default();
-        let parse = async {
-            let (rules, name) = (policy_rules::parse(&policy.rules)?, PolicyName::parse(&policy.name)?);
-            if policy.vault_text.is_empty() {
-                return Ok(Command::PutPolicy { name, rules });
-            }
-            self.0.authorize(&caller, Capability::Policies, (None, name.as_str())).await?;
-            vault_policy::write_back(&self.0.view().state, name, rules, &policy.vault_text)
-        };
-        let command = with_expectation(&self.0, parse.await, message.expect.as_ref());
+        let command = with_expectation(&self.0, self.put_command(&caller, &policy).await, message.expect.as_ref());
         let done = self.0.submit(&caller, &message, command).await?;
         // The rules of a Vault policy are only a summary.
         for rule in policy.rules.iter().filter(|_| policy.vault_text.is_empty()) {
             warnings::check_environment(&caller, &done.view.state, &rule.environment);
         }
         policy_response(&done.view.state, &policy.name)
+    }
+
+    /// The command that stores this policy: `PutPolicy`, unless it is an unchanged Vault policy.
+    async fn put_command(&self, caller: &Caller, policy: &v1::Policy) -> Result<Command, Rejection> {
+        let (rules, name) = (policy_rules::parse(&policy.rules)?, PolicyName::parse(&policy.name)?);
+        if policy.vault_text.is_empty() {
+            return Ok(Command::PutPolicy { name, rules });
+        }
+        self.0.authorize(caller, Capability::Policies, (None, name.as_str())).await?;
+        vault_policy::write_back(&self.0.view().state, name, rules, &policy.vault_text)
     }
 
     async fn get(&self, call: Call<v1::GetPolicyRequest>) -> Reply<v1::Policy> {
@@ -149,12 +151,16 @@ impl PoliciesService {
     async fn simulate(&self, call: Call<v1::SimulatePolicyRequest>) -> Reply<v1::SimulatePolicyResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicySimulate);
         let proposed = message.policy.clone().unwrap_or_default();
-        let parse = || Ok::<_, Rejection>((PolicyName::parse(&proposed.name)?, policy_rules::parse(&proposed.rules)?));
-        let parsed = parse();
-        let command = parsed.clone().map(|(name, rules)| Command::SimulatePolicy { name, rules });
+        let put = self.put_command(&caller, &proposed).await;
+        let command = put.clone().and_then(|put| match put {
+            Command::PutPolicy { name, rules } => Ok(Command::SimulatePolicy { name, rules }),
+            _ => Ok(Command::SimulatePolicy { name: PolicyName::parse(&proposed.name)?, rules: Vec::new() }),
+        });
         let done = self.0.submit(&caller, &message, command).await?;
-        let (name, rules) = parsed?;
-        let replay = Replay::new(&done.view.state, name, rules);
+        let replay = match put? {
+            Command::PutPolicy { name, rules } => Replay::new(&done.view.state, name, rules),
+            _ => Replay::unchanged(&done.view.state),
+        };
         // Replay the records before this request's own.
         policy_simulation::run(&self.0, replay, done.index.saturating_sub(1), message.last).await
     }

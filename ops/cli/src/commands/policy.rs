@@ -117,8 +117,7 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::Put { name, file: Some(file), if_version, proposal, .. } => {
-                let Document { rules, vault_text, .. } = read_document(&file)?;
-                put(session, v1::Policy { vault_text, ..build_policy(name, rules)? }, if_version, &proposal).await
+                put(session, read_policy(name, &file)?, if_version, &proposal).await
             }
             Command::Put { name, file: None, allow, deny, when, if_version, proposal } => {
                 let when = Conditions::parse(&when)?;
@@ -142,6 +141,11 @@ impl Command {
             Command::Simulate(simulate) => simulate.run(session).await,
         }
     }
+}
+
+fn read_policy(name: String, file: &str) -> Result<v1::Policy, Failure> {
+    let Document { rules, vault_text, .. } = read_document(file)?;
+    Ok(v1::Policy { vault_text, ..build_policy(name, rules)? })
 }
 
 fn read_document(file: &str) -> Result<Document, Failure> {

@@ -21,6 +21,7 @@ async fn vault_policies_decide_on_the_path_of_a_request() {
     a_periodic_token_needs_sudo(&root).await;
     a_namespace_has_its_own_administrator(&root).await;
     a_policy_can_be_read_and_written_back(&desk, &root).await;
+    a_simulation_predicts_what_writing_back_does(&desk, &root).await;
 }
 
 /// Writes a policy in a namespace (`team/`, or empty), and returns a client that holds it.
@@ -225,4 +226,22 @@ async fn a_policy_can_be_read_and_written_back(desk: &Desk, root: &Client<'_>) {
     assert!(other == Some(0) && native.contains("app/*") && !native.contains("vault_text"), "{native}");
     holder(root, "", "own", &[("secret/data/{{identity.entity.name}}/*", "read")]).await;
     assert!(copy("own", "copy").1.contains("cannot express the templates"));
+}
+
+async fn a_simulation_predicts_what_writing_back_does(desk: &Desk, root: &Client<'_>) {
+    root.post("secret/data/simulated/a", json!({ "data": { "a": "1" } })).await;
+    let reader = holder(root, "", "narrow", &[("secret/data/simulated/*", "deny"), ("secret/data/simulated/a", "read")]).await;
+    reader.gets("GET", "secret/data/simulated/a", Value::Null, &[]).await;
+    let mut document: Value = serde_json::from_str(&desk.says(&["policy", "get", "narrow", "-o", "json"])).unwrap();
+    let file = desk.file("narrow.json");
+    for (text, expected) in [
+        (document["vault_text"].clone(), ": 0 would be denied"),
+        (json!(""), ": 1 would be denied"),
+        (json!("# edited"), "vault_text cannot be written here"),
+    ] {
+        document["vault_text"] = text;
+        std::fs::write(&file, document.to_string()).unwrap();
+        let (_, output) = desk.exits(&["policy", "simulate", "narrow", file.to_str().unwrap()]);
+        assert!(output.contains(expected), "{output}");
+    }
 }

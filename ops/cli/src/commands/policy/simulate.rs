@@ -4,7 +4,7 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::{build_policy, read_document};
+use super::read_policy;
 use crate::{
     exit::{ErrorContext, Failure},
     output::{coverage, display_names, table},
@@ -34,7 +34,7 @@ pub(crate) struct Simulate {
 
 impl Simulate {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let policy = build_policy(self.name.clone(), read_document(&self.file)?.rules)?;
+        let policy = read_policy(self.name.clone(), &self.file)?;
         let request = v1::SimulatePolicyRequest { policy: Some(policy), last: self.last };
         let response = session.client().await?.policies().simulate(request).await;
         let response = response.context(|| format!("simulate the policy {}", self.name))?;
