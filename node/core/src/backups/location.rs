@@ -105,7 +105,8 @@ impl BackupLocation {
             .await
         };
         let result = tokio::time::timeout(RESPONSE_TIMEOUT, probe).await;
-        let store = result.map_err(|_| BackupError::Unresponsive(setting.to_owned()))?.map_err(super::create_error)??;
+        let result = result.map_err(|_| BackupError::Unresponsive(storage_backup::without_credentials(setting)))?;
+        let store = result.map_err(super::create_error)??;
         Ok(self.store.get_or_init(|| store).clone())
     }
 }
@@ -127,5 +128,13 @@ mod tests {
         let name = place.store().await.unwrap().location().to_owned();
         let _hangs = place.probe_lock.clone().lock_owned().await;
         assert_eq!(place.name().await.unwrap(), name, "whoever needs only the name does not wait");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_timeout_does_not_show_the_credentials_of_the_location() {
+        let location = BackupLocation::new(Some("s3://ana:hunter2@bucket".to_owned())); // holdfast:allow
+        let _hangs = location.probe_lock.clone().lock_owned().await;
+        let error = location.store().await.unwrap_err();
+        assert!(matches!(&error, BackupError::Unresponsive(name) if !name.contains("hunter2")), "{error}");
     }
 }

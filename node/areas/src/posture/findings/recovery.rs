@@ -76,7 +76,7 @@ fn drill(recovery: &RecoveryState, parts: &NodeParts, now: Stamp) -> Option<Find
 }
 
 pub(super) fn drill_command(parts: &NodeParts) -> String {
-    let (from, seal) =
-        (shell_word(parts.backup.to.as_deref().unwrap_or(LOCAL_DIRECTORY)), shell_word(&parts.seal_directory.to_string_lossy()));
+    let from = storage_backup::without_credentials(parts.backup.to.as_deref().unwrap_or(LOCAL_DIRECTORY));
+    let (from, seal) = (shell_word(&from), shell_word(&parts.seal_directory.to_string_lossy()));
     format!("holdfast drill --from {from} --seal {seal} --report-to-cluster")
 }
