@@ -1,6 +1,7 @@
 //! Settings for running behind a reverse proxy or load balancer.
 
 use super::ConfigError;
+use super::text::redact;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -60,7 +61,7 @@ impl HttpConfig {
         let proxies = self.trusted_proxies.iter().map(|text| ("http.trusted_proxies", text));
         for (key, text) in proxies.chain(self.proxy_protocol_from.iter().map(|text| ("http.proxy_protocol_from", text))) {
             let cause = match network(text) {
-                None => format!("{text:?} is not an IP address or a network such as 10.0.0.0/24"),
+                None => format!("{:?} is not an IP address or a network such as 10.0.0.0/24", redact(text)),
                 Some(all) if all.prefix_len() == 0 => {
                     format!("{text} would let every client choose its address: list only the proxies")
                 }

@@ -402,4 +402,22 @@ key_file = "seal.key"
         let config = load(GOOD, &[], &[]).unwrap();
         assert_eq!(load(&config.to_toml(), &[], &[]).unwrap(), config);
     }
+
+    #[test]
+    fn no_error_quotes_a_password_from_a_flag_a_variable_or_the_file() {
+        let url = "http://ana:hunter2@127.0.0.1:1/?a=b"; // holdfast:allow
+        let check = |error: String| assert!(!error.contains("hunter2"), "{error}");
+        for flag in [url, "hunter2", &format!("outbond.proxy={url}"), &format!("outgoing.proxy {url}")] {
+            check(load(GOOD, &[], &[flag]).unwrap_err());
+        }
+        for (name, _) in crate::config::scope::all_settings() {
+            let variable = format!("HOLDFAST_{}", name.replace('.', "_").to_uppercase());
+            let results = [
+                load(GOOD, &[], &[format!("{name}={url}").as_str()]),
+                load(GOOD, &[(variable.as_str(), url)], &[]),
+                load(&format!("{name} = '{url}'{GOOD}"), &[], &[]),
+            ];
+            results.into_iter().filter_map(Result::err).for_each(check);
+        }
+    }
 }

@@ -1,5 +1,7 @@
 //! Validates the `log.level` filter.
 
+use super::text::redact;
+
 /// Rejects misspelt levels, which would be taken for a log target and silence everything else, including errors.
 ///
 /// # Errors
@@ -14,7 +16,7 @@ pub fn check_level(level: &str) -> Result<(), String> {
         None => word.contains("::") || is_level(word),
     };
     match level.split(',').map(str::trim).find(|word| !is_known(word)) {
-        Some(word) => Err(format!("unknown log level {word:?}: use {}", LEVELS.join(", "))),
+        Some(word) => Err(format!("unknown log level {:?}: use {}", redact(word), LEVELS.join(", "))),
         None => Ok(()),
     }
 }

@@ -46,11 +46,16 @@ pub(super) fn describe_overlay_error(error: &toml::de::Error) -> String {
     key.map_or_else(|| reason.clone(), |key| format!("{key}: {reason}"))
 }
 
+/// A rejected value as an error may quote it. A URL is withheld, because its user, path or query may be a credential.
+pub(super) fn redact(value: &str) -> &str {
+    if value.contains("://") || value.contains(['@', '?']) { "…" } else { value }
+}
+
 fn explain(message: &str) -> String {
     if let Some(rest) = message.strip_prefix("unknown field").or_else(|| message.strip_prefix("unknown variant")) {
         // The message quotes the unknown name and all known ones in backticks.
         let names: Vec<&str> = rest.split('`').skip(1).step_by(2).collect();
-        return names.split_first().map_or_else(|| message.to_owned(), |(name, known)| unknown_name(name, known));
+        return names.split_first().map_or_else(|| message.to_owned(), |(name, known)| unknown_name(redact(name), known));
     }
     let known = MESSAGES.iter().find(|(start, substring, _)| message.starts_with(start) && message.contains(substring));
     known.map_or_else(
