@@ -161,10 +161,13 @@ impl Session {
         let command: Vec<&[u8]> = command.iter().map(|part| part.as_bytes()).collect();
         // Pipeline both: after a disconnect between them, the next restart would restore the old password.
         let [changed, saved] = self.pipeline([command.as_slice(), save_command]).await?;
-        for (reply, action) in [(changed, action), (saved, SAVE_ACTION)] {
-            if matches!(reply, Reply::Error(_)) {
-                return Err(self.classify_error(action, &reply));
-            }
+        if matches!(changed, Reply::Error(_)) {
+            return Err(self.classify_error(action, &changed));
+        }
+        if matches!(saved, Reply::Error(_)) {
+            // `Refused` would tell the caller that nothing changed, so it would discard a password that is now in effect.
+            let why = self.classify_error(SAVE_ACTION, &saved);
+            return Err(TargetError::Unavailable(format!("the change was applied, but a restart would undo it: {why}")));
         }
         Ok(())
     }
@@ -254,5 +257,21 @@ mod tests {
     fn the_arguments_of_an_unknown_command_are_not_passed_on() {
         let said = "ERR unknown command 'AUTH', with args beginning with: 'admin' 'hunter2' ";
         assert_eq!(without_arguments(said), "ERR unknown command 'AUTH'");
+    }
+
+    #[tokio::test]
+    async fn a_change_is_reported_as_refused_only_if_it_was_not_applied() {
+        use tokio::io::AsyncWriteExt as _;
+        // The replies to the trial save, the change and the save.
+        for (replies, is_applied) in
+            [("-ERR disk\r\n", false), ("+OK\r\n-ERR rule\r\n+OK\r\n", false), ("+OK\r\n+OK\r\n-ERR disk\r\n", true)]
+        {
+            let (client, mut server) = tokio::io::duplex(1024);
+            server.write_all(replies.as_bytes()).await.unwrap();
+            let stream: Box<dyn Duplex> = Box::new(client);
+            let mut session = Session { stream: BufReader::new(stream), server: "redis".into(), user: "admin".into() };
+            let error = session.execute_and_save(&["ACL", "DELUSER", "app"], "remove app").await.unwrap_err();
+            assert_eq!(matches!(error, TargetError::Unavailable(_)), is_applied, "{error}");
+        }
     }
 }
