@@ -11,9 +11,6 @@ use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
 use std::collections::HashMap;
 
-/// Maximum number of items in a list. A parsed item can take a hundred times the memory of its text.
-const ITEMS_MAX: usize = 1_000;
-
 type ParseResult<T> = Result<T, String>;
 
 /// Parses a JSON document into a message.
@@ -116,8 +113,10 @@ fn parse_field(field: &FieldDescriptor, text: &str) -> ParseResult<Value> {
         }
         _ if field.is_list() => {
             let items = elements(text).ok_or("expected a list")?;
-            if items.len() > ITEMS_MAX {
-                return Err(format!("a list can have at most {ITEMS_MAX} items"));
+            // A parsed item can take a hundred times the memory of its text.
+            let items_max = limits::items_max(field);
+            if items.len() > items_max {
+                return Err(format!("a list can have at most {items_max} items"));
             }
             items.into_iter().map(|text| parse_single(&kind, format, text)).collect::<ParseResult<Vec<_>>>().map(Value::List)
         }

@@ -376,4 +376,13 @@ mod tests {
         assert_eq!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 17"));
         assert_ne!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 18"));
     }
+
+    #[test]
+    fn a_list_has_the_same_limit_as_in_grpc() {
+        let batch = |count: usize| read("Transit.Encrypt", &json!({ "items": vec![json!({}); count] }).to_string());
+        assert!(batch(10_000).is_ok());
+        assert_eq!(batch(10_001).unwrap_err(), "items: a list can have at most 10000 items");
+        let tags = |count: usize| read("Secrets.Put", &json!({ "metadata": { "tags": vec!["a"; count] } }).to_string());
+        assert!(tags(limits::ITEMS_MAX).is_ok() && tags(limits::ITEMS_MAX + 1).is_err());
+    }
 }

@@ -253,7 +253,8 @@ async fn time_to_receive(cluster: &ProcessCluster, root: &Caller) -> Duration {
 
 fn is_too_large(answer: &Answer) -> bool {
     answer.status == 413
-        || ([400, 422].contains(&answer.status) && ["too large", "1000 items"].iter().any(|why| answer.text.contains(why)))
+        || ([400, 422].contains(&answer.status)
+            && ["too large", "a list can have at most"].iter().any(|why| answer.text.contains(why)))
 }
 
 #[tokio::test(flavor = "multi_thread")]
