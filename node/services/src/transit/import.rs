@@ -6,6 +6,7 @@ use super::key::{DecryptedKey, NO_PRIVATE_KEY, secret_material};
 use super::private_key::parse_private_key;
 use aws_lc_rs::key_wrap::{AES_256, AesKek, KeyWrapPadded};
 use aws_lc_rs::rsa::{OAEP_SHA1_MGF1SHA1, OAEP_SHA256_MGF1SHA256, OAEP_SHA384_MGF1SHA384, OAEP_SHA512_MGF1SHA512, OaepAlgorithm};
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, ECDSA_P384_SHA384_ASN1, ECDSA_P521_SHA512_ASN1, ParsedPublicKey};
 use bytes::Bytes;
 use node_domain::areas::transit::{KeyKind, KeySettings};
 use node_domain::limits;
@@ -106,11 +107,7 @@ fn import_public(text: &str, kind: KeyKind, entropy: &dyn Entropy) -> Result<(Se
             4096 => KeyKind::Rsa4096,
             bits => return Err(format!("an RSA key must have 2048, 3072 or 4096 bits, not {bits}")),
         },
-        PublicKey::EC(point) => match point.key_size() {
-            256 => KeyKind::EcdsaP256,
-            384 => KeyKind::EcdsaP384,
-            _ => KeyKind::EcdsaP521,
-        },
+        PublicKey::EC(_) => ecdsa_kind(&der).ok_or("an ECDSA key must be on the curve P-256, P-384 or P-521")?,
         PublicKey::Unknown(_) if info.algorithm.algorithm.to_id_string() == ED25519 => KeyKind::Ed25519,
         _ => return Err(invalid()),
     };
@@ -122,6 +119,17 @@ fn import_public(text: &str, kind: KeyKind, entropy: &dyn Entropy) -> Result<(Se
         _ => Bytes::copy_from_slice(&der),
     };
     Ok((secret_material(NO_PRIVATE_KEY, entropy), public_key))
+}
+
+/// Finds the curve for which the library that verifies signatures accepts this key. The size does not tell: secp256k1 has that of
+/// P-256.
+fn ecdsa_kind(der: &[u8]) -> Option<KeyKind> {
+    let curves = [
+        (KeyKind::EcdsaP256, &ECDSA_P256_SHA256_ASN1),
+        (KeyKind::EcdsaP384, &ECDSA_P384_SHA384_ASN1),
+        (KeyKind::EcdsaP521, &ECDSA_P521_SHA512_ASN1),
+    ];
+    curves.into_iter().find(|(_, algorithm)| ParsedPublicKey::new(*algorithm, der).is_ok()).map(|(kind, _)| kind)
 }
 
 #[cfg(test)]
@@ -180,5 +188,26 @@ mod tests {
         assert_eq!(public, own.version.public);
         assert!(DecryptedKey::new(terms(KeyKind::EcdsaP256), own.version.clone(), secret).unwrap().private_key().is_err());
         assert!(import_material(None, &text, &terms(KeyKind::Rsa2048), &OsEntropy).is_err());
+    }
+
+    #[test]
+    fn a_key_is_imported_only_as_its_own_curve() {
+        use aws_lc_rs::encoding::{AsDer as _, PublicKeyX509Der};
+        use aws_lc_rs::signature::{self, EcdsaKeyPair, KeyPair as _};
+        for (algorithm, own) in [
+            (&signature::ECDSA_P256_SHA256_ASN1_SIGNING, Some(KeyKind::EcdsaP256)),
+            (&signature::ECDSA_P384_SHA384_ASN1_SIGNING, Some(KeyKind::EcdsaP384)),
+            (&signature::ECDSA_P521_SHA512_ASN1_SIGNING, Some(KeyKind::EcdsaP521)),
+            (&signature::ECDSA_P256K1_SHA256_ASN1_SIGNING, None),
+        ] {
+            let pair = EcdsaKeyPair::generate(algorithm).unwrap();
+            let public: PublicKeyX509Der<'_> = pair.public_key().as_der().unwrap();
+            let (public, private) = (pem("PUBLIC KEY", public.as_ref()), pair.to_pkcs8v1().unwrap());
+            for kind in [KeyKind::EcdsaP256, KeyKind::EcdsaP384, KeyKind::EcdsaP521] {
+                let settings = KeySettings { kind, ..KeySettings::default() };
+                assert_eq!(import_public(&public, kind, &OsEntropy).is_ok(), own == Some(kind), "{algorithm:?}");
+                assert_eq!(import_secret(private.as_ref(), &settings, &OsEntropy).is_ok(), own == Some(kind), "{algorithm:?}");
+            }
+        }
     }
 }
