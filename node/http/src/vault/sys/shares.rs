@@ -12,8 +12,10 @@ use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use parking_lot::Mutex;
 use proto::v1;
+use std::sync::Arc;
 use std::time::Duration;
 use storage_crypto::Share;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use uuid::Uuid;
 use zeroize::Zeroizing;
@@ -28,21 +30,44 @@ pub(in crate::vault) struct Attempts {
     rekey: Mutex<Option<rekey::Attempt>>,
 }
 
+impl Attempts {
+    fn drop_expired(&self) {
+        self.root.lock().take_if(|attempt| attempt.progress.is_expired());
+        self.rekey.lock().take_if(|attempt| attempt.progress.is_expired());
+    }
+}
+
 /// The shares submitted so far.
 struct ShareCollector {
     nonce: String,
     threshold: usize,
     shares: Vec<Zeroizing<String>>,
-    started: Instant,
+    expires: Instant,
+    /// Erases the attempt when it expires, even if no request follows. Dropping the collector cancels it.
+    _timer: JoinSet<()>,
 }
 
 impl ShareCollector {
-    fn new(threshold: usize) -> ShareCollector {
-        ShareCollector { nonce: Uuid::new_v4().to_string(), threshold, shares: Vec::new(), started: Instant::now() }
+    fn new(threshold: usize, attempts: &Arc<Attempts>) -> ShareCollector {
+        let (expires, attempts) = (Instant::now() + ATTEMPT_TIMEOUT, Arc::downgrade(attempts));
+        let mut timer = JoinSet::new();
+        timer.spawn(async move {
+            tokio::time::sleep_until(expires).await;
+            if let Some(attempts) = attempts.upgrade() {
+                attempts.drop_expired();
+            }
+        });
+        ShareCollector { nonce: Uuid::new_v4().to_string(), threshold, shares: Vec::new(), expires, _timer: timer }
+    }
+
+    /// Discards the shares and changes the nonce, without extending the attempt.
+    fn restart(&mut self) {
+        self.nonce = Uuid::new_v4().to_string();
+        self.shares.clear();
     }
 
     fn is_expired(&self) -> bool {
-        self.started.elapsed() > ATTEMPT_TIMEOUT
+        Instant::now() >= self.expires
     }
 
     /// Adds a share, and returns all of them once the threshold is reached. The collector is then emptied, in case they are
@@ -105,11 +130,11 @@ mod tests {
     use super::*;
     use storage_crypto::{Key, SeededEntropy, shamir};
 
-    #[test]
-    fn shares_are_given_once_each_and_for_one_attempt() {
+    #[tokio::test]
+    async fn shares_are_given_once_each_and_for_one_attempt() {
         let (_, shares) = shamir::split(&Key::from_bytes([7; 32]), 2, 3, &SeededEntropy::new(1)).unwrap();
         let share = |at: usize| shares[at].text();
-        let mut gathered = ShareCollector::new(2);
+        let mut gathered = ShareCollector::new(2, &Arc::default());
         let nonce = gathered.nonce.clone();
         assert!(gathered.add(share(0), "other").is_err());
         assert!(gathered.add(Zeroizing::new("no share".to_owned()), &nonce).is_err());

@@ -16,7 +16,7 @@ const ROOT_TOKEN_TTL_MS: u64 = 60_000;
 
 /// A rekey in progress.
 pub(super) struct Attempt {
-    progress: ShareCollector,
+    pub(super) progress: ShareCollector,
     shares: u32,
     threshold: u32,
     must_verify: bool,
@@ -25,7 +25,6 @@ pub(super) struct Attempt {
 }
 
 pub(super) async fn route(vault: &Vault, call: &Call, operation: &str, has_token: bool) -> Result<Reply, Refusal> {
-    vault.attempts.rekey.lock().take_if(|attempt| attempt.progress.is_expired());
     if operation == "backup" {
         return match call.verb {
             Verb::Delete => Ok(Reply::NoContent),
@@ -94,7 +93,7 @@ async fn begin(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
         return Err(Refusal::invalid("rekey already in progress").recorded());
     }
     let must_verify = call.is_on("require_verification")?;
-    let active = Attempt { progress: ShareCollector::new(needed), shares, threshold, must_verify, staged: None };
+    let active = Attempt { progress: ShareCollector::new(needed, &vault.attempts), shares, threshold, must_verify, staged: None };
     Ok(Reply::flattened(status(Some(attempt.insert(active)), needed)))
 }
 
@@ -126,7 +125,7 @@ async fn submit_share(vault: &Vault, call: &Call, has_token: bool) -> Result<Rep
     let keep_others = !seal.additional_kinds.is_empty();
     let request = v1::RekeyRequest { current, shares, threshold, keep_others, ..Default::default() };
     let response = client!(requester, keys_client::KeysClient).rekey(request).await?.into_inner();
-    let verification = ShareCollector::new(usize::try_from(threshold).unwrap_or(usize::MAX));
+    let verification = ShareCollector::new(usize::try_from(threshold).unwrap_or(usize::MAX), &vault.attempts);
     let mut data = json!({
         "complete": true,
         "keys": response.shares,
@@ -166,7 +165,7 @@ fn verification_status(vault: &Vault, restart: bool) -> Result<Reply, Refusal> {
     let staged = attempt.as_mut().filter(|attempt| attempt.staged.is_some());
     let staged = staged.ok_or_else(|| Refusal::invalid("no rekey verification in progress").recorded())?;
     if restart {
-        staged.progress = ShareCollector { started: staged.progress.started, ..ShareCollector::new(staged.progress.threshold) };
+        staged.progress.restart();
     }
     Ok(Reply::flattened(json!({
         "nonce": staged.progress.nonce,

@@ -23,14 +23,13 @@ const _: () = assert!(LENGTH_MIN <= LENGTH);
 
 /// A root token generation in progress.
 pub(super) struct Attempt {
-    progress: ShareCollector,
+    pub(super) progress: ShareCollector,
     password: Zeroizing<String>,
     /// The token of the request that started the attempt, if any.
     begun_by: Option<TokenHash>,
 }
 
 pub(super) async fn route(vault: &Vault, call: &Call, operation: &str) -> Result<Reply, Refusal> {
-    vault.attempts.root.lock().take_if(|attempt| attempt.progress.is_expired());
     match (operation, call.verb) {
         ("attempt", Verb::Read) => {
             let needed = seal_threshold(call).await?;
@@ -74,7 +73,7 @@ async fn begin(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     if attempt.is_some() {
         return Err(Refusal::invalid("root generation already in progress").recorded());
     }
-    let active = attempt.insert(Attempt { progress: ShareCollector::new(needed), password, begun_by });
+    let active = attempt.insert(Attempt { progress: ShareCollector::new(needed, &vault.attempts), password, begun_by });
     let mut status = status(Some(active), needed);
     if is_generated {
         status["otp"] = active.password.as_str().into();
@@ -158,5 +157,20 @@ mod tests {
         let entropy = SeededEntropy::new(1);
         assert!(random_hex(&entropy, LENGTH).len() == LENGTH && random_hex(&entropy, 9) != random_hex(&entropy, 9));
         assert_eq!(new_token(&entropy).len(), LENGTH);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_expired_attempt_is_erased_without_a_request() {
+        use super::super::{ATTEMPT_TIMEOUT, Attempts};
+        let attempts = std::sync::Arc::new(Attempts::default());
+        // The second attempt outlives the deadline of the first, which it replaces.
+        for _ in 0..2 {
+            let progress = ShareCollector::new(2, &attempts);
+            *attempts.root.lock() = Some(Attempt { progress, password: Zeroizing::default(), begun_by: None });
+            tokio::time::sleep(ATTEMPT_TIMEOUT * 2 / 3).await;
+            assert!(attempts.root.lock().is_some());
+        }
+        tokio::time::sleep(ATTEMPT_TIMEOUT / 2).await;
+        assert!(attempts.root.lock().is_none());
     }
 }
