@@ -25,6 +25,7 @@ mod mounts;
 mod namespaces;
 mod operations;
 mod paths;
+mod pending_credential;
 mod pki;
 mod quotas;
 mod reply;

@@ -24,6 +24,7 @@ async fn mounts_and_engines_read_back_what_was_written() {
     let root = Client::new(&cluster, &header);
     mounts(&root).await;
     databases(&root).await;
+    rejected_connections(&root).await;
     certificates(&root).await;
     ssh(&root).await;
     password_policies(&root).await;
@@ -53,6 +54,30 @@ async fn mounts(root: &Client<'_>) {
     root.post("staging/notes/a", json!({ "b": 1 })).await;
     root.post("staging/sys/remount", json!({ "from": "notes", "to": "memos" })).await;
     assert_eq!(root.data("staging/memos/a").await["b"], 1);
+}
+
+/// A rejected write destroys its own password, and no other.
+async fn rejected_connections(root: &Client<'_>) {
+    let connection = |password: &str, verify: Value| {
+        json!({
+            "plugin_name": "redis-database-plugin", "host": "127.0.0.1", "port": 1,
+            "username": "admin", "password": password, "verify_connection": verify,
+        })
+    };
+    let path = "database/config/cache";
+    assert_eq!(root.is_refused("POST", path, connection("first", json!(true))).await, 400);
+    root.post(path, connection("second", json!(false))).await;
+    assert_eq!(root.is_refused("POST", path, connection("third", json!(true))).await, 400);
+    assert_eq!(root.is_refused("POST", path, connection("fourth", json!("perhaps"))).await, 400);
+    let client = root.cluster.client(None).await;
+    let mut values = Vec::new();
+    // Version 0 is the newest.
+    for version in 0..4 {
+        let request = v1::GetRequest { environment: "production".into(), path: "~connections/cache".into(), version };
+        values.push(client.secrets().get(request).await.ok().and_then(|read| read.value));
+    }
+    assert_eq!(values.iter().map(Option::is_some).collect::<Vec<_>>(), [true, false, true, false]);
+    assert!(values[0] == values[2], "the accepted password is current");
 }
 
 async fn databases(root: &Client<'_>) {

@@ -8,6 +8,7 @@ use super::rotation::{NO_GRACE, rotate_now, schedules};
 use super::url::{Address, may_hold_password, normalize, parse_credentials};
 use super::{delete_settings, load_settings};
 use crate::vault::call::Call;
+use crate::vault::pending_credential::{PendingCredential, undo_on_error};
 use crate::vault::reply::{Refusal, Reply, ignore_code};
 use crate::vault::settings_store::names_below;
 use crate::vault::verbatim_settings::{JsonType, Setting};
@@ -263,21 +264,17 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     connection.ca_pem = call.text("tls_ca")?.or(call.text("ca_cert")?).unwrap_or(connection.ca_pem);
     connection.verify_ca = verifies_only_ca(vault, call, &connection)?;
     check_trust(call, &connection).map_err(Refusal::recorded)?;
+    let unchecked = call.flag("verify_connection")? == Some(false);
     let mut admin_secret = None;
     if let Some(password) = password {
         let username = user.ok_or_else(|| Refusal::invalid("username is required with a password").recorded())?;
         connection.admin = admin_path(name, &connection.admin);
-        let version = put_secret(call, environment, &connection.admin, [("username", username), ("password", password)]).await?;
-        admin_secret = Some((connection.admin.clone(), version));
+        admin_secret = Some(PendingCredential::store(vault, call, (environment, &connection.admin), username, password).await?);
     }
-    let unchecked = call.flag("verify_connection")? == Some(false);
     let connection = v1::Connection { environment: environment.to_owned(), name: name.to_owned(), kind, unchecked, ..connection };
     // Vault accepts any administrator that can log in, even one that lacks privileges.
     let put = ConnectionsService(vault.services.clone()).put_lenient(vault.direct_call(call, &call.token, connection)).await;
-    if let (Err(_), Some((admin, version @ 2..))) = (&put, admin_secret) {
-        roll_back_password(vault, call, environment, admin, version).await;
-    }
-    let warnings = put?;
+    let warnings = undo_on_error(vault, call, admin_secret, put.map_err(Refusal::from)).await?;
     store_vault_fields(call, environment, name, is_new, vault_fields).await?;
     if let Some(effective) = effective_settings(vault, environment, name) {
         verbatim.store(&retain_applied(call, request), effective).await?;
@@ -297,36 +294,6 @@ fn retain_applied(call: &Call, mut request: Call) -> Call {
         name != "connection_url" || !value.as_str().is_some_and(|url| may_hold_password(&normalize(url.to_owned())))
     });
     request
-}
-
-/// Rolls back the administrator's secret after a rejected write, so that an existing connection keeps its previous password.
-async fn roll_back_password(vault: &Vault, call: &Call, environment: &str, path: String, version: u64) {
-    // After a restore, version numbers can have a gap.
-    let secret = vault.environment(environment).and_then(|env| env.secrets.get(path.as_str()).cloned());
-    let earlier = secret.and_then(|secret| secret.versions.iter().map(|stored| stored.number).rfind(|number| *number < version));
-    let Some(to_version) = earlier else { return };
-    let expect = Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) });
-    let request = v1::RollbackRequest { environment: environment.to_owned(), path, to_version, expect };
-    if let Err(status) = client!(call.requester(), secrets_client::SecretsClient).rollback(request).await {
-        tracing::warn!(%status, "the admin password of a rejected connection could not be removed");
-    }
-}
-
-/// Writes a secret with these fields as the caller, and returns its version.
-pub(super) async fn put_secret<const N: usize>(
-    call: &Call,
-    environment: &str,
-    path: &str,
-    fields: [(&str, String); N],
-) -> Result<u64, Refusal> {
-    let json = fields.map(|(name, text)| (name.to_owned(), Value::String(text).to_string())).into();
-    let put = v1::PutRequest {
-        environment: environment.to_owned(),
-        path: path.to_owned(),
-        value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) }),
-        ..Default::default()
-    };
-    Ok(client!(call.requester(), secrets_client::SecretsClient).put(put).await?.into_inner().version)
 }
 
 /// Deletes a connection. The administrator's secret is kept, because it may be needed to access the database.

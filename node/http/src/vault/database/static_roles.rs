@@ -1,11 +1,11 @@
 //! `database/static-roles/` and `database/static-creds/`: users that exist already, whose passwords change on a schedule. Each is a secret of
 //! the environment with a schedule of its own.
 
-use super::config::put_secret;
 use super::roles::{PASSWORD_RULES_IGNORED, STATEMENTS_IGNORED};
 use super::rotation::{NO_GRACE, rotate_now, schedules};
 use super::{delete_settings, load_settings};
 use crate::vault::call::Call;
+use crate::vault::pending_credential::put_secret;
 use crate::vault::reply::{Refusal, Reply, or_not_found};
 use crate::vault::settings_store::names_below;
 use crate::vault::times::rfc3339_ms;

@@ -4,6 +4,7 @@
 use crate::vault::auth::Mount;
 use crate::vault::call::Call;
 use crate::vault::paths::to_holdfast;
+use crate::vault::pending_credential::PendingCredential;
 use crate::vault::reply::Refusal;
 use crate::vault::settings_store::VAULT_ENV;
 use crate::vault::{Vault, client};
@@ -11,7 +12,6 @@ use axum::http::StatusCode;
 use node_core::status::http_status;
 use node_domain::policy::vault_settings::PROVIDER_SECRETS;
 use proto::v1;
-use serde_json::Value;
 use tonic::Status;
 
 /// Returns the path of the secret that holds a mount's credential.
@@ -25,20 +25,21 @@ pub(super) fn exists(vault: &Vault, mount: &Mount<'_>) -> bool {
 }
 
 /// Stores the credential with its user name. An empty credential deletes the stored one.
-pub(super) async fn store(call: &Call, mount: &Mount<'_>, name: &str, secret: &str) -> Result<(), Refusal> {
+pub(super) async fn store(
+    vault: &Vault,
+    call: &Call,
+    mount: &Mount<'_>,
+    name: &str,
+    secret: &str,
+) -> Result<Option<PendingCredential>, Refusal> {
     // `vault write … bindpass=-` includes the trailing line break, which is never part of the credential.
     let secret = secret.trim_end_matches(['\r', '\n']);
     let (environment, path) = (VAULT_ENV.to_owned(), secret_path(mount));
     if secret.is_empty() {
         let request = v1::VersionsRequest { environment, path, ..Default::default() };
-        return ignore_missing(client!(call.requester(), secrets_client::SecretsClient).delete(request).await);
+        return ignore_missing(client!(call.requester(), secrets_client::SecretsClient).delete(request).await).map(|()| None);
     }
-    let json =
-        [("username", name), ("password", secret)].map(|(name, text)| (name.to_owned(), Value::from(text).to_string())).into();
-    let value = Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) });
-    let put = v1::PutRequest { environment, path, value, ..Default::default() };
-    client!(call.requester(), secrets_client::SecretsClient).put(put).await?;
-    Ok(())
+    PendingCredential::store(vault, call, (&environment, &path), name.to_owned(), secret.to_owned()).await.map(Some)
 }
 
 /// Destroys all versions, because the next mount at this path uses the same secret.

@@ -4,6 +4,7 @@ use super::credentials;
 use crate::vault::Vault;
 use crate::vault::auth::Mount;
 use crate::vault::call::Call;
+use crate::vault::pending_credential::PendingCredential;
 use crate::vault::reply::Refusal;
 use node_domain::operation::LDAP_LEVEL;
 use node_services::authn::kubernetes::REVIEWER_SET;
@@ -25,15 +26,15 @@ pub(super) fn reviewer_jwt(call: &Call) -> Result<Zeroizing<String>, Refusal> {
 }
 
 /// Stores the token of a request together with its host. A request without one removes the stored token.
-pub(super) async fn store_reviewer(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
+pub(super) async fn store_reviewer(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Option<PendingCredential>, Refusal> {
     let token = reviewer_jwt(call)?;
     if token.is_empty() && !credentials::exists(vault, mount) {
-        return Ok(());
+        return Ok(None);
     }
     // Nodes of an earlier release would show it to everybody who may read all secrets.
     vault.check_level(LDAP_LEVEL, "token_reviewer_jwt can be stored")?;
     vault.ensure_settings_env(call).await?;
-    credentials::store(call, mount, &call.text("kubernetes_host")?.unwrap_or_default(), &token).await
+    credentials::store(vault, call, mount, &call.text("kubernetes_host")?.unwrap_or_default(), &token).await
 }
 
 /// The warning for a role whose tokens cannot be reviewed under the settings of its mount.

@@ -5,6 +5,7 @@ use super::{MOUNTS, Role, aws, config_validation, issuers, kubernetes, load_sett
 use crate::vault::Vault;
 use crate::vault::auth::{AWS, Mount, require_root_namespace, supports_oidc};
 use crate::vault::call::Call;
+use crate::vault::pending_credential::undo_on_error;
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::entry;
 use node_domain::identity::Issuer;
@@ -39,15 +40,17 @@ pub(super) async fn write_config(vault: &Vault, call: &Call, mount: &Mount<'_>) 
         (AuthMount::TRUST, trust),
     ]);
     let is_first = vault.entry(MOUNTS, mount.path).is_none();
+    let mut credential = None;
     if supports_oidc(mount.kind) {
         fields.extend(trust_digest::details(&config));
-        oidc::store_client_secret(vault, call, mount).await?;
+        credential = oidc::store_client_secret(vault, call, mount).await?;
     }
     if mount.kind == "kubernetes" {
         kubernetes::check_ca(call)?;
-        kubernetes::store_reviewer(vault, call, mount).await?;
+        credential = kubernetes::store_reviewer(vault, call, mount).await?;
     }
-    vault.put_entry(call, MOUNTS, mount.path, fields, &Value::Object(config).to_string()).await?;
+    let put = vault.put_entry(call, MOUNTS, mount.path, fields, &Value::Object(config).to_string()).await;
+    undo_on_error(vault, call, credential, put).await?;
     if mount.kind == "cert" {
         return Ok(Reply::NoContent);
     }

@@ -6,6 +6,7 @@ use crate::vault::Vault;
 use crate::vault::auth::{Mount, login_error};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
+use crate::vault::pending_credential::PendingCredential;
 use crate::vault::reply::{Refusal, Reply};
 use node_core::status::Refused;
 use node_domain::identity::Issuer;
@@ -44,15 +45,19 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, part: &
 }
 
 /// Stores the OIDC client secret, or deletes the stored one if the request has none.
-pub(super) async fn store_client_secret(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
+pub(super) async fn store_client_secret(
+    vault: &Vault,
+    call: &Call,
+    mount: &Mount<'_>,
+) -> Result<Option<PendingCredential>, Refusal> {
     let secret = Zeroizing::new(call.text(CLIENT_SECRET)?.unwrap_or_default());
     if secret.is_empty() && !credentials::exists(vault, mount) {
-        return Ok(());
+        return Ok(None);
     }
     // Nodes of an earlier release would reveal it to anyone who may read all secrets.
     vault.check_level(LDAP_LEVEL, "OIDC browser login is available")?;
     vault.ensure_settings_env(call).await?;
-    credentials::store(call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
+    credentials::store(vault, call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
 }
 
 /// Loads the settings of the mount or a role without a permission check, because the caller has not logged in yet.

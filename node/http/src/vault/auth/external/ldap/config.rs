@@ -5,6 +5,7 @@ use crate::vault::auth::external::{MOUNTS, ROLES, alias_names, credentials, load
 use crate::vault::auth::grants::{role_grants, token_fields};
 use crate::vault::auth::{ensure_policies, require_root_namespace, token_settings};
 use crate::vault::call::Call;
+use crate::vault::pending_credential::undo_on_error;
 use crate::vault::reply::{Envelope, Refusal, Reply};
 use crate::vault::settings_store::{encode_flag, encode_number, entry};
 use node_adapters::ldap;
@@ -193,15 +194,21 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     let name = name.map_err(|_| Refusal::invalid("the path of this mount is too long: use a shorter path").recorded())?;
     ldap.check_may_grant(name.clone(), url.clone(), &wanted).await?;
     vault.ensure_settings_env(call).await?;
-    if let Some(password) = call.text("bindpass")? {
-        credentials::store(call, mount, &settings.text("binddn")?.unwrap_or_default(), &password).await?;
-    }
+    let credential = match call.text("bindpass")? {
+        Some(password) => {
+            credentials::store(vault, call, mount, &settings.text("binddn")?.unwrap_or_default(), &password).await?
+        }
+        None => None,
+    };
     // Store the role before activating it. While it is stored, changing the configuration through another API requires the
     // permissions that the role grants.
     let mut role_entry = entry([("kind", mount.kind.to_owned()), (alias_names::ALIAS_SOURCE, PERSON.to_owned())]);
     role_entry.extend(limits);
-    vault.put_entry(call, ROLES, &base_role.storage_key(), role_entry, "{}").await?;
-    vault.put_entry(call, MOUNTS, mount.path, mount_entry, &Value::Object(config).to_string()).await?;
+    let mut put = vault.put_entry(call, ROLES, &base_role.storage_key(), role_entry, "{}").await;
+    if put.is_ok() {
+        put = vault.put_entry(call, MOUNTS, mount.path, mount_entry, &Value::Object(config).to_string()).await;
+    }
+    undo_on_error(vault, call, credential, put).await?;
     ldap.put_issuer(name, url, None, &wanted).await?;
     let is_set = |(name, value, _): &(&str, &str, &str)| settings.text(name).is_ok_and(|text| text.as_deref() == Some(*value));
     let ignored = WITHOUT_EFFECT.into_iter().filter(is_set);
