@@ -43,7 +43,7 @@ impl AwsKms {
 
     /// Sends a request, again after a temporary failure, and decodes one field of the result.
     async fn call(&self, action: &'static str, request: &Value, field: &str) -> Result<Vec<u8>, KmsError> {
-        let timed_out = || KmsError::TimedOut { endpoint: self.client.address().to_owned(), after: self.timeouts.operation };
+        let timed_out = || KmsError::TimedOut { endpoint: self.client.origin(), after: self.timeouts.operation };
         let tries = async {
             let mut retries = 0;
             loop {
@@ -71,7 +71,7 @@ impl AwsKms {
             ErrorKind::Unauthenticated => KmsError::Credentials(detail),
             ErrorKind::Misconfigured => KmsError::Settings(detail),
             ErrorKind::Throttled | ErrorKind::Unavailable if error.message.contains("(HTTP ") => KmsError::Busy(detail),
-            ErrorKind::Unavailable => KmsError::Unreachable { endpoint: self.client.address().to_owned(), message: detail },
+            ErrorKind::Unavailable => KmsError::Unreachable { endpoint: self.client.origin(), message: detail },
             _ => KmsError::Other(detail),
         }
     }

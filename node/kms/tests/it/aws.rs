@@ -51,10 +51,10 @@ async fn a_server_that_never_answers_is_given_up_in_time() {
 #[tokio::test]
 async fn an_address_where_nobody_listens_is_named() {
     let endpoint = closed_endpoint();
-    let kms = connect("alias/holdfast", &endpoint).await;
+    let kms = connect("alias/holdfast", &endpoint.replace("://", "://user:hunter2@")).await;
     let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
     assert!(matches!(&refusal, KmsError::Unreachable { endpoint: named, .. } if *named == endpoint), "{refusal}");
-    assert!(refusal.is_transient());
+    assert!(refusal.is_transient() && !refusal.to_string().contains("hunter2"), "{refusal}");
 }
 
 #[tokio::test]

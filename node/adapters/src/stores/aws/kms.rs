@@ -1,5 +1,6 @@
 //! Requests to AWS KMS with the node's identity, for the seal.
 
+use reqwest::Url;
 use serde_json::Value;
 
 use super::config::{Config, Purpose};
@@ -38,10 +39,10 @@ impl KmsClient {
         &self.region
     }
 
-    /// Where requests go.
+    /// Where requests go, for messages: the scheme, host and port, because the rest of a URL can hold a password.
     #[must_use]
-    pub fn address(&self) -> &str {
-        &self.session.address
+    pub fn origin(&self) -> String {
+        Url::parse(&self.session.address).map(|url| url.origin().ascii_serialization()).unwrap_or_default()
     }
 
     /// The result of an action, or the code and the explanation with which KMS refused it.
