@@ -34,6 +34,7 @@ mod error_text;
 mod gateway;
 mod link_speed;
 mod node_choice;
+mod ping_finder;
 mod ping_timeout;
 mod proxy;
 mod retry;

@@ -16,7 +16,7 @@ use tokio::{
     time::{Instant, Sleep},
 };
 
-use crate::link_speed::LinkSpeed;
+use crate::{link_speed::LinkSpeed, ping_finder::PingFinder};
 
 /// During a call, a connection is pinged after this much silence.
 pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(400);
@@ -25,12 +25,6 @@ pub(crate) const PING_TIMEOUT_MIN: Duration = Duration::from_millis(400);
 /// The upper bound of the ping timeout, which bulk connections always use. A link of 2 Mbit/s takes four seconds for 1 MiB.
 pub(crate) const PING_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 pub(crate) const UNRESPONSIVE: &str = "the node stopped responding";
-
-// RFC 9113, sections 3.4, 4.1 and 6.7.
-const PREFACE_BYTES: usize = 24;
-const FRAME_HEADER_BYTES: usize = 9;
-const PING: u8 = 6;
-const ACK: u8 = 1;
 
 /// The client's side of an HTTP/2 connection, above TLS.
 pub(crate) struct PingTimeout<S> {
@@ -58,8 +52,8 @@ impl<S> PingTimeout<S> {
         PingTimeout {
             stream,
             speed,
-            pings: PingFinder { skip_bytes: PREFACE_BYTES, ..PingFinder::default() },
-            acks: PingFinder { ack_flag: ACK, ..PingFinder::default() },
+            pings: PingFinder::for_pings(),
+            acks: PingFinder::for_acks(),
             last_read: Instant::now(),
             ping: None,
             blocked_write: None,
@@ -139,36 +133,5 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for PingTimeout<S> {
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_shutdown(context)
-    }
-}
-
-/// Follows the frame headers of one direction. It never looks at a payload.
-#[derive(Default)]
-struct PingFinder {
-    /// [`ACK`] finds acknowledgements, and 0 finds pings.
-    ack_flag: u8,
-    header: [u8; FRAME_HEADER_BYTES],
-    filled: usize,
-    skip_bytes: usize,
-}
-
-impl PingFinder {
-    /// Consumes the next bytes of the connection. Returns whether they complete the header of a PING frame with `ack_flag`.
-    fn scan(&mut self, mut bytes: &[u8]) -> bool {
-        let mut is_found = false;
-        loop {
-            let skipped = self.skip_bytes.min(bytes.len());
-            self.skip_bytes -= skipped;
-            let Some((byte, rest)) = bytes[skipped..].split_first() else { return is_found };
-            bytes = rest;
-            self.header[self.filled] = *byte;
-            self.filled += 1;
-            if self.filled == FRAME_HEADER_BYTES {
-                let [high, middle, low, kind, flags, ..] = self.header;
-                self.skip_bytes = u32::from_be_bytes([0, high, middle, low]) as usize;
-                self.filled = 0;
-                is_found |= kind == PING && (flags & ACK) == self.ack_flag;
-            }
-        }
     }
 }
