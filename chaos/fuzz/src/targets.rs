@@ -10,8 +10,8 @@
 //! | `snapshot-archive` | the archive of `vault operator raft snapshot save` |
 //! | `seal-file`, `shares`, `sealed-blobs` | `seal.json`, typed shares and key files, encrypted blobs |
 //! | `proofs` | checkpoints, proofs, key files and witness policies |
-//! | `journal-bundle`, `dotenv`, `documents`, `references`, `ticket`, `node-files` | the CLI's input; `documents` covers JSON, YAML and TOML, and `references` covers `holdfast://` references |
-//! | `settings`, `node-plan`, `identity-file` | settings with flags and variables, kit plans, tokens, `identity.json`, `members.json` |
+//! | `journal-bundle`, `dotenv`, `documents`, `references`, `ticket`, `node-files` | the CLI's input; `documents` covers JSON, YAML and TOML, and `references` covers `holdfast://` references and templates' lookups |
+//! | `settings`, `node-plan`, `identity-file` | settings with flags and variables, log filters, kit plans, tokens, `identity.json`, `members.json` |
 //! | `scan`, `scan-baseline` | files as the secret scanner reads them; its baseline |
 //! | `names`, `policy`, `value-rules` | names, paths, patterns, time windows and timeline headers; policies with conditions and their evaluation; value rules; sinks |
 //! | `signed-tokens`, `certificates` | JWKS and JWTs, including validly signed ones; client certificates and node credentials |
@@ -19,9 +19,10 @@
 //! | `redis-replies`, `ldap-names` | the Redis protocol; distinguished names, security ids and LDAP filters |
 //! | `aws-files`, `forwarded-for`, `proxy-protocol` | the shared AWS configuration and credentials files; `X-Forwarded-For` and PROXY protocol headers |
 //! | `aws-login`, `cloud-credentials` | signed STS requests, their replies, and ARNs; stored credentials of cloud accounts |
+//! | `ping-frames` | HTTP/2 frame headers, as the client follows them |
 //! | `rest` | bodies, query parameters and `If-Match` headers of the REST API |
 //! | `vault-patterns`, `vault-settings` | patterns and templates of ACL policies; database URLs, durations and templates of identity tokens |
-//! | `issued-keys` | the replies of a key webhook and of AWS IAM |
+//! | `issued-keys` | the replies of a key webhook and of AWS IAM; values that contain an AWS access key |
 //! | `connection-strings` | URLs and `key=value` strings in which a rotation replaces the password |
 //! | `message-limits`, `json-limits`, `vault-policy` | the scanners that bound protobuf, JSON and HCL before they are parsed |
 //! | `password-policy` | Vault password policies, and the passwords that they generate |
@@ -44,6 +45,7 @@ mod key_texts;
 mod log;
 mod names;
 mod peers;
+mod ping_frames;
 mod proofs;
 mod proxy_protocol;
 mod records;
@@ -122,6 +124,7 @@ pub(crate) const ALL: &[Target] = &[
     target("cloud-credentials", cloud_credentials::run, cloud_credentials::seeds, PLAIN),
     target("forwarded-for", forwarded_for::run, forwarded_for::seeds, PLAIN),
     target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, PLAIN),
+    target("ping-frames", ping_frames::run, ping_frames::seeds, PLAIN),
     target("rest", rest::run, rest::seeds, BOUNDED),
     target("vault-patterns", vault_texts::patterns, vault_texts::pattern_seeds, PLAIN),
     target("vault-settings", vault_texts::settings, vault_texts::setting_seeds, PLAIN),

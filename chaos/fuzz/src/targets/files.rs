@@ -1,5 +1,8 @@
 //! Files beside a node's data: settings, the plan of a kit, who it is, where the others are.
 
+#[path = "../../../../node/src/logging/moved.rs"]
+mod moved;
+
 use crate::input::{Input, part, text};
 use node::config::Config;
 use node::kit::NodePlan;
@@ -33,6 +36,8 @@ pub(super) fn settings(bytes: &[u8]) {
     let place = HOME.with_borrow(|home| home.as_ref().expect("it was made before").path().join("holdfast.toml"));
     std::fs::write(&place, input.0).expect("the file can be written");
     let Ok(config) = Config::load(&place, variables, &flags) else { return };
+    drop(moved::with_current_paths(config.log.level.split(',').take(16).map(str::to_owned).collect()));
+    drop(config.common());
     std::fs::write(&place, config.to_toml()).expect("the file can be written");
     let again = Config::load(&place, std::iter::empty(), &[]).expect("what was written reads");
     assert_eq!(again, config, "settings change when they are written and read");
@@ -44,7 +49,7 @@ pub(super) fn settings_seeds() -> Vec<Vec<u8>> {
     node::kit::create(&kit, &NodePlan::local(1, 7000)).expect("a kit can be made");
     let toml = std::fs::read(node::kit::node_directory(&kit, 1).join("holdfast.toml")).expect("a kit has settings");
     let flags = part(b"replication.snapshot_entries=150\nlisten.health=127.0.0.1:9000");
-    let variables = part(b"HOLDFAST_LOG_LEVEL=debug\nHOLDFAST_LIMITS_BURST=5");
+    let variables = part(b"HOLDFAST_LOG_LEVEL=debug,node_doors::vault=trace\nHOLDFAST_LIMITS_BURST=5");
     vec![[part(b""), part(b""), toml.clone()].concat(), [flags, variables, toml].concat()]
 }
 

@@ -1,7 +1,10 @@
-//! The replies of rotation targets that issue keys.
+//! The replies of rotation targets that issue keys, and the values in which a rotation replaces an AWS access key.
+
+use prost::Message;
 
 /// What is accepted can be stored, and its id can be recorded.
 pub(super) fn run(bytes: &[u8]) {
+    assert!(node::fuzzing::replace_access_key(bytes, "AKIA2").is_none_or(|id| id == "AKIA2"), "the old key is still found");
     let (keys, ids) = node::fuzzing::keys_in_reply(bytes);
     for key in &keys {
         assert!((1..=16 << 10).contains(&key.secret.len()), "the key is empty or too large");
@@ -19,5 +22,8 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
         "<AccessKey><AccessKeyId>AKIA1</AccessKeyId><SecretAccessKey>ab/cd+ef</SecretAccessKey></AccessKey>",
         "<IsTruncated>false</IsTruncated><AccessKeyId>AKIA1</AccessKeyId></ListAccessKeysResponse>",
     ];
-    texts.iter().map(|text| text.as_bytes().to_vec()).collect()
+    let old = "aaaaaaaa/bbbb+cccc";
+    let fields = [("AccessKeyId", "AKIA1"), ("SecretAccessKey", old), ("url", "s3://AKIA1:aaaaaaaa%2Fbbbb+cccc@bucket")];
+    let json = fields.into_iter().map(|(name, text)| (name.to_owned(), format!("{text:?}"))).collect();
+    texts.iter().map(|text| text.as_bytes().to_vec()).chain([proto::v1::Fields { json }.encode_to_vec()]).collect()
 }

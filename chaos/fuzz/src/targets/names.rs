@@ -9,6 +9,7 @@ use node_domain::ids::{
 };
 use node_domain::operation::Operation;
 use node_domain::policy::{Capabilities, Capability, Hours, PathPattern};
+use node_domain::redaction;
 use node_domain::secret::SecretType;
 
 /// Each line by every parser; what reads is written as it was, and what a path can be tested against is.
@@ -37,6 +38,7 @@ fn one(line: &str) {
     }
     if let Ok(path) = SecretPath::parse(line) {
         assert_eq!(path.as_str(), line, "a path changes when it is read");
+        assert_eq!(redaction::path_or_placeholder(line), line, "a valid path is redacted");
         let pattern = PathPattern::parse(line).expect("a path is a pattern");
         assert!(pattern.matches(line), "a path does not match itself");
     }
@@ -59,6 +61,8 @@ fn one(line: &str) {
     drop((Grantee::parse(line), Exception::parse(line), ExposureCause::parse(line)));
     let _ = (AlertKind::parse(line), Severity::parse(line), Reuse::parse(line));
     drop(line.parse::<u16>().map(Operation::try_from));
+    drop((redaction::prefix_or_placeholder(line), redaction::vault_path_or_placeholder(line)));
+    let _ = proto_text::correct_typo(line, ["production", "staging"]);
     let _ = node::fuzzing::is_jwks_url(line);
 }
 

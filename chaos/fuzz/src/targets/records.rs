@@ -9,7 +9,7 @@ use proto_record::leaf::{Leaf, Outcome};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Bytes of every event, batch and leaf that was ever released.
-const GOLDEN: [&str; 14] = [
+const GOLDEN: [&str; 16] = [
     include_str!("../../../../node/domain/tests/golden/events.txt"),
     include_str!("../../../../node/domain/tests/golden/identity_events.txt"),
     include_str!("../../../../node/domain/tests/golden/guard_events.txt"),
@@ -24,6 +24,8 @@ const GOLDEN: [&str; 14] = [
     include_str!("../../../../node/domain/tests/golden/changes.txt"),
     include_str!("../../../../node/domain/tests/golden/exposures.txt"),
     include_str!("../../../../node/domain/tests/golden/people.txt"),
+    include_str!("../../../../node/domain/tests/golden/offboarding.txt"),
+    include_str!("../../../../node/domain/tests/golden/final_answer_pieces.txt"),
 ];
 
 /// The bytes in the golden files.

@@ -1,5 +1,7 @@
-//! `holdfast://` references, as env files and templates contain them.
+//! `holdfast://` references, as env files and templates contain them, and the `secret("…")` calls of templates.
 
+#[path = "../../../../ops/cli/src/templates/prefetch.rs"]
+mod prefetch;
 #[allow(unreachable_pub)]
 #[path = "../../../../ops/cli/src/delivery/reference.rs"]
 mod reference;
@@ -10,6 +12,9 @@ use reference::Reference;
 
 pub(super) fn run(bytes: &[u8]) {
     let text = text(bytes);
+    for argument in prefetch::unconditional_lookups(text) {
+        assert!(!argument.contains('\\'), "a path is prefetched with its escapes");
+    }
     match Reference::parse(text) {
         Ok(Some(reference)) => {
             assert_eq!(Reference::parse(&written(&reference)), Ok(Some(reference)), "a reference changes when it is read again");
@@ -27,6 +32,8 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
         "holdfast://production/db/login#user?version=2",
         "postgres://app:holdfast://production/db/password@db",
         "plain text",
+        "{# é #}{% set x = secret('a') %}{{- secret(\"b\").user == {'c': '\\''} or x -}}",
+        "{% raw %}{{ {%- endraw %}{% if secret('a') %}{{ secret('b') }}{% endif %}{% macro secret(x) %}{% endmacro %}",
     ];
     texts.map(|text| text.as_bytes().to_vec()).to_vec()
 }
