@@ -2,7 +2,7 @@
 # Starts the programs of this build on data that an earlier release stored, and asks for everything that the release had answered.
 # A difference is a broken promise: an upgrade would lose or change something. Ends with 1 when there is one.
 #
-#   ops/released/check.sh               every release that has a file here; of 3dd53686 (0.4.0), only the areas that it added
+#   ops/released/check.sh               every release that has a file here; from 0.4.0 on, only the areas that it added or changed
 #   ops/released/check.sh 2779ac7       one of them, with all its areas
 #
 # HOLDFAST_BIN: folder of holdfastd and holdfast, a debug build (default: target/debug).
@@ -58,7 +58,9 @@ answers() {
 # Everything that a client of the release relies on, asked by the program $1.
 ask() {
     program=$1 by=$2
-    for area in ${only_areas[$release]:-$(cat areas 2> /dev/null || echo basics)}; do "ask_$area"; done
+    local all
+    all=$(cat areas 2> /dev/null || echo basics)
+    for area in ${only_areas[${all##*$'\n'}]:-$all}; do "ask_$area"; done
     promise "the journal goes on from its head" holdfast audit verify --all-nodes --expect-head "$(cat expected/head)"
 }
 new_version() { printf new | holdfast secret put app/db/password - -e staging; }
@@ -89,8 +91,9 @@ check() {
 }
 
 if [ $# = 0 ]; then
-    # For the time budget of CI. The data of 0.3.0 has the other areas.
-    only_areas[3dd53686]='standby witness integrations exposures changes grants'
+    # For the time budget of CI. The data of 0.3.0 has the other areas. The key is the last area that a release stored.
+    only_areas[grants]='standby witness integrations exposures changes grants' # 0.4.0
+    only_areas[folders]='exposures changes final_answers credentials admin_requests folders' # 0.5.0
     for file in "$here"/*.tar.gz; do set -- "$@" "$(basename "$file" .tar.gz)"; done
 fi
 # The ports are fixed, so two checks take turns.

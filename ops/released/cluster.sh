@@ -3,7 +3,7 @@
 
 # Each area has a file in areas/, with store_AREA and ask_AREA. The first is there in every release.
 areas=(basics standby logins vault keys certificates rotation approvals audit_streams posture protection proofs stores break_glass pipelines groups scan offboarding invitations
-    witness integrations exposures changes grants)
+    witness integrations exposures changes grants final_answers credentials admin_requests folders)
 for area in "${areas[@]}"; do . "$here/areas/$area.sh"; done
 
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR HOLDFAST_ENV
@@ -53,10 +53,10 @@ vault() {
         --header "X-Vault-Token: ${token-$(< kit/root-token)}" --request "$1" ${3:+--data "$3"} "$address/v1/$2"
 }
 
-# rest PATH: a GET of the REST API, with the root token.
+# rest PATH [CURL_OPTION…]: a request to the REST API, with the root token.
 rest() {
     curl --silent --show-error --fail-with-body --noproxy '*' --max-time 60 --cacert kit/ca.pem \
-        --header "Authorization: Bearer $(< kit/root-token)" "$address/api/v1/$1"
+        --header "Authorization: Bearer $(< kit/root-token)" "${@:2}" "$address/api/v1/$1"
 }
 
 # json NAME=TEXT…: an object of texts.
