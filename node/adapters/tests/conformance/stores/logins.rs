@@ -96,7 +96,7 @@ async fn the_address_of_kms_follows_the_aws_settings() {
     for (variables, address) in cases {
         let common = [("AWS_CONFIG_FILE", config.as_str()), ("AWS_EC2_METADATA_SERVICE_ENDPOINT", &metadata)];
         let node = node(&[variables, &common].concat(), || 0);
-        assert_eq!(KmsClient::connect(None, None, node).await.unwrap().address(), address);
+        assert_eq!(KmsClient::connect(None, None, node).await.unwrap().origin(), address);
     }
 }
 
