@@ -58,6 +58,12 @@ pub trait RotationTarget: Send + Sync {
     /// Tests `login` by logging in. Returns false if the password is wrong or the user is locked.
     fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool>;
 
+    /// Ensures that `login`, which works now, still works after a restart of the system. A `set_password` that failed may have
+    /// taken effect only in memory. Does nothing in systems whose changes are always durable.
+    fn persist<'a>(&'a self, _login: &'a Login) -> TargetFuture<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Disables logins for `user` until the next `set_password`. Open sessions continue; returns their number, or `None` if
     /// unknown.
     fn lock_user<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<u32>>;

@@ -75,7 +75,11 @@ impl RotationTarget for BoundedTarget {
                     result => return result,
                 };
                 // An administrator whose own password has changed already cannot log in with the old one to change it again.
-                if target.test(login).await == Ok(true) { Ok(()) } else { Err(TargetError::Refused(refused)) }
+                if target.test(login).await == Ok(true) {
+                    target.persist(login).await
+                } else {
+                    Err(TargetError::Refused(refused))
+                }
             };
             self.timed(Box::pin(set)).await.map_err(|error| redact(error, login))
         })
@@ -93,6 +97,13 @@ impl RotationTarget for BoundedTarget {
         Box::pin(async move {
             validate_login(login)?;
             self.timed(self.target()?.test(login)).await.map_err(|error| redact(error, login))
+        })
+    }
+
+    fn persist<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, ()> {
+        Box::pin(async move {
+            validate_login(login)?;
+            self.timed(self.target()?.persist(login)).await.map_err(|error| redact(error, login))
         })
     }
 

@@ -72,6 +72,19 @@ impl Redis {
         }
     }
 
+    /// Saves the users of one server, provided that it accepts `login`.
+    async fn persist_on(&self, dialer: &Dialer, login: &Login) -> Result<(), TargetError> {
+        let administrator = if login.user == self.administrator.user { login } else { &self.administrator };
+        // Connect before the test: a restart after it then breaks this session, which would otherwise save the old password.
+        let session = Session::open(dialer, administrator).await;
+        let mut session = session.map_err(|error| error.into_admin_error(&administrator.user, dialer))?;
+        if !is_accepted(Session::open(dialer, login).await)? {
+            return Err(TargetError::Unavailable(format!("{dialer} no longer accepts it")));
+        }
+        // A server without a file for its users is never changed, so it has nothing to save.
+        session.try_save().await.map(drop)
+    }
+
     /// Limits one server to its share of the call timeout, so that an unreachable one does not block the others.
     async fn with_timeout<T>(
         &self,
@@ -168,6 +181,17 @@ impl RotationTarget for Redis {
                 }
             }
             Ok(true)
+        })
+    }
+
+    fn persist<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, ()> {
+        Box::pin(async move {
+            for dialer in &self.servers {
+                self.persist_on(dialer, login).await.map_err(|why| {
+                    TargetError::Unavailable(format!("the password of {} may not survive a restart: {why}", login.user))
+                })?;
+            }
+            Ok(())
         })
     }
 

@@ -218,6 +218,26 @@ async fn wherever_redis_breaks_off_one_password_works_and_a_restart_remembers_it
 }
 
 #[tokio::test]
+async fn a_password_that_was_not_saved_survives_a_restart_once_it_is_persisted() {
+    for (setting, user) in [(["--aclfile", "users"].as_slice(), "app"), (["settings"].as_slice(), "holdfast")] {
+        let Some(mut server) = Redis::start(setting) else { return };
+        let (target, new) = (server.outside(), login(user, "only-in-memory"));
+        assert!(target.persist(&new).await.is_err(), "the server does not have it");
+        server.shell().owner(&format!("ACL SETUSER {user} resetpass >only-in-memory"));
+        server.shell().owner("ACL SETUSER holdfast -acl|save");
+        assert_eq!(target.test(&new).await, Ok(true));
+        assert!(matches!(target.persist(&new).await, Err(node_adapters::TargetError::Unavailable(_))));
+        assert!(target.set_password(&new, None).await.is_err(), "a login does not prove that it is saved");
+        server.shell().owner("ACL SETUSER holdfast +acl|save");
+        target.persist(&new).await.unwrap();
+        server.server.kill();
+        server.server.start_again();
+        server.wait();
+        assert_eq!(target.test(&new).await, Ok(true));
+    }
+}
+
+#[tokio::test]
 async fn a_removal_that_was_not_saved_is_saved_by_the_next_try() {
     let Some(server) = Redis::start(&["--aclfile", "users"]) else { return };
     for command in ["ACL SETUSER guest on", "ACL SAVE", "ACL DELUSER guest"] {

@@ -190,8 +190,12 @@ impl Rotator {
         match effect {
             Action::Test(which) => {
                 let login = self.login(job, run, account, which).await.map_err(StepError::Unsent)?;
-                // A login test changes nothing even if it arrives late, so it needs no leader lease.
-                observed.works = Some(target.test(&login).await.map_err(|error| StepError::Unsent(error.to_string()))?);
+                // These calls change no password even if they arrive late, so they need no leader lease.
+                let works = target.test(&login).await.map_err(|error| StepError::Unsent(error.to_string()))?;
+                if works && may_be_unsaved(run, observed) {
+                    target.persist(&login).await.map_err(|error| StepError::Unsent(error.to_string()))?;
+                }
+                observed.works = Some(works);
                 fault::hold("rotation: tested", path).await;
             }
             Action::Set(which) => {
@@ -435,6 +439,14 @@ fn force_set_if_unconfirmed(run: &Run, observed: &mut TargetObservations) {
     }
 }
 
+/// Whether a password that works may have been set by an earlier attempt that failed to save it.
+///
+/// The current password is in doubt only after a failure within this phase. Otherwise a target that refused the rotation because
+/// it cannot save would block the rollback, too.
+fn may_be_unsaved(run: &Run, observed: &TargetObservations) -> bool {
+    !observed.was_set && (run.phase == Phase::Setting || run.failed > run.since)
+}
+
 /// Returns the users to disconnect when `disabled` is locked out. In an emergency an attacker may hold a session, even as the
 /// other user, from when it was last active.
 fn exposed_users<'a>(run: &Run, account: &'a Account, disabled: &str) -> Vec<&'a str> {
@@ -501,6 +513,18 @@ mod tests {
         let done = || TargetObservations { was_set: true, ..TargetObservations::default() };
         assert_eq!(comes_next("app_next", done()), Action::Test(WhichPassword::New));
         assert_eq!(comes_next("app_next", TargetObservations { works: Some(true), ..done() }), Action::Publish);
+    }
+
+    #[test]
+    fn a_password_from_an_earlier_attempt_has_to_be_saved() {
+        let (found, set) = (TargetObservations::default(), TargetObservations { was_set: true, ..TargetObservations::default() });
+        assert!(may_be_unsaved(&run(Phase::Setting, ""), &found));
+        assert!(!may_be_unsaved(&run(Phase::Setting, ""), &set));
+        for phase in [Phase::Undoing, Phase::Ending] {
+            let first = run(phase, "");
+            assert!(!may_be_unsaved(&first, &found));
+            assert!(may_be_unsaved(&Run { failed: Stamp(1), ..first }, &found));
+        }
     }
 
     #[test]

@@ -183,7 +183,7 @@ impl Session {
     }
 
     /// Like `save`, but returns `None` if the server has neither file.
-    async fn try_save(&mut self) -> Result<Option<&'static [&'static [u8]]>, TargetError> {
+    pub(super) async fn try_save(&mut self) -> Result<Option<&'static [&'static [u8]]>, TargetError> {
         let file = self.call(SAVE_FILE).await?;
         match &file {
             Reply::Error(message) if message.contains("not configured to use an ACL file") => {}
