@@ -247,6 +247,13 @@ async fn a_removal_that_was_not_saved_is_saved_by_the_next_try() {
     assert!(is_kept());
     server.outside().remove("guest").await.unwrap();
     assert!(!is_kept());
+    for change in ["ACL SETUSER guest off", "ACL DELUSER guest"] {
+        for command in ["ACL SETUSER guest on", "ACL SAVE", change] {
+            server.shell().owner(command);
+        }
+        server.outside().lock_user("guest").await.unwrap();
+        assert!(!std::fs::read_to_string(server.server.folder.join("users")).unwrap().contains("user guest on"), "{change}");
+    }
 }
 
 #[tokio::test]

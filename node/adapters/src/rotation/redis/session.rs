@@ -79,6 +79,10 @@ impl Session {
     pub(super) async fn lock_user(&mut self, user: &str) -> Result<u32, TargetError> {
         if self.exists(user).await? {
             self.execute_and_save(&["ACL", "SETUSER", user, "off"], &format!("lock the account {user}")).await?;
+        } else if let Err(error @ TargetError::Unavailable(_)) = self.try_save().await {
+            // The file may still have a user that was deleted manually. A refusal is ignored, because it would block the rollback
+            // of a rotation that never created the user.
+            return Err(error);
         }
         let Reply::Text(clients) = self.call_checked(&["CLIENT", "LIST"], "show its sessions").await? else { return Ok(0) };
         let user_field = format!("user={user}");
