@@ -203,7 +203,8 @@ pub enum Tls {
 /// An error from an external system. The message says what to do, and contains no password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetError {
-    /// The system rejected the request, and nothing changed. Retries fail until the cause is fixed.
+    /// The system rejected the request. Retries fail until the cause is fixed. Callers must still roll back, because MySQL keeps
+    /// the statements that preceded the rejected one.
     #[error("{0}")]
     Refused(String),
     /// The system was unreachable or failed temporarily. The request may have been applied, or may still be.
