@@ -1,4 +1,4 @@
-//! Stores a credential ahead of the configuration that uses it, and removes it again if the configuration is rejected.
+//! Stores or deletes a credential ahead of its configuration, and undoes that if the configuration is rejected.
 
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
@@ -10,13 +10,14 @@ use serde_json::Value;
 use std::sync::Arc;
 use tonic::Status;
 
-/// The version of a secret that this request wrote. No other version is ever destroyed.
+/// The version of a secret that this request wrote or deleted. No other version is ever destroyed.
 pub(super) struct PendingCredential {
     environment: String,
     path: String,
     version: u64,
     /// Whether the secret was readable before.
     had_value: bool,
+    is_deletion: bool,
 }
 
 impl PendingCredential {
@@ -29,7 +30,18 @@ impl PendingCredential {
     ) -> Result<PendingCredential, Refusal> {
         let had_value = find(vault, environment, path).is_some_and(|secret| secret.live().is_some());
         let version = Box::pin(put_secret(call, environment, path, [("username", username), ("password", password)])).await?;
-        Ok(PendingCredential { environment: environment.to_owned(), path: path.to_owned(), version, had_value })
+        Ok(PendingCredential {
+            environment: environment.to_owned(),
+            path: path.to_owned(),
+            version,
+            had_value,
+            is_deletion: false,
+        })
+    }
+
+    /// A version that this request has soft-deleted.
+    pub(super) fn deleted(environment: String, path: String, version: u64) -> PendingCredential {
+        PendingCredential { environment, path, version, had_value: true, is_deletion: true }
     }
 
     /// Makes the previous value current again, unless another request has written since. Returns whether this version is no longer
@@ -60,9 +72,13 @@ impl PendingCredential {
     }
 
     async fn undo(self, vault: &Vault, call: &Call, is_rejected: bool) -> Result<(), Status> {
-        if self.restore_previous(vault, call).await? && is_rejected && !self.is_rotating(vault) {
-            let PendingCredential { environment, path, version, .. } = self;
-            let request = v1::VersionsRequest { environment, path, versions: vec![version], all: false };
+        let (environment, path) = (self.environment.clone(), self.path.clone());
+        let request = v1::VersionsRequest { environment, path, versions: vec![self.version], all: false };
+        if self.is_deletion {
+            if is_rejected {
+                client!(call.requester(), secrets_client::SecretsClient).undelete(request).await?;
+            }
+        } else if self.restore_previous(vault, call).await? && is_rejected && !self.is_rotating(vault) {
             client!(call.requester(), secrets_client::SecretsClient).destroy(request).await?;
         }
         Ok(())
@@ -70,7 +86,7 @@ impl PendingCredential {
 }
 
 /// Passes on the result of storing a configuration. After an error, restores the previous credential and destroys the new one,
-/// as the caller. A server error destroys nothing, because the configuration may have been stored.
+/// as the caller. A server error destroys and undeletes nothing, because the configuration may have been stored.
 pub(super) async fn undo_on_error<T>(
     vault: &Vault,
     call: &Call,
@@ -81,7 +97,7 @@ pub(super) async fn undo_on_error<T>(
     if let Some((credential, code)) = credential.zip(code)
         && let Err(status) = Box::pin(credential.undo(vault, call, code.is_client_error())).await
     {
-        tracing::warn!(%status, "the credential of a rejected configuration could not be removed");
+        tracing::warn!(%status, "the credential of a rejected configuration could not be rolled back");
     }
     result
 }

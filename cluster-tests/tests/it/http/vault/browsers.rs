@@ -97,6 +97,9 @@ async fn people_log_in_in_a_browser_at_the_issuer_that_knows_them() {
     // So the command line sends what is typed.
     about["oidc_client_secret"] = "hunter2\n".into();
     root.gets("PUT", &path, about, &[]).await;
+    // This has no client secret, and is rejected only when it is stored. The logins below still need the secret.
+    let rejected = json!({ "oidc_discovery_url": issuer.url, "default_role": "r".repeat(600) });
+    assert_eq!(root.is_refused("PUT", &path, rejected).await, 400);
     let shown = root.gets("GET", &path, Value::Null, &[]).await;
     assert!(!shown.to_string().contains("hunter2"), "{shown}");
     let (path, role) = line_of_manual("vault write auth/oidc/role/people ");

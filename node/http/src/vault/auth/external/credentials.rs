@@ -36,8 +36,11 @@ pub(super) async fn store(
     let secret = secret.trim_end_matches(['\r', '\n']);
     let (environment, path) = (VAULT_ENV.to_owned(), secret_path(mount));
     if secret.is_empty() {
-        let request = v1::VersionsRequest { environment, path, ..Default::default() };
-        return ignore_missing(client!(call.requester(), secrets_client::SecretsClient).delete(request).await).map(|()| None);
+        // Delete it before the configuration changes, so that it is never sent to the next provider.
+        let request = v1::VersionsRequest { environment: environment.clone(), path: path.clone(), ..Default::default() };
+        let deleted = ignore_missing(client!(call.requester(), secrets_client::SecretsClient).delete(request).await)?;
+        let version = deleted.and_then(|response| response.into_inner().versions.first().copied());
+        return Ok(version.map(|version| PendingCredential::deleted(environment, path, version)));
     }
     PendingCredential::store(vault, call, (&environment, &path), name.to_owned(), secret.to_owned()).await.map(Some)
 }
@@ -49,13 +52,13 @@ pub(super) async fn destroy(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Re
     }
     let request =
         v1::VersionsRequest { environment: VAULT_ENV.to_owned(), path: secret_path(mount), versions: Vec::new(), all: true };
-    ignore_missing(client!(call.requester(), secrets_client::SecretsClient).destroy(request).await)
+    ignore_missing(client!(call.requester(), secrets_client::SecretsClient).destroy(request).await).map(drop)
 }
 
 /// Treats a credential that does not exist, or was already deleted, as successfully removed.
-fn ignore_missing<T>(outcome: Result<T, Status>) -> Result<(), Refusal> {
+fn ignore_missing<T>(outcome: Result<T, Status>) -> Result<Option<T>, Refusal> {
     match outcome {
         Err(status) if !matches!(http_status(&status), StatusCode::NOT_FOUND | StatusCode::CONFLICT) => Err(status.into()),
-        _ => Ok(()),
+        outcome => Ok(outcome.ok()),
     }
 }
