@@ -4,7 +4,7 @@ use prost::Message;
 
 /// What is accepted can be stored, and its id can be recorded.
 pub(super) fn run(bytes: &[u8]) {
-    assert!(node::fuzzing::replace_access_key(bytes, "AKIA2").is_none_or(|id| id == "AKIA2"), "the old key is still found");
+    assert!(node::fuzzing::replace_access_key(bytes, "AKIA2").is_none_or(|id| id == "AKIA2"), "the new key is not found");
     let (keys, ids) = node::fuzzing::keys_in_reply(bytes);
     for key in &keys {
         assert!((1..=16 << 10).contains(&key.secret.len()), "the key is empty or too large");

@@ -15,11 +15,12 @@ pub fn rotate(text: &str, password: &str, user: &str) -> Option<String> {
     rewrite_text(text, change).ok().map(|text| text.as_str().to_owned())
 }
 
-/// Replaces the AWS access key in a structured value. Returns the key id found in the result, or `None` if that is refused.
+/// Replaces the AWS access key in a structured value. Returns the key id found in the result, which is empty if the result
+/// has none or cannot be parsed. Returns `None` if the input is refused.
 #[must_use]
 pub fn replace_access_key(fields: &[u8], id: &str) -> Option<String> {
     let parse = |bytes: &[u8]| Credential::parse(bytes.to_vec().into(), true).ok();
     let key = Key { id: id.to_owned(), secret: b"a/b+c".to_vec().into() };
     let (replaced, _) = access_key::replace(&parse(fields)?, &key).ok()?;
-    parse(replaced.as_slice()).as_ref().and_then(access_key::find).map(|found| found.id)
+    Some(parse(replaced.as_slice()).as_ref().and_then(access_key::find).map(|found| found.id).unwrap_or_default())
 }
