@@ -404,6 +404,12 @@ key_file = "seal.key"
     }
 
     #[test]
+    fn a_malformed_flag_is_identified_by_its_position() {
+        let error = load(GOOD, &[], &["log.level=info", "level=debug"]).unwrap_err();
+        assert_eq!(error, "--set (2 of 2): use table.key=value");
+    }
+
+    #[test]
     fn no_error_quotes_a_password_from_a_flag_a_variable_or_the_file() {
         let url = "http://ana:hunter2@127.0.0.1:1/?a=b"; // holdfast:allow
         let check = |error: String| assert!(!error.contains("hunter2"), "{error}");
