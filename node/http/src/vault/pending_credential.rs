@@ -71,7 +71,7 @@ impl PendingCredential {
         found.is_some_and(|(environment, secret)| view.state.rotation().environment(&environment).runs.contains_key(&secret.id))
     }
 
-    async fn undo(self, vault: &Vault, call: &Call, is_rejected: bool) -> Result<(), Status> {
+    async fn undo(&self, vault: &Vault, call: &Call, is_rejected: bool) -> Result<(), Status> {
         let (environment, path) = (self.environment.clone(), self.path.clone());
         let request = v1::VersionsRequest { environment, path, versions: vec![self.version], all: false };
         if self.is_deletion {
@@ -91,13 +91,15 @@ pub(super) async fn undo_on_error<T>(
     vault: &Vault,
     call: &Call,
     credential: Option<PendingCredential>,
-    result: Result<T, Refusal>,
+    mut result: Result<T, Refusal>,
 ) -> Result<T, Refusal> {
-    let code = result.as_ref().err().map(|refusal| refusal.code);
-    if let Some((credential, code)) = credential.zip(code)
-        && let Err(status) = Box::pin(credential.undo(vault, call, code.is_client_error())).await
+    if let (Some(credential), Err(refusal)) = (credential, &mut result)
+        && let Err(status) = Box::pin(credential.undo(vault, call, refusal.code.is_client_error())).await
     {
         tracing::warn!(%status, "the credential of a rejected configuration could not be rolled back");
+        let PendingCredential { environment, path, version, is_deletion, .. } = credential;
+        let state = if is_deletion { "deleted" } else { "stored" };
+        refusal.errors.push(format!("version {version} of {environment}:{path} remains {state}: {}", status.message()));
     }
     result
 }

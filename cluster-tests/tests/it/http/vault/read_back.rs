@@ -78,6 +78,16 @@ async fn rejected_connections(root: &Client<'_>) {
     }
     assert_eq!(values.iter().map(Option::is_some).collect::<Vec<_>>(), [true, false, true, false]);
     assert!(values[0] == values[2], "the accepted password is current");
+
+    // A caller who may not destroy the password is told that it remains.
+    let capabilities = ["governance", "read", "list", "create", "update", "metadata"].map(str::to_owned).to_vec();
+    let rule = v1::Rule { environment: "*".into(), path: "*".into(), capabilities, ..Default::default() };
+    let policy = Some(v1::Policy { name: "dba".into(), rules: vec![rule], ..Default::default() });
+    client.policies().put(v1::PutPolicyRequest { policy, ..Default::default() }).await.unwrap();
+    let request = v1::CreateTokenRequest { principal: "dba".into(), policies: vec!["dba".into()], ..Default::default() };
+    let dba = Client::new(root.cluster, &client.tokens().create(request).await.unwrap().token);
+    let errors = dba.ask("POST", "database/config/queue", connection("fifth", json!(true)), &[]).await.json().to_string();
+    assert!(errors.contains("version 1 of production:~connections/queue remains stored"), "{errors}");
 }
 
 async fn databases(root: &Client<'_>) {
