@@ -65,14 +65,15 @@ impl<'a> Launch<'a> {
     /// Why the program did not start.
     pub(crate) fn failure(&self, error: &io::Error) -> Failure {
         let (exit, why, next) = match error.kind() {
-            ErrorKind::NotFound if let Some(file) = find_program(self.program) => {
-                let (why, next) = missing_interpreter(&file);
+            ErrorKind::NotFound => {
+                let has_space = self.program.as_bytes().contains(&b' ');
+                let (why, next) = match find_program(self.program) {
+                    Some(file) => missing_interpreter(&file),
+                    None if has_space => ("there is no such program".to_owned(), "to run a shell command, write -- sh -c 'LINE'"),
+                    None => ("there is no such program".to_owned(), "check its name and PATH"),
+                };
                 (Exit::NoProgram, why, next)
             }
-            ErrorKind::NotFound if self.program.as_bytes().contains(&b' ') => {
-                (Exit::NoProgram, "there is no such program".to_owned(), "to run a shell command, write -- sh -c 'LINE'")
-            }
-            ErrorKind::NotFound => (Exit::NoProgram, "there is no such program".to_owned(), "check its name and PATH"),
             ErrorKind::PermissionDenied => (
                 Exit::CannotStart,
                 "this user may not run it".to_owned(),
