@@ -157,23 +157,24 @@ impl OpenBatch {
         self.decisions.len() >= FULL_DECISIONS || self.bytes >= FULL_BYTES
     }
 
-    /// Encodes the batch as one log entry, or splits it if the size estimate was too low. No single decision is larger than an
-    /// entry.
-    fn into_payloads(self) -> Vec<(Bytes, Vec<PendingReply>)> {
-        let OpenBatch { based_on, decisions, mut waiting, .. } = self;
-        let batch = Batch { based_on, decisions };
-        let payload = Bytes::from(codec::encode(Kind::Batch, &batch));
-        if payload.len() <= raft::PAYLOAD_BYTES_MAX || batch.decisions.len() < 2 {
-            return vec![(payload, waiting)];
+    /// Takes the batch as one log entry. If the size estimate was too low, the later decisions remain as a full batch, because the
+    /// pipeline has to admit each entry separately. No single decision is larger than an entry.
+    fn take_entry(&mut self) -> (Bytes, Vec<PendingReply>, Interest) {
+        let OpenBatch { based_on, decisions, mut waiting, interest, .. } = std::mem::take(self);
+        let mut batch = Batch { based_on, decisions };
+        let mut payload = codec::encode(Kind::Batch, &batch);
+        while payload.len() > raft::PAYLOAD_BYTES_MAX && batch.decisions.len() > 1 {
+            let middle = batch.decisions.len() / 2;
+            self.decisions.splice(..0, batch.decisions.drain(middle..));
+            payload = codec::encode(Kind::Batch, &batch);
         }
-        let mut first = batch;
-        let middle = first.decisions.len() / 2;
-        let decisions = first.decisions.split_off(middle);
-        let (later, based_on) = (waiting.split_off(middle), Revision(based_on.0 + first.record_count()));
-        let open_batch = |based_on, decisions, waiting| OpenBatch { based_on, decisions, waiting, ..OpenBatch::default() };
-        let mut payloads = open_batch(first.based_on, first.decisions, waiting).into_payloads();
-        payloads.extend(open_batch(based_on, decisions, later).into_payloads());
-        payloads
+        if !self.decisions.is_empty() {
+            self.based_on = Revision(based_on.0 + batch.record_count());
+            self.waiting = waiting.split_off(batch.decisions.len());
+            self.bytes = FULL_BYTES;
+            self.interest = interest.clone();
+        }
+        (payload.into(), waiting, interest)
     }
 }
 
@@ -348,11 +349,8 @@ impl Proposer {
         if until.is_some() && !self.open_batch.is_full() {
             return until;
         }
-        let mut open_batch = std::mem::take(&mut self.open_batch);
-        let interest = std::mem::take(&mut open_batch.interest);
-        for (payload, waiting) in open_batch.into_payloads() {
-            self.propose(payload, waiting, interest.clone(), in_flight);
-        }
+        let (payload, waiting, interest) = self.open_batch.take_entry();
+        self.propose(payload, waiting, interest, in_flight);
         None
     }
 
@@ -469,9 +467,13 @@ mod tests {
     fn a_batch_that_has_grown_too_large_goes_in_entries_that_fit_and_follow_each_other() {
         let sizes = [10, 3 << 20, 3 << 20, 10, 6 << 20, 10];
         let (decisions, waiting) = (1..).zip(sizes).map(|(index, bytes)| decided(index, bytes)).unzip();
-        let gathering = OpenBatch { decisions, waiting, ..OpenBatch::default() };
+        let interest = Interest { is_change: true, ..Interest::default() };
+        let mut open_batch = OpenBatch { decisions, waiting, interest, ..OpenBatch::default() };
         let (mut revision, mut indexes) = (0, Vec::new());
-        for (payload, waiting) in gathering.into_payloads() {
+        while !open_batch.decisions.is_empty() {
+            let (payload, waiting, interest) = open_batch.take_entry();
+            assert!(interest.is_change);
+            assert_eq!(open_batch.is_full(), !open_batch.decisions.is_empty(), "the rest takes no further decisions");
             assert!(payload.len() <= raft::PAYLOAD_BYTES_MAX);
             let batch: Batch = codec::decode(Kind::Batch, &payload).unwrap();
             assert_eq!((batch.based_on.0, batch.decisions.len()), (revision, waiting.len()));
