@@ -169,7 +169,7 @@ impl Session {
             return Err(self.classify_error(action, &changed));
         }
         if matches!(saved, Reply::Error(_)) {
-            // `Refused` would tell the caller that nothing changed, so it would discard a password that is now in effect.
+            // After `Refused`, the caller would discard a password that is now in effect.
             let why = self.classify_error(SAVE_ACTION, &saved);
             return Err(TargetError::Unavailable(format!("the change was applied, but a restart would undo it: {why}")));
         }
