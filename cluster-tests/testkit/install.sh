@@ -32,6 +32,8 @@ if [ $# = 0 ]; then
     [ -x /usr/sbin/nginx ] || missing+=(nginx)
     command -v softhsm2-util > /dev/null || missing+=(softhsm2)
     compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' > /dev/null || missing+=(libfaketime)
+    # Makes system calls fail.
+    command -v strace > /dev/null || missing+=(strace)
     # For libFuzzer.
     command -v c++ > /dev/null || missing+=(g++)
     if [ ${#missing[@]} -gt 0 ] && [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null; then
