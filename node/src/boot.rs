@@ -55,6 +55,8 @@ use tokio_util::sync::CancellationToken;
 const DRAIN_TIMEOUT: Duration = serve::DRAIN_TIMEOUT.saturating_add(Duration::from_secs(1));
 /// How long to wait for the last references to the stores to be dropped.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long an exiting process waits for background work, once it has stopped serving clients.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running node.
 pub struct Node {
@@ -355,6 +357,23 @@ impl Node {
         let _ = self.try_shutdown().await;
     }
 
+    /// Like [`shutdown`](Node::shutdown), for a process that exits next.
+    ///
+    /// Snapshots and databases wait for low-priority threads, which a busy machine can delay for minutes. The next start recovers
+    /// them from the logs, so they get a limited time.
+    pub(crate) async fn shutdown_for_exit(mut self) {
+        self.stop_clients().await;
+        let journal = self.writers.journal.clone();
+        let rest = tokio::spawn(async move {
+            self.stop_replication().await;
+            self.close().await
+        });
+        if tokio::time::timeout(EXIT_TIMEOUT, rest).await.is_err() {
+            tracing::warn!("background work was still running after {EXIT_TIMEOUT:?}; the next start resumes it");
+            let _ = raft::offload(move || journal.close()).await;
+        }
+    }
+
     /// Like [`shutdown`](Node::shutdown), but reports whether the stores were released, so that this process can reopen them.
     ///
     /// # Errors
@@ -366,6 +385,11 @@ impl Node {
 
     /// Stops serving clients and replicating. The stores stay open.
     pub(crate) async fn stop_serving(&mut self) {
+        self.stop_clients().await;
+        self.stop_replication().await;
+    }
+
+    async fn stop_clients(&mut self) {
         leadership::step_down(&self.replica).await;
         // New calls are sent to another node; in-flight calls finish.
         self.gate.close();
@@ -379,6 +403,9 @@ impl Node {
             backup.flush().await;
             backup.release_location().await;
         }
+    }
+
+    async fn stop_replication(&mut self) {
         self.stop_peers.cancel();
         self.replica.shutdown().await;
         self.tasks.abort_all();
@@ -391,8 +418,9 @@ impl Node {
     /// When something still holds the stores.
     pub(crate) async fn close(self) -> Result<(), String> {
         let Writers { wal, journal, index, materializer } = self.writers;
+        // The indexer has a low priority, so the other stores close without waiting for it.
+        let index_task = raft::offload(move || drop(index));
         let close_task = raft::offload(move || {
-            drop(index);
             if let Err(error) = journal.sync_blocking() {
                 tracing::warn!(%error, "the journal could not be synced; it will be recovered from the Raft log");
             }
@@ -403,7 +431,7 @@ impl Node {
             journal.close();
             wal.close();
         });
-        if let Err(error) = close_task.await {
+        if let Err(error) = close_task.await.and(index_task.await) {
             tracing::warn!(%error, "the stores did not close cleanly");
         }
         tracing::info!(node = self.replica.id(), "node stopped");

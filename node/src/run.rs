@@ -156,7 +156,7 @@ async fn serve_phases(
             RunOutcome::Stopped(outcome) => {
                 restart_keys = node.keys_for_repair().filter(|_| outcome.is_err());
                 if restart_keys.is_none() {
-                    node.shutdown().await;
+                    node.shutdown_for_exit().await;
                     return outcome.map_err(ServerError::Stopped);
                 }
                 tracing::error!("this node is restarting to repair its copy of the state");
