@@ -61,6 +61,9 @@ impl State {
     /// # Errors
     /// If a record cannot be applied. The caller must stop the node.
     pub fn apply(&mut self, decision: &Decision) -> Result<(), ApplyError> {
+        if decision.stamp.0.max(self.revision.0).checked_add(decision.events.len() as u64).is_none() {
+            return Err(ApplyError { at: Revision(self.revision.0.saturating_add(1)), what: "its stamp or number is too large" });
+        }
         for (offset, event) in decision.events.iter().enumerate() {
             let stamp = Stamp(decision.stamp.0 + offset as u64);
             let seq = Revision(self.revision.0 + 1);

@@ -15,6 +15,7 @@ mod model;
 mod names;
 mod operations;
 mod oracle;
+mod overflow;
 mod prefix_map;
 mod quantity;
 mod rebase;
