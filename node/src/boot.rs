@@ -368,9 +368,13 @@ impl Node {
             self.stop_replication().await;
             self.close().await
         });
-        if tokio::time::timeout(EXIT_TIMEOUT, rest).await.is_err() {
-            tracing::warn!("background work was still running after {EXIT_TIMEOUT:?}; the next start resumes it");
-            let _ = raft::offload(move || journal.close()).await;
+        match tokio::time::timeout(EXIT_TIMEOUT, rest).await {
+            Ok(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            Ok(_) => {}
+            Err(_) => {
+                tracing::warn!("background work was still running after {EXIT_TIMEOUT:?}; the next start resumes it");
+                let _ = raft::offload(move || journal.close()).await;
+            }
         }
     }
 
