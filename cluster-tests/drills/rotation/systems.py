@@ -104,15 +104,19 @@ class Mariadb(System):
     kind = "mysql"
     needs = ("mariadb-install-db", "mariadbd", "mariadb")
 
+    def storage_options(self) -> list[str]:
+        """On start, MariaDB deletes all temporary tables in `tmpdir`, which crashes another server that is using one."""
+        return ["--no-defaults", f"--datadir={self.home / 'data'}", f"--tmpdir={self.home}"]
+
     def install(self) -> None:
-        making = [str(program("mariadb-install-db")), "--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]
-        making += ["--skip-name-resolve", f"--datadir={self.home / 'data'}"]
+        making = [str(program("mariadb-install-db")), *self.storage_options(), "--auth-root-authentication-method=normal"]
+        making += ["--skip-test-db", "--skip-name-resolve"]
         subprocess.run(self.as_nobody(making), cwd=self.home, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def command(self) -> list[str]:
         listening = [f"--socket={self.home / 'socket'}", f"--port={self.port}", "--bind-address=127.0.0.1", "--skip-name-resolve"]
         settings = ["--innodb-flush-log-at-trx-commit=0", "--innodb-buffer-pool-size=16M"]
-        return [str(program("mariadbd")), "--no-defaults", f"--datadir={self.home / 'data'}", *listening, *settings]
+        return [str(program("mariadbd")), *self.storage_options(), *listening, *settings]
 
     def answers(self) -> bool:
         return subprocess.run(self.client("-e", "SELECT 1"), capture_output=True).returncode == 0

@@ -70,8 +70,7 @@ impl Flavor {
             &["--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve"],
             &["--initialize-insecure", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=OFF"],
         );
-        let data = format!("--datadir={}", folder.join("data").display());
-        run(Command::new(&command[0]).args(&command[1..]).arg("--no-defaults").args(options).arg(data).current_dir(folder));
+        run(Command::new(&command[0]).args(&command[1..]).args(storage_options(folder)).args(options).current_dir(folder));
     }
 }
 
@@ -84,9 +83,8 @@ impl Database {
         install_cached(&installer, &folder, || flavor.install(&installer, &folder));
         hand_over(&folder);
         let mut command = as_nobody(&program);
+        command.extend(storage_options(&folder));
         command.extend([
-            "--no-defaults".to_owned(),
-            format!("--datadir={}", at("data")),
             format!("--socket={}", at("socket")),
             format!("--port={port}"),
             "--bind-address=127.0.0.1".to_owned(),
@@ -105,6 +103,7 @@ impl Database {
         let server = Database { server: Server::start(folder, port, command, "KILL"), flavor, client };
         server.wait();
         let shell = server.shell();
+        assert_eq!(Path::new(&shell.owner("SELECT @@tmpdir")), server.server.folder, "servers must not share temporary tables");
         shell.owner(OWNER);
         shell.owner(&flavor.dialect(&commands("MySQL and MariaDB", 0)));
         shell.owner(&flavor.dialect(&commands("MySQL and MariaDB", 1)));
@@ -125,6 +124,13 @@ impl Database {
     pub(crate) fn outside(&self, user: &str, password: &str) -> Box<dyn RotationTarget> {
         connect(place(self.server.port), login(user, password), webhooks())
     }
+}
+
+/// Keeps every file of a server in its own folder. On start, MariaDB deletes all temporary tables in `tmpdir`, which crashes
+/// another server that is using one.
+fn storage_options(folder: &Path) -> [String; 3] {
+    let folder = folder.display();
+    ["--no-defaults".to_owned(), format!("--datadir={folder}/data"), format!("--tmpdir={folder}")]
 }
 
 pub(crate) fn place(port: u16) -> Endpoint {
