@@ -238,9 +238,13 @@ impl State {
     }
 
     fn fold_token(&mut self, token: &Token, stamp: Stamp) -> Result<(), &'static str> {
+        if self.has_hash_or_accessor_of(token) {
+            return Err("its token exists already");
+        }
         let token = Token { created: stamp, ..Token::clone(token) };
         self.digest.add(row::TOKEN, &token);
-        self.insert_token(Arc::new(token)).map_or(Ok(()), |_| Err("its token exists already"))
+        self.insert_token(Arc::new(token));
+        Ok(())
     }
 
     fn fold_identity(&mut self, event: &IdentityEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {

@@ -62,6 +62,9 @@ pub enum LoadStateError {
     /// A row is out of order.
     #[error("the rows of the stored state are out of order")]
     OutOfOrder,
+    /// Two tokens have the same hash or accessor.
+    #[error("the stored state has a token twice")]
+    DuplicateToken,
     /// The rows do not match the digest in the header.
     #[error("the stored state does not match its checksum")]
     Digest,
@@ -120,7 +123,7 @@ impl State {
     /// Loads the next row.
     ///
     /// # Errors
-    /// If the row is out of order.
+    /// If the row is out of order, or repeats a token.
     pub fn load_row(&mut self, row: StateRow) -> Result<(), LoadStateError> {
         match row {
             StateRow::Head { .. } => return Err(LoadStateError::OutOfOrder),
@@ -135,9 +138,8 @@ impl State {
                 self.reuse.add(&name, &secret);
                 environment.insert(secret);
             }
-            StateRow::Token(token) => {
-                self.insert_token(token);
-            }
+            StateRow::Token(token) if self.has_hash_or_accessor_of(&token) => return Err(LoadStateError::DuplicateToken),
+            StateRow::Token(token) => self.insert_token(token),
             StateRow::Policy(policy) => {
                 self.grants_cache = GrantsCache::default();
                 self.policies.insert(policy.name.clone(), policy);

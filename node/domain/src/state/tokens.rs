@@ -93,8 +93,12 @@ impl State {
         accessors.iter().filter(is_valid).count() >= limit
     }
 
-    /// Inserts and indexes a token. Returns the one that it replaces.
-    pub(crate) fn insert_token(&mut self, token: Arc<Token>) -> Option<Arc<Token>> {
+    pub(super) fn has_hash_or_accessor_of(&self, token: &Token) -> bool {
+        self.tokens.contains_key(&token.hash) || self.accessors.contains_key(&token.accessor)
+    }
+
+    /// Inserts and indexes a token whose hash and accessor are both unused.
+    pub(crate) fn insert_token(&mut self, token: Arc<Token>) {
         self.accessors.insert(token.accessor, token.hash);
         self.token_expiries.extend(token.expires.map(|expiry| (expiry, token.accessor)));
         if let Some(parent) = token.terms.parent {
@@ -102,7 +106,7 @@ impl State {
         }
         let index = if token.login.is_auth_method() { &mut self.logins } else { &mut self.issued };
         index.entry(token.principal.clone()).or_default().insert(token.accessor);
-        self.tokens.insert(token.hash, token)
+        self.tokens.insert(token.hash, token);
     }
 
     /// Removes a token from the indexes. The caller must deal with its children.

@@ -7,6 +7,7 @@
 mod areas;
 mod capacity;
 mod compact_tree;
+mod corrupt_entries;
 mod detection;
 mod digest;
 mod golden;
@@ -15,7 +16,6 @@ mod model;
 mod names;
 mod operations;
 mod oracle;
-mod overflow;
 mod prefix_map;
 mod quantity;
 mod rebase;
