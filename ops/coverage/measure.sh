@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Measures the line coverage of each product crate and of the Python SDK. It builds everything again, below target/coverage.
-# Usage: ops/coverage/measure.sh [PHASE...]     phases of ops/test.sh (default: its default phases that run the product)
+# Usage: ops/coverage/measure.sh [PHASE...]     phases of ops/test.sh (default: those that run the product)
 #
 # It prints a table, and leaves rust.lcov and python.lcov with every line in target/coverage. If a test fails, it prints the table and exits with 1.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 [ $# != 0 ] || set -- rust timing aws rotation issuing sdk delivery recovery evidence journeys web sync scan released deployments \
-    newcomer tour compat chaos
+    newcomer tour compat chaos drills stress
 if ! profdata=$(ops/coverage/llvm-tool.sh llvm-profdata) || ! cov=$(ops/coverage/llvm-tool.sh llvm-cov); then
     echo "error: no llvm-cov matches this rustc. Run: rustup component add llvm-tools" >&2
     exit 2
