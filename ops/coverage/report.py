@@ -9,7 +9,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SDK = ROOT / "proto/python"
-TOOLS = ("chaos", "cluster-tests", "ops/bench", "ops/xtask", "target")
+TOOLS = ("chaos", "cluster-tests", "ops/bench", "ops/released", "ops/xtask", "target")
 TEST_FILES = {"tests", "tests.rs", "examples", "fuzzing.rs", "testing.rs"}
 # By convention, a file's unit tests are its last item.
 UNIT_TESTS = re.compile(r"^#\[cfg\(test\)\]\n(?:#\[.*\n)*(?:pub\S*(?: \S+\))? )?mod \w+ \{", re.MULTILINE)
