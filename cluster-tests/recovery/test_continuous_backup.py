@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from support import Case, testkit, until
+from testkit.link import Link
 
 # With this, nothing is uploaded unless something asks for it.
 NO_TIMER = "backup.continuous_every_ms=3600000"
@@ -74,19 +75,34 @@ class ContinuousBackup(Case):
     def test_a_cluster_lost_under_load_restores_from_a_directory(self):
         self.lose_under_load()
 
-    def test_a_cluster_lost_under_load_restores_from_s3(self):
-        endpoint = f"http://127.0.0.1:{self.start(Moto()).port}"
-        HTTP.open(urllib.request.Request(f"{endpoint}/backups", method="PUT")).close()
+    def create_bucket(self):
+        """Returns the port of an S3 server with the bucket `backups`."""
+        port = self.start(Moto()).port
+        HTTP.open(urllib.request.Request(f"http://127.0.0.1:{port}/backups", method="PUT")).close()
+        return port
+
+    def use_s3(self, endpoint):
         settings = {"ENDPOINT": endpoint, "ALLOW_HTTP": "true", "ACCESS_KEY_ID": "AKIDTEST", "SECRET_ACCESS_KEY": "not-a-secret"}
-        self.location, self.variables = (
-            "s3://backups/holdfast",
-            {f"HOLDFAST_S3_{name}": value for name, value in settings.items()},
-        )
-        with mock.patch.dict(os.environ, self.variables):
+        self.location = "s3://backups/holdfast"
+        self.variables = {f"HOLDFAST_S3_{name}": value for name, value in settings.items()}
+        return mock.patch.dict(os.environ, self.variables)
+
+    def test_a_cluster_lost_under_load_restores_from_s3(self):
+        with self.use_s3(f"http://127.0.0.1:{self.create_bucket()}"):
             first = self.lose_under_load()
             first.settled(saved=first.report["revision"])
             self.restore(first, "--take-over")
         first.wait_fenced(*first.ids)
+
+    def test_health_shows_a_check_that_takes_longer_than_requests_wait_for_it(self):
+        port, link = self.create_bucket(), Link(self.home / "link", round_trip=0)
+        self.addCleanup(link.close)
+        link.place(port, region=0)
+        with self.use_s3(f"http://127.0.0.2:{port}"):
+            cluster = self.cluster()
+        record = cluster.put("app/key", "far away")
+        link.round_trip = 0.1
+        cluster.settled(saved=record)
 
     def test_a_key_generated_on_a_follower_and_the_last_write_before_a_stop_are_saved(self):
         cluster = self.cluster(NO_TIMER, size=3)

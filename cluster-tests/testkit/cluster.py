@@ -148,12 +148,17 @@ class Cluster:
     def restorable(self, node: int | None = None) -> tuple[str, int]:
         """The status of the indicator `backup`, and the record that a new check calls restorable, or 0."""
 
+        def finished() -> dict[str, Any]:
+            backup = self.indicator("backup", node)
+            return {} if "previous check" in backup["says"] else backup
+
         def checked() -> tuple[str, int] | None:
             # Frequent health requests cause no check, but a listing always does.
             self._ask(node or self.ids[0], "snapshot", "list")
-            backup = self.indicator("backup", node)
+            # Another listing would request another check, so a slow location would never have a current result.
+            backup = until("the check of the backup location has finished", finished)
             found = re.search(r"restorable up to record (\d+)|nothing can be restored", backup["says"])
-            return (backup["status"], int(found[1] or 0)) if found and "previous check" not in backup["says"] else None
+            return (backup["status"], int(found[1] or 0)) if found else None
 
         return until("health has checked the backup location", checked) or ("", 0)
 
