@@ -32,7 +32,9 @@ def component(source: Path) -> str | None:
     if source.is_relative_to(SDK):
         return "Python SDK"
     manifest = next(folder / "Cargo.toml" for folder in source.parents if (folder / "Cargo.toml").exists())
-    return re.findall(r'^name = "(.*)"', manifest.read_text(), re.MULTILINE)[0]
+    if not (name := re.search(r'^name = "(.*)"', manifest.read_text(), re.MULTILINE)):
+        raise SystemExit(f"error: {source} belongs to no crate. If it is not part of the product, add its folder to TOOLS")
+    return name[1]
 
 
 def product_lines(source: Path) -> int:
