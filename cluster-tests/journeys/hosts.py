@@ -1,5 +1,6 @@
 """What an operator does on an installed machine, for the tests of added and restored nodes."""
 
+import hashlib
 import json
 import shutil
 from pathlib import Path
@@ -67,5 +68,6 @@ class Host(Machine):
         self.variables.pop("HOLDFAST_CONFIG", None)
 
 
-def files(folder: Path) -> dict[Path, bytes]:
-    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+def files(folder: Path) -> dict[Path, str]:
+    """The digest of each file. pytest would take many minutes to show how large contents differ."""
+    return {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in folder.rglob("*") if path.is_file()}

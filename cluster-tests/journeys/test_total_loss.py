@@ -116,7 +116,7 @@ def test_settings_and_values_survive_growth_and_two_total_losses(hosts, balancer
     for host in hosts:
         assert not leaks(credentials, host.transcript.encode() + (host.home / "node.log").read_bytes()), host.home
     saved = files(changes["backup.to"]) | files(changes["checkpoints.to"])
-    assert not [path for path, contents in saved.items() if leaks([*credentials, *values.values()], contents)]
+    assert not [path for path in saved if leaks([*credentials, *values.values()], path.read_bytes())]
 
 
 def install(host):

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from .fake_clock import FakeClock
-from .processes import BIN, TIED, free_ports, until
+from .processes import BIN, COVERAGE_VARIABLES, TIED, free_ports, until
 
 TRUST_STORE = str(Path(__file__).with_name("trust-store.crt"))
 BUSY_MACHINE: list[str] = re.findall(r"(?m)^\w.*", Path(__file__).with_name("busy-machine.conf").read_text())
@@ -56,7 +56,7 @@ class Cluster:
         # The whole environment of a client.
         self.variables = {
             "PATH": f"{programs}:{os.environ['PATH']}",
-            **{name: value for name, value in os.environ.items() if name == "LLVM_PROFILE_FILE"},  # set by ops/coverage
+            **COVERAGE_VARIABLES,
             **FakeClock.variables,
             "HOLDFAST_CONFIG": str(self.profile),
             # On a busy machine, a slow answer must be neither an error nor a reason to use a session's cache.

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from .cluster import BUSY_MACHINE, TRUST_STORE
 from .company.people import PASSWORD
-from .processes import BIN, TIED, free_ports
+from .processes import BIN, COVERAGE_VARIABLES, TIED, free_ports
 from .terminal import Terminal
 from .totp import totp_code
 
@@ -26,7 +26,12 @@ class Machine:
             f"https://127.0.0.1:{self.port}",
             f"--host 127.0.0.1 --port {self.port} --peer-port {self.peer_port}",
         )
-        self.variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(home), "HOLDFAST_TIMEOUT": "90s"}
+        self.variables = {
+            "PATH": f"{BIN}:{os.environ['PATH']}",
+            "HOME": str(home),
+            "HOLDFAST_TIMEOUT": "90s",
+            **COVERAGE_VARIABLES,
+        }
         self.install = f"holdfast install --root {home} --start-command 'sh {home}/restart'"
         self.node: subprocess.Popen[bytes] | None = None
         # All that `sh` has printed.

@@ -18,6 +18,8 @@ TOOLS = TARGET / "tools"
 BIN = Path(os.environ.get("HOLDFAST_BIN") or TARGET / "debug").resolve()
 # Set by the phases `drills` and `decade`: long tests run, and others take their long form.
 IS_DRILL = bool(os.environ.get("HOLDFAST_DRILLS"))
+# Set by ops/coverage. Without it, an instrumented program writes its profile into the working directory.
+COVERAGE_VARIABLES = {name: value for name, value in os.environ.items() if name == "LLVM_PROFILE_FILE"}
 # Before a command: its process is killed when the thread that started it ends, in whatever way.
 TIED = ("setpriv", "--pdeathsig", "KILL")
 # Above Linux's ports for outgoing connections, one of which could take the port of a restarting node.
