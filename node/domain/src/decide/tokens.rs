@@ -1,5 +1,6 @@
 //! Creates and revokes tokens.
 
+use super::areas::break_glass::check_token_id;
 use super::identity::admit;
 use super::{CommandReply, DecideResult, RequestContext, SYSTEM_PRINCIPAL};
 use crate::command::TokenSpec;
@@ -38,6 +39,9 @@ impl RequestContext<'_> {
             terms: token_limits,
         };
         let events = admit(self.state, self.context, token)?;
+        for token in events.iter().filter_map(Event::new_token) {
+            check_token_id(self.state, self.token, token)?;
+        }
         Ok((self.add_attributes(events, self.inherit_no_default(attributes), is_orphan)?, CommandReply::Done))
     }
 

@@ -27,7 +27,7 @@ impl StateLoader {
     /// Loads the next row.
     ///
     /// # Errors
-    /// If the row is out of order.
+    /// If the row is out of order, or repeats a token.
     pub fn load_row(&mut self, row: StateRow) -> Result<(), LoadStateError> {
         let StateRow::Secret(name, secret) = row else { return self.state.load_row(row) };
         if !self.state.environments.contains_key(&name) {

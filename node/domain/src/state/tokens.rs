@@ -28,6 +28,11 @@ impl State {
         self.tokens.get(self.accessors.get(accessor)?).map(|token| &**token)
     }
 
+    /// The token that had this accessor at `at`, if it still exists. A caller can choose the ID of a revoked token again.
+    pub(crate) fn token_since(&self, accessor: &Accessor, at: Stamp) -> Option<&Token> {
+        self.token_by_accessor(accessor).filter(|token| token.created <= at)
+    }
+
     /// The stored tokens that have expired by `now`, in order of expiry.
     pub fn expired_tokens(&self, now: Stamp) -> impl Iterator<Item = &Token> {
         let expired = self.token_expiries.iter().take_while(move |(expiry, _)| *expiry <= now);

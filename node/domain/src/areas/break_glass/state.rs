@@ -164,8 +164,13 @@ impl BreakGlass {
                 old.map(|old| Row::Action(id, action, old))
             }
             Row::Credential(id, credential) => {
+                // A caller can choose the ID of a revoked token again. Snapshots of 0.4.0 then have a row for each request.
+                let old = self.credentials.insert(credential, id);
+                if let Some(activity) = old.and_then(|old| self.activities.get_mut(&old)) {
+                    activity.credentials.remove(&credential);
+                }
                 self.activities.entry(id).or_default().credentials.insert(credential);
-                self.credentials.insert(credential, id).map(|old| Row::Credential(old, credential))
+                old.map(|old| Row::Credential(old, credential))
             }
         }
     }

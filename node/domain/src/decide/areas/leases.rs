@@ -320,7 +320,7 @@ impl State {
             _ if now >= lease.beginning.expires => return Some("it expired"),
             _ => {}
         }
-        match self.token_by_accessor(&lease.beginning.token).filter(|token| token.is_valid_at(now)) {
+        match self.token_since(&lease.beginning.token, lease.begun).filter(|token| token.is_valid_at(now)) {
             None => Some("the token that requested it expired or was revoked"),
             Some(token) => self.is_disabled(token).then_some("the principal that requested it is disabled"),
         }

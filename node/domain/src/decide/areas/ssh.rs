@@ -180,7 +180,7 @@ pub(in crate::decide) fn redeem_otp(
     let (accessor, now) = (Accessor::from_hash(hash), context.stamp);
     let found = state.areas.ssh.password(&accessor).filter(|password| {
         let is_match = password.hash == *hash && password.is_valid_at(now) && password.is_within(environment, folder);
-        is_match && state.token_by_accessor(&password.token).is_some_and(|token| state.is_active_at(token, now))
+        is_match && state.token_since(&password.token, password.created).is_some_and(|token| state.is_active_at(token, now))
     });
     // One message for all causes, so that it reveals nothing.
     let unknown = || Rejection::NotLoggedIn("the password is unknown, was used before, or has expired".into());

@@ -286,6 +286,9 @@ fn a_password_logs_in_once_and_ends_with_the_token_that_asked() {
     let asked = world.and(later_ms(HOUR_MS)).when("nobody", log_in([2; 32])).then_denies(unknown);
     let world = asked.when("ana", password_for("", "10.2.3.4", [3; 32])).then_is_done();
     let world = world.when("root", revoke("ana")).then_is_done();
+    let mut world = world.when("nobody", log_in([3; 32])).then_denies(unknown).world;
+    let same_id = node_domain::command::TokenSpec::plain(world.credential("ana"), principal("ana"), vec![policy("of-ana")], 0);
+    world.establish(node_domain::Command::CreateToken(Box::new(same_id)));
     world.when("nobody", log_in([3; 32])).then_denies(unknown);
 }
 

@@ -24,6 +24,7 @@ pub(super) use cleanup::system_command;
 pub(crate) use requests::is_finished;
 pub(in crate::decide) use requests::open_root_review;
 pub(in crate::decide) use restrictions::{check_effects, check_report_capacity};
+pub(in crate::decide) use usage::check_token_id;
 pub(crate) use usage::{accompanying_records, tagged_source};
 
 use crate::areas::break_glass::{BreakGlassCommand, BreakGlassEvent, Incident, Status, Step, audit_tag};

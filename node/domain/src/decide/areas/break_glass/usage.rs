@@ -8,6 +8,7 @@ use crate::ids::{EnvironmentName, Revision, SecretId, SecretPath};
 use crate::limits;
 use crate::operation::{self, Operation};
 use crate::redaction::mask_tokens;
+use crate::rejection::Rejection;
 use crate::secret::{MetadataPatch, Secret, SecretMetadata, VersionState};
 use crate::state::State;
 use crate::token::Token;
@@ -27,6 +28,23 @@ pub(crate) fn tagged_source(state: &State, token: Option<&Token>, source: String
 /// What break-glass records in addition to `events`, which the holder of this valid token caused.
 pub(crate) fn accompanying_records(state: &State, token: &Token, events: &[Event]) -> Vec<Event> {
     incident_of(state, token).and_then(|incident| usage(state, incident, events)).into_iter().collect()
+}
+
+/// Refuses a chosen token ID that would tie the new token to an earlier grant. A later grant can take over the ID of a child token.
+pub(in crate::decide) fn check_token_id(state: &State, creator: &Token, token: &Token) -> Result<(), Rejection> {
+    let Some(earlier) = state.restricting_grant(&token.accessor) else { return Ok(()) };
+    let is_taken_over = incident_of(state, creator).is_some_and(|incident| is_derived(incident, token));
+    if is_taken_over && earlier.token() != Some(token.accessor) {
+        return Ok(());
+    }
+    Err(Rejection::Invalid(format!("this token ID was used under break-glass grant {}: choose another", earlier.id())))
+}
+
+/// Whether a token that was created under this request belongs to it.
+fn is_derived(incident: &Incident, token: &Token) -> bool {
+    // A root token often creates the tokens of other people, whose work does not belong in its report.
+    let is_for_others = incident.request.kind == RequestKind::Root && token.principal != incident.request.requester;
+    token.terms.parent.is_some() && !is_for_others
 }
 
 /// The request whose report shows what this token does. A root token may stay in use after its review.
@@ -129,10 +147,7 @@ fn action(state: &State, incident: &Incident, event: &Event) -> Action {
 
 fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
     if let Some(token) = event.new_token() {
-        // A root token often creates the tokens of other people, whose work does not belong in its report.
-        let is_for_others = incident.request.kind == RequestKind::Root && token.principal != incident.request.requester;
-        let outlives = token.terms.parent.is_none() || is_for_others;
-        return if outlives { Effect::LastingToken(token.accessor) } else { Effect::Derived(token.accessor) };
+        return if is_derived(incident, token) { Effect::Derived(token.accessor) } else { Effect::LastingToken(token.accessor) };
     }
     match event {
         Event::Identity(IdentityEvent::Wrapped { wrapped } | IdentityEvent::SecretWrapped { wrapped, .. }) => {

@@ -10,6 +10,7 @@ mod random_walk;
 mod resets;
 mod samples;
 mod shares;
+mod token_ids;
 
 pub(super) use samples::{BY_NAME, of_operation};
 

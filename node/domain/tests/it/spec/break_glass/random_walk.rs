@@ -128,22 +128,25 @@ impl Walk {
 
     fn use_grant(&mut self) {
         let Some(id) = self.recent(|known| known.ends.is_some()) else { return };
+        let earlier: Vec<TokenHash> = self.requests.range(..id).flat_map(|(_, known)| known.tokens.clone()).collect();
         let (hash, secret, known) = (self.world.draw_hash(), *self.dice.pick(&SECRETS), &self.requests[&id]);
+        let reused = if earlier.is_empty() { hash } else { *self.dice.pick(&earlier) };
         self.world.hold("grant", *self.dice.pick(&known.tokens));
-        let child = |orphan| -> Request {
+        let child = |hash, orphan| -> Request {
             let wish = TokenSpec::plain(hash, principal(known.requester), vec![policy("emergency")], HOUR_MS);
             Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: HOUR_MS, ..wish })))
         };
-        let (case, request) = match self.dice.below(12) {
+        let (case, request) = match self.dice.below(14) {
             0..3 => ("reads", read(secret)),
             3 => ("reads", read_many(vec![(secret, None), ("api/key", Some(1))])),
             4 => ("watches", watch("")),
             5 => ("renewals", identity(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 })),
-            6 => ("children", child(false)),
-            7 => ("orphans", child(true)),
+            6 => ("children", child(hash, false)),
+            7 => ("orphans", child(hash, true)),
             8 => ("wrappings", wrap(hash)),
             9 if !known.wrappings.is_empty() => ("unwrappings", unwrap(*self.dice.pick(&known.wrappings))),
             10 => ("leases", leases::ask(leases::create())),
+            11 | 12 if reused != hash => ("reused IDs", child(reused, false)),
             _ => ("writes", put(secret)),
         };
         let outcome = self.ask("grant", request);
@@ -156,6 +159,10 @@ impl Walk {
         match (case, answer) {
             ("orphans", _) => panic!("grant {id} created an orphan token"),
             ("children", _) => known.tokens.push(hash),
+            ("reused IDs", _) => {
+                known.tokens.push(reused);
+                self.requests.range_mut(..id).for_each(|(_, known)| known.tokens.retain(|token| *token != reused));
+            }
             ("wrappings", _) => known.wrappings.push(hash),
             (_, CommandReply::Readable(items)) => {
                 items
@@ -201,13 +208,23 @@ fn no_grant_without_two_people_no_use_after_its_end_and_no_read_outside_its_repo
             walk.check();
         }
         let world = walk.world.and(later_ms(2 * HOUR_MS)).and(settled());
+        crate::invariants::carried_digest_equals_recomputed(&world.state);
         crate::invariants::encoded_pieces_round_trip(&world.state);
         let mut incidents = world.state.areas().break_glass.incidents();
         assert!(incidents.all(|known| known.closure.is_some() && known.token().is_some() == known.cleaned_up.is_some()));
         seen = walk.seen;
     }
     println!("{seen:?}");
-    let cases =
-        ["grants", "refused activations", "reads", "children", "wrappings", "unwrappings", "leases", "attempts after the end"];
+    let cases = [
+        "grants",
+        "refused activations",
+        "reads",
+        "children",
+        "reused IDs",
+        "wrappings",
+        "unwrappings",
+        "leases",
+        "attempts after the end",
+    ];
     assert!(cases.iter().all(|case| seen.get(case).is_some_and(|count| *count >= 10)), "too few cases: {seen:?}");
 }
