@@ -34,7 +34,7 @@ impl Job {
         let request = v1::PutRequest {
             environment: self.environment.clone(),
             path: write_path(self.dice.secret()),
-            value: Some(value(&mut self.dice)),
+            value: Some(value()),
             ..v1::PutRequest::default()
         };
         let asked = Instant::now();

@@ -96,6 +96,6 @@ async fn get(connection: &mut Connection, dice: &mut Dice) -> Result<(), tonic::
 
 async fn put(connection: &mut Connection, dice: &mut Dice) -> Result<(), tonic::Status> {
     let (environment, path) = (ENVIRONMENT.to_owned(), write_path(dice.secret()));
-    let request = v1::PutRequest { environment, path, value: Some(value(dice)), ..v1::PutRequest::default() };
+    let request = v1::PutRequest { environment, path, value: Some(value()), ..v1::PutRequest::default() };
     connection.put(request).await.map(drop)
 }

@@ -26,7 +26,7 @@ use tonic_prost::ProstCodec;
 
 use crate::{
     fault::Fault,
-    stage::{CONNECTIONS, Certified, Dice, Nodes, Ports, Processes, value},
+    stage::{CONNECTIONS, Certified, Nodes, Ports, Processes, value},
 };
 
 /// As a node has it (`node/src/serve.rs`).
@@ -108,7 +108,7 @@ fn answer() -> v1::GetResponse {
         index: 100_000,
         ..v1::Version::default()
     };
-    v1::GetResponse { value: Some(value(&mut Dice::new(0))), version: Some(version), index: 100_000, source: None }
+    v1::GetResponse { value: Some(value()), version: Some(version), index: 100_000, source: None }
 }
 
 #[derive(Clone)]

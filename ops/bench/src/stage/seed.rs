@@ -38,8 +38,10 @@ pub(crate) fn paths() -> impl Iterator<Item = String> {
     (0..SECRETS).flat_map(|number| [read_path(number), write_path(number)])
 }
 
-/// A value that no other value is equal to, in all likelihood.
-pub(crate) fn value(dice: &mut Dice) -> v1::Value {
+/// A value that differs from all others, including those of earlier runs against the same cluster. Writing a known value again
+/// is a different operation: the server also records where that value came from.
+pub(crate) fn value() -> v1::Value {
+    let mut dice = Dice::new(uuid::Uuid::new_v4().as_u64_pair().1);
     let bytes: Vec<u8> = (0..VALUE_BYTES / 8).flat_map(|_| dice.roll().to_le_bytes()).collect();
     v1::Value { kind: Some(v1::value::Kind::Bytes(Bytes::from(bytes))) }
 }
@@ -123,7 +125,7 @@ pub(crate) fn team_name(number: u64) -> String {
 
 /// Puts all secrets, through whichever node answers.
 pub(crate) async fn sow(config: &ClientConfig, environment: &str) -> Result<(), Fault> {
-    sow_each(config, environment, value).await
+    sow_each(config, environment, |_| value()).await
 }
 
 /// As [`sow`], with values that every protocol brings as they are.
@@ -198,4 +200,17 @@ pub(crate) async fn put_range(
         .try_for_each(|()| futures::future::ready(Ok(())))
         .await
         .map_err(Fault::cluster("put the secrets"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use prost::Message as _;
+    use std::collections::HashSet;
+
+    #[test]
+    fn values_do_not_repeat() {
+        let values: HashSet<Vec<u8>> = (0..SECRETS).map(|_| value().encode_to_vec()).collect();
+        assert_eq!(values.len() as u64, SECRETS);
+    }
 }

@@ -38,7 +38,7 @@ impl Job {
     }
 
     async fn write(&mut self, connection: &Grpc<Channel>) -> Outcome {
-        let request = put(&write_path(self.dice.secret()), fresh_value(&mut self.dice));
+        let request = put(&write_path(self.dice.secret()), fresh_value());
         let asked = Instant::now();
         let answer = ask::<_, PutResponse>(connection.clone(), "/etcdserverpb.KV/Put", request).await;
         (asked, answer.map(|_| 1))
@@ -101,8 +101,8 @@ pub(super) fn put(key: &str, value: Bytes) -> PutRequest {
 }
 
 /// A value as the other systems get it.
-pub(super) fn fresh_value(dice: &mut Dice) -> Bytes {
-    match value(dice).kind {
+pub(super) fn fresh_value() -> Bytes {
+    match value().kind {
         Some(v1::value::Kind::Bytes(bytes)) => bytes,
         _ => Bytes::new(),
     }

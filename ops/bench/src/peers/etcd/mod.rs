@@ -21,7 +21,7 @@ use crate::{
     fault::Fault,
     measure::{Window, tally::Tally, worker},
     stage::{
-        CONNECTIONS, Certified, Dice, Ports, Processes, cluster,
+        CONNECTIONS, Certified, Ports, Processes, cluster,
         delays::{self, Delays},
         http::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES},
         seed::{SOWN_AT_ONCE, at_once, filler_path, paths},
@@ -55,12 +55,11 @@ impl Etcd {
         let mut etcd = Etcd { version: String::new(), channels };
         let members = etcd.route(0, 1, None);
         for (_, member) in &members {
-            let ready = async || store(member.clone(), "ready", fresh_value(&mut Dice::new(0))).await;
+            let ready = async || store(member.clone(), "ready", fresh_value()).await;
             processes.answered("wait for etcd", ready).await?;
         }
-        let mut dice = Dice::new(0);
         let puts = paths().zip(members.iter().cycle()).map(|(path, (_, member))| {
-            let value = fresh_value(&mut dice);
+            let value = fresh_value();
             let member = member.clone();
             async move { store(member, &path, value).await }
         });
@@ -82,8 +81,7 @@ impl Etcd {
     /// Stores `count` more secrets.
     pub(crate) async fn fill(&self, count: u64) -> Result<(), Fault> {
         let member = &Grpc::new(self.channels[self.leader().await?][0].clone());
-        let puts = (0..count)
-            .map(|number| async move { store(member.clone(), &filler_path(number), fresh_value(&mut Dice::new(number))).await });
+        let puts = (0..count).map(|number| async move { store(member.clone(), &filler_path(number), fresh_value()).await });
         at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into etcd"))
     }
 
