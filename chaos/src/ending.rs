@@ -32,7 +32,8 @@ pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) 
     let began = Instant::now();
     let key = format!("{}alive", keys.prefix);
     loop {
-        let (request, called_ns) = (Uuid::new_v4(), recorder.now_ns());
+        let request = Uuid::new_v4();
+        let called_ns = recorder.now_ns();
         let name = format!("alive-{request}");
         let put = v1::PutRequest {
             environment: keys.environment.clone(),
@@ -96,14 +97,17 @@ pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recor
 
 async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: String) -> Result<FinalRegister, Trouble> {
     let environment = keys.environment.clone();
-    let (request, called_ns) = (Uuid::new_v4(), recorder.now_ns());
+    let request = Uuid::new_v4();
+    let called_ns = recorder.now_ns();
     let got = v1::GetRequest { environment: environment.clone(), path: path.clone(), version: 0 };
     let outcome = match client.with_request_id(request).secrets().get(got).await {
         Ok(answer) => outcome::found(&answer),
         Err(error) => outcome::failed(&error, &path),
     };
     let returned_ns = recorder.now_ns();
-    let (key, call, words) = (path.clone(), Call::Get, String::new());
+    let key = path.clone();
+    let call = Call::Get;
+    let words = String::new();
     let record = None;
     recorder.record(Operation { client: JUDGE, request, record, called_ns, returned_ns, key, call, outcome, words });
 

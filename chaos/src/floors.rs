@@ -85,7 +85,8 @@ fn times(strikes: &[Strike]) -> Vec<(u64, u64)> {
 }
 
 fn is_within(operation: &Operation, times: &[(u64, u64)]) -> bool {
-    let (called_ms, returned_ms) = (operation.called_ns / 1_000_000, operation.returned_ns / 1_000_000);
+    let called_ms = operation.called_ns / 1_000_000;
+    let returned_ms = operation.returned_ns / 1_000_000;
     let later = times.partition_point(|(from, _)| *from <= called_ms);
     later.checked_sub(1).is_some_and(|at| returned_ms <= times[at].1)
 }
@@ -108,13 +109,17 @@ mod tests {
     }
 
     fn strike(began_ms: u64, ended_ms: u64) -> Strike {
-        let (target, evidence) = (String::new(), String::new());
+        let target = String::new();
+        let evidence = String::new();
         Strike { kind: Kind::Kill, target, began_ms, ended_ms, fired: true, evidence }
     }
 
     fn answer(request: u128, at_ms: u64, call: Call, outcome: Outcome) -> Operation {
-        let (called_ns, returned_ns) = (at_ms * 1_000_000, (at_ms + 1) * 1_000_000);
-        let (request, key, words) = (Uuid::from_u128(request), "k".to_owned(), String::new());
+        let called_ns = at_ms * 1_000_000;
+        let returned_ns = (at_ms + 1) * 1_000_000;
+        let request = Uuid::from_u128(request);
+        let key = "k".to_owned();
+        let words = String::new();
         Operation { client: 1, request, record: None, called_ns, returned_ns, key, call, outcome, words }
     }
 

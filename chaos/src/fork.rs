@@ -30,7 +30,8 @@ impl Fork {
             if lost.record.is_some() && lost.returned_ns + LOSS_NS_MAX < self.lost_ns {
                 verdict = verdict.and(Err(format!("the promotion at record {} lost {lost}", self.record)));
             }
-            (lost.outcome, lost.record) = (Outcome::Unknown, None);
+            lost.outcome = Outcome::Unknown;
+            lost.record = None;
             lost.words = format!("answered by a region that was lost after record {}", self.record);
         }
         verdict
@@ -44,8 +45,12 @@ mod tests {
     const SECOND: u64 = 1_000_000_000;
 
     fn answered((second, record): (u64, Option<u64>)) -> Operation {
-        let (request, call, outcome) = (uuid::Uuid::from_u128(1), chaos_history::Call::Get, Outcome::Refused { found: None });
-        let (called_ns, key, words) = (second * SECOND, String::new(), String::new());
+        let request = uuid::Uuid::from_u128(1);
+        let call = chaos_history::Call::Get;
+        let outcome = Outcome::Refused { found: None };
+        let called_ns = second * SECOND;
+        let key = String::new();
+        let words = String::new();
         Operation { client: 1, request, record, called_ns, returned_ns: called_ns + 1, key, call, outcome, words }
     }
 

@@ -136,9 +136,14 @@ mod tests {
     use super::*;
 
     fn found() -> Operation {
-        let (request, key) = (uuid::Uuid::nil(), "k".to_owned());
+        let request = uuid::Uuid::nil();
+        let key = "k".to_owned();
         let outcome = Outcome::Found { version: 1, value: "w".to_owned() };
-        let (client, record, called_ns, returned_ns, words) = (1, None, 1, 2, String::new());
+        let client = 1;
+        let record = None;
+        let called_ns = 1;
+        let returned_ns = 2;
+        let words = String::new();
         Operation { client, request, record, called_ns, returned_ns, key, call: Call::Get, outcome, words }
     }
 

@@ -127,7 +127,8 @@ async fn on_stage(order: &Order, undo: &mut Undo) -> Result<Report, Trouble> {
 
 /// The faults that can strike here, and those that cannot.
 fn choose(plan: &Plan, means: &Means) -> (Vec<FaultPlan>, Vec<Skipped>) {
-    let (mut faults, mut skipped) = (Vec::new(), Vec::new());
+    let mut faults = Vec::new();
+    let mut skipped = Vec::new();
     for fault in &plan.fault {
         match fault.kind.lack(means) {
             None => faults.push(fault.clone()),
@@ -203,7 +204,8 @@ async fn play(
         (Some(stage), Some(window)) => Some(window.close(stage.cpu().await)),
         _ => None,
     };
-    let (mut trials, forks) = (scene.trials(), scene.forks.lock().await.clone());
+    let mut trials = scene.trials();
+    let forks = scene.forks.lock().await.clone();
     if let Some(areas) = areas {
         say("checking the feature areas");
         trials.extend(areas.finish().await);
@@ -242,7 +244,8 @@ fn excuse_losses(
 ) -> Result<Vec<Operation>, Trouble> {
     if !forks.is_empty() {
         trials.extend(forks.iter().map(|one| Trial { promise: fork::PROMISE, flaw: one.excuse(&mut operations).err() }));
-        let (path, lines) = (order.out.join(HISTORY), operations.iter().map(|operation| line_of(operation) + "\n"));
+        let path = order.out.join(HISTORY);
+        let lines = operations.iter().map(|operation| line_of(operation) + "\n");
         std::fs::write(&path, lines.collect::<String>()).map_err(Trouble::io("write", &path))?;
     }
     Ok(operations)
@@ -305,7 +308,8 @@ async fn strike(order: &Order, faults: &[FaultPlan], scene: &Arc<Scene>) -> Vec<
             true => ("struck", format!("{}: {}", strike.target, strike.evidence)),
             false => ("missed", strike.evidence.clone()),
         };
-        let (from, to) = (strike.began_ms as f64 / 1e3, strike.ended_ms as f64 / 1e3);
+        let from = strike.began_ms as f64 / 1e3;
+        let to = strike.ended_ms as f64 / 1e3;
         say(&format!("{from:7.1} – {to:7.1} s  {word} {} {what} ({} answers)", strike.kind.word(), recorder.answered()));
     });
     nemesis::conduct(scene, faults, order.plan.hands, order.plan.rest.0, order.lasts, order.seed, told).await

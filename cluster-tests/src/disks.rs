@@ -21,7 +21,8 @@ impl LoopDisk {
     /// # Errors
     /// When this machine does not let us: no root, no loop devices, no mkfs.
     pub fn create(directory: &Path, name: &str, mebibytes: u64) -> Result<LoopDisk, String> {
-        let (image, mount) = (directory.join(format!("{name}.img")), directory.join(name));
+        let image = directory.join(format!("{name}.img"));
+        let mount = directory.join(name);
         let file = std::fs::File::create(&image).map_err(|error| error.to_string())?;
         file.set_len(mebibytes << 20).map_err(|error| error.to_string())?;
         std::fs::create_dir_all(&mount).map_err(|error| error.to_string())?;

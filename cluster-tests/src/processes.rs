@@ -177,7 +177,8 @@ impl ProcessCluster {
     pub fn move_to_new_addresses(&mut self, node: usize) {
         let NodePlan { client, peer, .. } = crate::ports::plans(1).remove(0);
         self.settings[node].extend([format!("listen.client={client}"), format!("listen.peer={peer}")]);
-        (self.plans[node].client, self.plans[node].peer) = (client, peer);
+        self.plans[node].client = client;
+        self.plans[node].peer = peer;
     }
 
     /// Lays out one more node and starts it; the cluster still has to be told.
@@ -387,7 +388,8 @@ impl ProcessCluster {
     }
 
     async fn client_of(&self, plans: Vec<&NodePlan>) -> Client {
-        let (config, has_shipped_defaults) = (self.client_config(plans), self.base_settings.is_empty());
+        let config = self.client_config(plans);
+        let has_shipped_defaults = self.base_settings.is_empty();
         let client =
             if has_shipped_defaults { Client::connect(config).await } else { connect_with_long_ping_timeout(config).await };
         client.expect("a kit's settings can be used")

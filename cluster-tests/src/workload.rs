@@ -68,7 +68,8 @@ impl Workload {
     #[must_use]
     pub fn start(clients: &[Client], writers: usize, readers: usize, mut history: History) -> Workload {
         history.writes.resize_with(writers, Vec::new);
-        let (stop, history) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(history)));
+        let stop = Arc::new(AtomicBool::new(false));
+        let history = Arc::new(Mutex::new(history));
         let mut tasks = JoinSet::new();
         for writer in 0..writers {
             let client = clients[writer % clients.len()].clone();
@@ -108,7 +109,8 @@ impl Workload {
             let history = self.history.lock().expect("no task panicked");
             (history.acknowledged(), history.reads.len())
         };
-        let (before, deadline) = (answered(), Instant::now() + Duration::from_secs(60));
+        let before = answered();
+        let deadline = Instant::now() + Duration::from_secs(60);
         loop {
             let (writes, reads) = answered();
             if writes >= before.0 + count && reads >= before.1 + count {

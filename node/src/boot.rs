@@ -138,7 +138,9 @@ impl Node {
         let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
         let settings = config.clone();
         let clock = Arc::new(AgreedClock::new(platform.clock.clone()));
-        let (host, tls, node_clock) = (platform.clone(), certificates.peer(), clock.clone());
+        let host = platform.clone();
+        let tls = certificates.peer();
+        let node_clock = clock.clone();
         // Reading the logs blocks, so keep it off the async workers.
         let open_task = raft::offload(move || {
             let local = open_local(&settings, &host, unsealed)?;
@@ -169,9 +171,12 @@ impl Node {
         ports: Ports,
     ) -> Result<Node, BootError> {
         let Ports { peer, client_listener, certificates, clock, seal: seal_mgr } = ports;
-        let (published, outages) = (opened.published.clone(), Arc::<Outages>::default());
-        let (stop_clients, stop_peers) = (CancellationToken::new(), CancellationToken::new());
-        let (mut jobs, mut clients) = (JoinSet::new(), JoinSet::new());
+        let published = opened.published.clone();
+        let outages = Arc::<Outages>::default();
+        let stop_clients = CancellationToken::new();
+        let stop_peers = CancellationToken::new();
+        let mut jobs = JoinSet::new();
+        let mut clients = JoinSet::new();
         let Member { replica, gate, ctx, greetings, standbys, awaited, promoter, backups, rotation } = member::start(
             (&config, &platform),
             (&local, &opened),
@@ -202,13 +207,13 @@ impl Node {
         features.attach(&components::for_features(&config, &health, &backup, &seal_mgr));
         let client_address = client_listener.local_addr().map_err(boot_error("listen.client"))?;
         seal_mgr.finish_unseal(local.seal_store.clone(), local.barrier.clone());
-        let (seal, to_flush) =
-            (components::seal_service((&config, &platform), &seal_mgr, &ctx, &replica), Arc::downgrade(&backup));
+        let seal = components::seal_service((&config, &platform), &seal_mgr, &ctx, &replica);
+        let to_flush = Arc::downgrade(&backup);
         let services =
             Services { context: ctx, replica: replica.clone(), seal, rotation, backup, health: health.clone(), outages };
         let server = ClientApi::new(services, &promoter, features, &config, HealthState::new(seal_mgr, &config.node.zone));
-        let (routes, NodeStores { wal, journal, index, materializer, stores, snapshots, digests, .. }) =
-            (server.routes.clone(), opened);
+        let routes = server.routes.clone();
+        let NodeStores { wal, journal, index, materializer, stores, snapshots, digests, .. } = opened;
         clients.spawn(serve::clients(client_listener, certificates.client(), server, stop_clients.clone()));
         Ok(Node {
             client_address,

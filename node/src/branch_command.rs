@@ -36,7 +36,8 @@ impl ExportBranch {
         }
         let succession = std::fs::read(&self.succession);
         let succession = succession.map_err(|error| usage(format!("--succession {}: {error}", self.succession.display())))?;
-        let ((config, shares), platform) = (prepare_offline(&self.config, self.unseal_stdin)?, Platform::real());
+        let (config, shares) = prepare_offline(&self.config, self.unseal_stdin)?;
+        let platform = Platform::real();
         let exported = export_branch(&config, &platform, shares, (&succession, &self.forks, !self.or_fence), &self.out);
         let branch = runtime()?.block_on(exported).map_err(failed)?;
         print_line(

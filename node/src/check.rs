@@ -239,7 +239,8 @@ fn check_key_file(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding 
             return Finding::failed("seal", why.to_string(), fix);
         }
     };
-    let (data, id) = (&config.node.data, config.node.id);
+    let data = &config.node.data;
+    let id = config.node.id;
     match Identity::open(disk, data, unsealed.keyring.identity(), Some(&file.cluster())) {
         Ok(identity) if identity.node != id => {
             let message = format!("{} is the data of node {}, not of node {id}", data.display(), identity.node);
@@ -270,7 +271,8 @@ fn certificates(config: &Config, platform: &Platform) -> Vec<Finding> {
     let loaded = match Certificates::load(&config.tls, config.node.id) {
         Ok(loaded) => loaded,
         Err(error) => {
-            let (message, tls) = (error.to_string(), &config.tls);
+            let message = error.to_string();
+            let tls = &config.tls;
             let public = tls.public_files();
             let configured = [&tls.ca, &tls.peer_certificate, &tls.peer_key, &tls.client_certificate, &tls.client_key];
             let files: Vec<_> = configured.into_iter().chain(public.iter().flatten()).map(|file| file.as_path()).collect();
@@ -285,8 +287,8 @@ fn certificates(config: &Config, platform: &Platform) -> Vec<Finding> {
     let Lifetimes { certificates, renewal, .. } = loaded.lifetimes(&*platform.clock);
     let evaluate = |(name, remaining): (&'static str, Validity)| {
         let command = renewal.command(name).unwrap_or_else(|| "renew it with the CA that issued it".to_owned());
-        let (message, renew) =
-            (renewal.describe(name, remaining), format!("{command}, then copy the node's tls/ here; no restart is needed"));
+        let message = renewal.describe(name, remaining);
+        let renew = format!("{command}, then copy the node's tls/ here; no restart is needed");
         match remaining.days {
             days if days < 0.0 => Finding::failed(name, message, format!("if this machine's date is correct: {renew}")),
             _ if renewal.is_due(name, remaining) => Finding::warning(name, message, renew),
@@ -344,7 +346,8 @@ fn check_advertised(config: &Config) -> Vec<Finding> {
 }
 
 fn open_files(config: &Config) -> Finding {
-    let (wanted, allowed) = (config.limits.connections_max, file_limit::connections_for(config.limits.connections_max));
+    let wanted = config.limits.connections_max;
+    let allowed = file_limit::connections_for(config.limits.connections_max);
     if allowed >= wanted as usize {
         return Finding::good("open files", format!("enough for {wanted} connections"));
     }
@@ -473,7 +476,9 @@ mod tests {
             Config::load(&kit.join("node1/holdfast.toml"), std::iter::empty(), &[]).unwrap()
         });
         assert_eq!(found(&own, "seal").verdict, Verdict::Good);
-        let (mut with_key, mut with_seal, mut with_id) = (own.clone(), own.clone(), own.clone());
+        let mut with_key = own.clone();
+        let mut with_seal = own.clone();
+        let mut with_id = own.clone();
         with_key.seal.key_file.clone_from(&other.seal.key_file);
         with_seal.seal = other.seal;
         with_id.node.id = 2;

@@ -91,7 +91,8 @@ impl DevCluster {
         }
         // Low-priority threads would starve on a busy machine, and a development cluster has no untrusted clients.
         node_core::unauthenticated::threads::keep_normal_priority();
-        let (mut nodes, mut has_ui) = (Vec::new(), false);
+        let mut nodes = Vec::new();
+        let mut has_ui = false;
         for id in 1..=NODES {
             let mut config = load_config(directory, id)?;
             // A development cluster holds nothing that needs a strong password.
@@ -107,7 +108,8 @@ impl DevCluster {
 
     async fn wait_until_ready(&self) -> Result<(), DevError> {
         let deadline = tokio::time::Instant::now() + READY_TIMEOUT;
-        let (mut next_election, mut backoff) = (tokio::time::Instant::now(), ELECTION_RETRY);
+        let mut next_election = tokio::time::Instant::now();
+        let mut backoff = ELECTION_RETRY;
         for node in &self.nodes {
             while !node.is_ready() {
                 // The start does not wait for the long election timeout.

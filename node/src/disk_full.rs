@@ -51,7 +51,8 @@ impl DiskSpace {
 
     /// The message for the operator when the node pauses.
     pub(crate) fn pause_message(&self) -> String {
-        let (directory, mebibytes) = (self.directory.display(), self.needed_bytes.div_ceil(1 << 20));
+        let directory = self.directory.display();
+        let mebibytes = self.needed_bytes.div_ceil(1 << 20);
         format!("paused: No space left on device for {directory}. It resumes by itself when {mebibytes} MiB are free")
     }
 
@@ -59,7 +60,8 @@ impl DiskSpace {
     /// delay resuming.
     pub(crate) async fn wait_for_space(&mut self, archiver: Option<PausedArchiver>) {
         // More than is needed, so that the node does not pause again at once.
-        let (directory, wanted_bytes) = (self.directory.clone(), 2 * self.needed_bytes);
+        let directory = self.directory.clone();
+        let wanted_bytes = 2 * self.needed_bytes;
         let archiving = Box::pin(async move {
             match &archiver {
                 Some(archiver) => free_space(archiver, &directory, wanted_bytes).await,
@@ -78,7 +80,8 @@ impl DiskSpace {
         }
         tokio::time::sleep(self.backoff.next_delay()).await;
         loop {
-            let (directory, bytes) = (self.directory.clone(), self.needed_bytes);
+            let directory = self.directory.clone();
+            let bytes = self.needed_bytes;
             if raft::offload(move || has_space(&directory, bytes)).await.unwrap_or(false) {
                 self.resumed = Some(Instant::now());
                 return;

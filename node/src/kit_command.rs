@@ -128,7 +128,8 @@ fn print_restore_steps(out: &Path, nodes: &[NodePlan]) {
     let Some(first) = nodes.iter().map(|node| node.id).min() else { return };
     let node_dir = kit::node_directory(out, first);
     let unseal = if node_dir.join("seal.key").exists() { "" } else { " With unseal shares or a passphrase, add --unseal-stdin." };
-    let (node_dir, out) = (node_dir.display(), out.display());
+    let node_dir = node_dir.display();
+    let out = out.display();
     print_line(&format!("# Restore before you start a node. The node ids must be new to the old cluster.{unseal}"));
     print_line("# BACKUPS is the location of the snapshots.");
     print_line(&format!(

@@ -67,7 +67,8 @@ impl Write for QueueWriter {
 /// # Errors
 /// If the level is invalid, or logging has already started.
 pub fn start(config: &LogConfig) -> Result<(), String> {
-    let (filter, queue) = (parse_filter(&config.level)?, QUEUE.get_or_init(LineQueue::stderr));
+    let filter = parse_filter(&config.level)?;
+    let queue = QUEUE.get_or_init(LineQueue::stderr);
     let writer = WriterFactory { queue, is_journald: is_read_by_journald() };
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(writer).with_ansi(has_colors());
     let started = match config.format {
@@ -95,7 +96,8 @@ fn store_reload_handle<S: 'static>(handle: reload::Handle<EnvFilter, S>) {
 /// # Errors
 /// When `level` is not valid, or logging has not started.
 pub fn change_level(level: &str) -> Result<(), String> {
-    let (filter, change) = (parse_filter(level)?, RELOAD_FILTER.get().ok_or("logging has not started")?);
+    let filter = parse_filter(level)?;
+    let change = RELOAD_FILTER.get().ok_or("logging has not started")?;
     change(filter).map_err(|error| error.to_string())
 }
 
@@ -270,7 +272,8 @@ mod tests {
         let file = Arc::new(tempfile::tempfile().unwrap());
         let lines = tracing_subscriber::fmt().json().with_writer(file.clone()).finish();
         tracing::subscriber::with_default(lines, || shutdown(Some("the seal: seal.json is missing\nWRONG seal")));
-        let (mut text, mut file): (String, &File) = (String::new(), &file);
+        let mut text: String = String::new();
+        let mut file: &File = &file;
         file.rewind().and_then(|()| file.read_to_string(&mut text)).unwrap();
         let line: serde_json::Value = serde_json::from_str(&text).unwrap();
         assert!(line["level"] == "ERROR" && line["fields"]["message"].as_str().unwrap().starts_with("the seal:"), "{line}");

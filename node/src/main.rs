@@ -285,8 +285,11 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
     storage_backup::set_fallback_temp_dir(&config.node.data);
     node::logging::start(&config.log).map_err(usage)?;
     node::logging::set_panic_hook();
-    let (runtime, out, manager) = (runtime()?, LineQueue::stdout(), ServiceManager::from_env());
-    let (config_path, flags) = (path.to_owned(), set.to_vec());
+    let runtime = runtime()?;
+    let out = LineQueue::stdout();
+    let manager = ServiceManager::from_env();
+    let config_path = path.to_owned();
+    let flags = set.to_vec();
     runtime.spawn(signals::watch_nonfatal(config.clone(), move || Config::load(&config_path, env_vars(), &flags)));
     runtime.spawn(manager.clone().keep_alive());
     let notify = |text: &str| {

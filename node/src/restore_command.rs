@@ -189,9 +189,10 @@ impl Restore {
 impl RestoreKit {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let RestoreKit { source, kit, work, node, set, settings_directory, allow_earlier_seal, drill, server_config, .. } = self;
-        let (out, started) = (work.join("kit"), Instant::now());
-        let (options, shares) =
-            (source.to_options(out.join("root-token"))?, if source.unseal_stdin { read_unseal_input()? } else { Vec::new() });
+        let out = work.join("kit");
+        let started = Instant::now();
+        let options = source.to_options(out.join("root-token"))?;
+        let shares = if source.unseal_stdin { read_unseal_input()? } else { Vec::new() };
         // The process of a killed `holdfast install` may still be writing here.
         let _lock = std::fs::File::create(work.join("lock")).and_then(|file| file.lock().map(|()| file)).map_err(failed)?;
         if out.exists() {
@@ -232,7 +233,8 @@ impl Recover {
             dry_run,
             mismatch: self.mismatch.policy(),
         };
-        let ((config, shares), platform) = (prepare_offline(&self.config, self.unseal_stdin)?, Platform::real());
+        let (config, shares) = prepare_offline(&self.config, self.unseal_stdin)?;
+        let platform = Platform::real();
         let mut progress = |_: &str, _: u64, _: u64| ();
         let report = block_on(restore::recover(&config, &platform, shares, &options, &mut progress))?.map_err(failed)?;
         print_line(&serde_json::to_string_pretty(&report).map_err(failed)?);

@@ -68,7 +68,8 @@ pub async fn serve(
 ) -> Result<(), ServerError> {
     let read_node = ReadNode::prepare(&mut config, &platform)?;
     warn_of_memory();
-    let (data, mut stop) = (config.node.data.clone(), std::pin::pin!(stop.fuse()));
+    let data = config.node.data.clone();
+    let mut stop = std::pin::pin!(stop.fuse());
     // Ignore the fence marker on a read node: it has no data to preserve, so it exits instead of staying fenced.
     let marker = || Marker::read(&data).ok().flatten().filter(|_| read_node.is_none());
     if let Some(marker) = marker() {
@@ -112,12 +113,15 @@ async fn serve_phases(
     stop: impl Future<Output = ()>,
     notify: impl Fn(&str),
 ) -> Result<(), ServerError> {
-    let (mut stop, listener) = (std::pin::pin!(stop), listen_for_clients(&config)?);
+    let mut stop = std::pin::pin!(stop);
+    let listener = listen_for_clients(&config)?;
     let (seal, mut keys_rx) = open_seal(&config, &platform)?;
     let health = HealthPort::open(&config, &seal).await?;
     // The keys are kept across an in-process restart.
-    let (mut restart_keys, mut failed_promotion) = (None, None);
-    let (mut disk, mut auto_unseal) = (DiskSpace::new(&config), true);
+    let mut restart_keys = None;
+    let mut failed_promotion = None;
+    let mut disk = DiskSpace::new(&config);
+    let mut auto_unseal = true;
     let sealed_port = |members| SealedPort::open(&config, &listener, seal.clone(), health.state.without_node(), members);
     let mut sealed = sealed_port(MemberList::new(&config, &*platform.disk, None))?;
     loop {
@@ -311,7 +315,8 @@ impl HealthPort {
     async fn open(config: &Config, seal: &Arc<SealManager>) -> Result<HealthPort, BootError> {
         // A sealed node serves metrics too.
         node_services::prometheus::install(&node_areas::metrics());
-        let (health_state, stop) = (HealthState::new(seal.clone(), &config.node.zone), CancellationToken::new());
+        let health_state = HealthState::new(seal.clone(), &config.node.zone);
+        let stop = CancellationToken::new();
         if let Some(address) = &config.listen.health {
             let bound = network::listen(address).and_then(tokio::net::TcpListener::from_std);
             let listener = bound.map_err(|error| failed(&format!("setting listen.health: listen on {address}"), error))?;
@@ -344,7 +349,8 @@ async fn unseal(
     if let Some(unsealed) = try_auto_unseal(config, seal, auto_unseal).await? {
         return Ok(unsealed);
     }
-    let (status, address) = (seal.status(), &config.listen.client);
+    let status = seal.status();
+    let address = &config.listen.client;
     notify(&format!("node {} is {}: it answers holdfast operator at https://{address}", status.node_id, status.phase));
     tokio::select! {
         Some(unsealed) = keys_rx.recv() => Ok(unsealed),
@@ -394,7 +400,8 @@ impl SealedPort {
         let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
         let tls = certificates.client();
         let stop = CancellationToken::new();
-        let (health, clock) = (health_state.clone(), seal.clock());
+        let health = health_state.clone();
+        let clock = seal.clock();
         let routes = match health_state.fenced() {
             Some(_) => tonic::service::Routes::default(),
             None => tonic::service::Routes::new(SealServer::new(SealService {

@@ -75,7 +75,8 @@ impl Runtime {
             })
             .on_thread_unpark(move || unparked.lock().advance().workers -= 1)
             .build()?;
-        let ((supervisor, stop), handle) = (mpsc::channel(), tokio.handle().clone());
+        let (supervisor, stop) = mpsc::channel();
+        let handle = tokio.handle().clone();
         std::thread::Builder::new().name("supervisor".to_owned()).spawn(move || supervise(&handle, &measured, &stop))?;
         Ok(Runtime { _supervisor: supervisor, tokio })
     }
@@ -141,7 +142,8 @@ fn supervise(runtime: &Handle, idle: &Mutex<IdleTime>, stop: &Receiver<Infallibl
 
 /// Suspends a worker until the result is dropped. `None`: no worker was available.
 fn suspend_one(runtime: &Handle) -> Option<Hold> {
-    let ((hold, held), (confirm, confirmed)) = (mpsc::channel(), mpsc::channel());
+    let (hold, held) = mpsc::channel();
+    let (confirm, confirmed) = mpsc::channel();
     runtime.spawn(async move {
         // Moves the tasks that only this worker could run to where others can steal them. The worker may move to another thread meanwhile.
         tokio::task::block_in_place(|| ());
@@ -204,9 +206,11 @@ mod tests {
         let runtime = Runtime::from_builder(Builder::new_multi_thread().worker_threads(WORKERS), &idle).unwrap();
         for _ in 0..2 {
             wait_until_suspended(&idle);
-            let (barrier, (sender, threads)) = (Arc::new(Barrier::new(WORKERS)), mpsc::channel());
+            let barrier = Arc::new(Barrier::new(WORKERS));
+            let (sender, threads) = mpsc::channel();
             for _ in 0..WORKERS {
-                let (barrier, sender) = (barrier.clone(), sender.clone());
+                let barrier = barrier.clone();
+                let sender = sender.clone();
                 runtime.spawn(async move {
                     barrier.wait();
                     sender.send(thread::current().id()).unwrap();
@@ -223,7 +227,8 @@ mod tests {
     #[test]
     fn a_suspended_worker_keeps_no_task_or_timer_waiting() {
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-        let (began, mut suspensions) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut suspensions = 0;
         while suspensions < 200 {
             assert!(began.elapsed() < TIMEOUT, "only {suspensions} suspensions succeeded");
             let (sender, finished) = mpsc::channel();

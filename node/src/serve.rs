@@ -73,8 +73,11 @@ impl ClientApi {
         config: &Config,
         health_state: HealthState,
     ) -> ClientApi {
-        let (ctx, health, seal) = (services.context.clone(), services.health.clone(), services.seal.clone());
-        let (connections_max, vault) = (config.limits.connections_max, config.vault);
+        let ctx = services.context.clone();
+        let health = services.health.clone();
+        let seal = services.seal.clone();
+        let connections_max = config.limits.connections_max;
+        let vault = config.vault;
         let replica = services.replica.clone();
         health_state.set(Some(health.clone()));
         ClientApi {
@@ -100,7 +103,8 @@ pub(crate) async fn clients(
 ) -> Result<(), String> {
     let ClientApi { routes, ctx, features, health, health_state, connections_max, seal, vault: vault_config, replica } = api;
     let local = InProcess::new(routes.clone(), Some(ctx.clone()));
-    let (members, member_tls) = (seal.members.clone(), tls.clone());
+    let members = seal.members.clone();
+    let member_tls = tls.clone();
     let extra_routes = Vault::new(local.clone(), ctx.clone(), seal, vault_config.unauthenticated_shares);
     let extra_routes = vault::running_routes(extra_routes).merge(features.http_routes());
     let http_routes = service::running_service(local, health_state, ctx.clone(), extra_routes);

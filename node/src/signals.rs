@@ -76,7 +76,8 @@ fn apply_settings(current: &mut Config, new: &Config) -> String {
             Err(error) => tracing::warn!(error, "the log level could not be changed"),
         }
     }
-    let (level, pending) = (&current.log.level, current.differences(new));
+    let level = &current.log.level;
+    let pending = current.differences(new);
     let pending = if pending.is_empty() { String::new() } else { format!("; after a restart: {}", pending.join(", ")) };
     format!("the settings were reloaded: log.level is {level}{pending}")
 }

@@ -70,7 +70,8 @@ where
 fn own_header(engine: &Engine) -> Option<HeaderValue> {
     engine.check_live().ok()?;
     let view = engine.view();
-    let (state, fork) = (&view.state, view.state.recovery().fork()?);
+    let state = &view.state;
+    let fork = view.state.recovery().fork()?;
     let superseded_epoch = *fork.supersedes.last()?;
     let timeline = Timeline { cluster: *state.cluster(), epoch: state.epoch(), superseded_epoch, fork_record: fork.revision.0 };
     HeaderValue::try_from(timeline.to_string()).ok()

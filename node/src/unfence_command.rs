@@ -23,7 +23,8 @@ pub(crate) struct Unfence {
 
 impl Unfence {
     pub(crate) fn run(self) -> Result<(), Failure> {
-        let ((config, shares), platform) = (prepare_offline(&self.config, self.unseal_stdin)?, Platform::real());
+        let (config, shares) = prepare_offline(&self.config, self.unseal_stdin)?;
+        let platform = Platform::real();
         let Unfenced { epoch, location } =
             runtime()?.block_on(unfence(&config, &platform, shares, self.epoch, self.force)).map_err(failed)?;
         print_line(&match location {

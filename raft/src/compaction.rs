@@ -105,7 +105,8 @@ impl Compaction {
     }
 
     fn is_due(&self, applied: Option<u64>) -> bool {
-        let (snapshot, applied) = (self.snapshot_index(), applied.unwrap_or(0));
+        let snapshot = self.snapshot_index();
+        let applied = applied.unwrap_or(0);
         let entries = applied.saturating_sub(snapshot);
         let bytes = self.wal.bytes_after(snapshot).saturating_sub(self.wal.bytes_after(applied));
         let bytes_max = self.config.snapshot_bytes.min(self.config.log_growth_bytes_max());

@@ -136,7 +136,8 @@ impl Replica {
     {
         let settings = config.to_openraft()?;
         let state_machine = StateMachine::new(Arc::clone(&machine)).map_err(StartError::Snapshot)?;
-        let (applied, last_applied) = (state_machine.watch_applied(), state_machine.last_applied());
+        let applied = state_machine.watch_applied();
+        let last_applied = state_machine.last_applied();
         let log = LogStore::new(wal.clone());
         let raft = Raft::new(id, settings, transport, log, state_machine).await;
         let raft = raft.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
@@ -153,7 +154,8 @@ impl Replica {
         let (stall_sender, stalled) = watch::channel(false);
         let disk_watch = DiskWatch { raft: raft.clone(), wal: wal.clone(), limit: config.disk_stall, stalled: stall_sender };
         tasks.spawn(disk_watch.run(role.clone()));
-        let (proposer, tasks) = (Proposer::new(raft.clone()), Mutex::new(tasks));
+        let proposer = Proposer::new(raft.clone());
+        let tasks = Mutex::new(tasks);
         let lost_log = Arc::default();
         let inner = Inner {
             id,

@@ -91,7 +91,8 @@ async fn publish(
 ) {
     loop {
         let (current, is_behind) = {
-            let (full, server) = (full.borrow_and_update(), server.borrow_and_update());
+            let full = full.borrow_and_update();
+            let server = server.borrow_and_update();
             (
                 from_metrics(&server),
                 (full.state, full.vote, full.current_leader) != (server.state, server.vote, server.current_leader),
@@ -146,7 +147,9 @@ mod tests {
 
     #[test]
     fn a_role_is_not_published_before_the_full_metrics_show_it() {
-        let (state, vote, current_leader) = (ServerState::Leader, Vote::new_committed(2, 1), Some(1));
+        let state = ServerState::Leader;
+        let vote = Vote::new_committed(2, 1);
+        let current_leader = Some(1);
         let (_server_sender, server) = TypeConfig::watch_channel(RaftServerMetrics {
             id: 1,
             vote,

@@ -62,7 +62,8 @@ fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
     let records: u64 = arguments.next().map_or(1_000_000, |count| count.parse().unwrap());
     let place = arguments.next().map_or_else(tempfile::tempdir, tempfile::tempdir_in).unwrap();
-    let (key, chance) = (Key::from_bytes([5; 32]), SeededEntropy::new(1));
+    let key = Key::from_bytes([5; 32]);
+    let chance = SeededEntropy::new(1);
     let open =
         || Journal::open(Arc::new(RealDisk), &place.path().join("journal"), key.duplicate(), OWNER, JournalOptions::default());
     let options = || IndexOptions {
@@ -74,7 +75,8 @@ fn main() -> ExitCode {
     };
     let (journal, _) = open().unwrap();
     let index = Arc::new(JournalIndex::new(journal.clone(), options()));
-    let (mut following, mut asked) = (Duration::ZERO, [0; 16]);
+    let mut following = Duration::ZERO;
+    let mut asked = [0; 16];
     while journal.head().next_seq <= records {
         let head = journal.head();
         let first = head.next_seq.max(1);
@@ -106,9 +108,11 @@ fn main() -> ExitCode {
     drop(index);
     std::fs::remove_dir_all(place.path().join("index")).unwrap();
     let index = Arc::new(JournalIndex::new(journal.clone(), options()));
-    let (began, began_cpu) = (Instant::now(), cpu());
+    let began = Instant::now();
+    let began_cpu = cpu();
     while index.step() {}
-    let (took, used) = (began.elapsed().as_secs_f64(), (cpu() - began_cpu).as_secs_f64());
+    let took = began.elapsed().as_secs_f64();
+    let used = (cpu() - began_cpu).as_secs_f64();
     println!("built from the journal in {took:.1} s, {:.2} us of CPU a record", used * 1e6 / records as f64);
     println!("the slowest first page took {:.1} ms, and may take {} ms", slowest.as_secs_f64() * 1e3, FIRST_PAGE.as_millis());
     if slowest <= FIRST_PAGE { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -135,13 +139,15 @@ fn ask(when: &str, index: &Arc<JournalIndex>, journal: &Journal, request: [u8; 1
         ("a token", RecordFilter { accessor: Some(std::array::from_fn(|at| 9u8.wrapping_mul(at as u8 + 1))), ..wanted() }),
         ("a request", RecordFilter { request: Some(request), ..wanted() }),
     ];
-    let (next, mut slowest) = (journal.head().next_seq, Duration::ZERO);
+    let next = journal.head().next_seq;
+    let mut slowest = Duration::ZERO;
     for (what, wanted) in questions {
         let mut pages = Vec::new();
         for oldest_first in [false, true] {
             let began = Instant::now();
             let found = first_page(Search::new(index.clone(), wanted.clone(), 0..next, oldest_first));
-            let (took, order) = (began.elapsed(), if oldest_first { "oldest" } else { "newest" });
+            let took = began.elapsed();
+            let order = if oldest_first { "oldest" } else { "newest" };
             println!("  {:7.1} ms  {found} records of {what}, {order} first", took.as_secs_f64() * 1e3);
             slowest = slowest.max(took);
             pages.push(found);

@@ -286,7 +286,8 @@ mod tests {
     #[test]
     fn what_is_created_is_open_to_its_owner_alone_and_what_was_there_is_left_as_it_is() {
         let top = tempfile::tempdir().unwrap();
-        let (old, new) = (top.path().join("old"), top.path().join("old/a/b"));
+        let old = top.path().join("old");
+        let new = top.path().join("old/a/b");
         let mode = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o777;
         std::fs::create_dir(&old).unwrap();
         std::fs::set_permissions(&old, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -302,7 +303,9 @@ mod tests {
             return RealDisk.create_dir_all(&Path::new(&own).join("a/b")).unwrap();
         }
         let top = tempfile::tempdir().unwrap();
-        let (closed, own, program) = (top.path().join("closed"), top.path().join("closed/own"), top.path().join("program"));
+        let closed = top.path().join("closed");
+        let own = top.path().join("closed/own");
+        let program = top.path().join("program");
         let set_mode = |path: &Path, mode| std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
         std::fs::create_dir_all(&own).unwrap();
         std::fs::copy(std::env::current_exe().unwrap(), &program).unwrap();

@@ -64,7 +64,8 @@ pub fn segment(
     let mut bytes = Vec::with_capacity(capacity);
     for (number, frame) in (number..).zip(std::iter::once(&start).chain(frames)) {
         let SealedFrame { count, first, watermark, body } = *frame;
-        let (len, offset) = (sealed_len(body.len()), bytes.len() as u64);
+        let len = sealed_len(body.len());
+        let offset = bytes.len() as u64;
         codec.encode(id, Header { len, count, number, first, offset, watermark }, body, entropy, &mut bytes);
     }
     bytes.resize(capacity, 0);

@@ -198,7 +198,8 @@ impl Identity {
         identity_key: &Key,
         expected_cluster: Option<&[u8; 16]>,
     ) -> Result<Identity, IdentityError> {
-        let (path, file) = (path.to_owned(), IdentityFile::parse(path, json)?);
+        let file = IdentityFile::parse(path, json)?;
+        let path = path.to_owned();
         let damaged = |why: &str| IdentityError::Damaged { path: path.clone(), why: why.to_owned() };
         let cluster = hex::decode(&file.cluster_id).ok().and_then(|id| id.try_into().ok());
         let cluster: [u8; 16] = cluster.ok_or_else(|| damaged("its cluster id is not 32 hexadecimal digits"))?;

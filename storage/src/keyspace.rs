@@ -34,7 +34,8 @@ pub(crate) struct Keyspace {
 
 impl Keyspace {
     pub(crate) fn new(key: &Key, owner: Owner, name: &str) -> Keyspace {
-        let (hash_key, row_key) = (key.derive(KEY_CONTEXT, name.as_bytes()), key.derive(ROW_CONTEXT, name.as_bytes()));
+        let hash_key = key.derive(KEY_CONTEXT, name.as_bytes());
+        let row_key = key.derive(ROW_CONTEXT, name.as_bytes());
         Keyspace { hash_key, row_key, owner, name: name.to_owned() }
     }
 
@@ -105,7 +106,8 @@ mod tests {
 
     #[test]
     fn a_row_opens_in_its_place_in_its_database_only() {
-        let (rows, entropy) = (keyspace("system"), SeededEntropy::new(1));
+        let rows = keyspace("system");
+        let entropy = SeededEntropy::new(1);
         let place = rows.sled_key(b"\x01db/password");
         let blob = rows.seal_row(&place, b"\x01db/password", b"value", &entropy);
         assert_eq!(rows.open_row(&place, &blob).unwrap(), (b"\x01db/password".to_vec(), b"value".to_vec()));

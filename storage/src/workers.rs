@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn jobs_are_done_at_the_same_time_and_come_back_in_their_order() {
-        let (jobs, first_three): (Vec<u32>, _) = ((0..100).collect(), Barrier::new(3));
+        let jobs: Vec<u32> = (0..100).collect();
+        let first_three = Barrier::new(3);
         let doubled = parallel_map(&jobs, |job| {
             if *job < 3 {
                 first_three.wait();

@@ -24,6 +24,7 @@ pub(crate) fn begin() -> usize {
 
 /// Ends the program where the execution since [`begin`] took more than its input is worth.
 pub(crate) fn end(before: usize, worth: Worth, length: usize) {
-    let (taken, most) = (ALLOCATOR.peak_usage().saturating_sub(before), worth.bytes + worth.each * length);
+    let taken = ALLOCATOR.peak_usage().saturating_sub(before);
+    let most = worth.bytes + worth.each * length;
     assert!(taken <= most, "an input of {length} bytes took {taken} bytes of memory, at most {most} are expected");
 }

@@ -63,7 +63,8 @@ pub(crate) fn names_a_destination(name: &str) -> bool {
         let words = ["url", "address", "endpoint", "webhook"];
         field.r#type() == Type::String && words.iter().any(|word| field.name().ends_with(word))
     };
-    let (mut open, mut seen) = (vec![name], BTreeSet::new());
+    let mut open = vec![name];
+    let mut seen = BTreeSet::new();
     while let Some(name) = open.pop() {
         let Some(message) = CONTRACT.messages.get(name).filter(|_| seen.insert(name)) else { continue };
         if message.field.iter().any(is_destination) {

@@ -85,7 +85,8 @@ impl<'a> Search<'a> {
     fn of(mut operations: Vec<&'a Operation>) -> Search<'a> {
         operations.sort_by_key(|operation| (operation.called_ns, operation.returned_ns));
         let seen = SeenValues::of(&operations);
-        let (mut told, mut unknown) = (Vec::new(), Vec::new());
+        let mut told = Vec::new();
+        let mut unknown = Vec::new();
         for operation in operations {
             let step = seen.step(operation);
             match operation.outcome {
@@ -258,7 +259,8 @@ struct SeenValues<'a> {
 
 impl<'a> SeenValues<'a> {
     fn of(operations: &[&'a Operation]) -> SeenValues<'a> {
-        let (mut numbers, mut versions) = (HashMap::new(), HashMap::new());
+        let mut numbers = HashMap::new();
+        let mut versions = HashMap::new();
         for operation in operations {
             if let Outcome::Found { version, value } = &operation.outcome {
                 let next = u32::try_from(numbers.len()).unwrap_or(u32::MAX - 1) + 1;

@@ -127,7 +127,8 @@ impl Operation {
 impl fmt::Display for Operation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ms = |ns: u64| ns as f64 / 1e6;
-        let (client, key) = (self.client, &self.key);
+        let client = self.client;
+        let key = &self.key;
         write!(formatter, "[{:.3} … {:.3} ms] client {client}: ", ms(self.called_ns), ms(self.returned_ns))?;
         match &self.call {
             Call::Put { value, expect: Expect::Anything } => write!(formatter, "put {key} {value}")?,

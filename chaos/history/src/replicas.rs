@@ -31,7 +31,8 @@ pub fn replicas_are_equal(standings: &[Standing]) -> Verdict {
     for (seq, standings) in by_seq {
         for pair in standings.windows(2).filter(|pair| pair[0].node != pair[1].node) {
             compared += 1;
-            let (one, other) = (pair[0], pair[1]);
+            let one = pair[0];
+            let other = pair[1];
             let digests = !one.digest.is_empty() && !other.digest.is_empty() && one.digest != other.digest;
             if one.chain != other.chain || digests {
                 let what = if digests { "state" } else { "chain" };

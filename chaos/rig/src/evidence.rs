@@ -55,7 +55,8 @@ pub async fn secret(
         FinalVersion { version: kept.version, held }
     });
     let secret = history.secret.unwrap_or_default();
-    let (newest, versions_kept) = (secret.newest_version, u64::from(secret.max_versions));
+    let newest = secret.newest_version;
+    let versions_kept = u64::from(secret.max_versions);
     Ok(FinalRegister { key: path.to_owned(), newest, versions_kept, versions: versions.collect() })
 }
 
@@ -150,7 +151,8 @@ impl Walk {
         if self.link.is_some_and(|before| chain::next(&before, leaf) != given) {
             self.flawed(format!("record {seq} does not have the link that its place gives it"));
         }
-        (self.next, self.link) = (seq + 1, Some(given));
+        self.next = seq + 1;
+        self.link = Some(given);
         match Leaf::decode(leaf) {
             Ok(leaf) if leaf.seq != seq => self.flawed(format!("record {seq} has the leaf of record {}", leaf.seq)),
             Ok(leaf) => self.journal.records.push(Record::of(&leaf)),
@@ -212,7 +214,8 @@ mod tests {
             (seq, leaf(*number, "a"), link)
         });
         let records: Vec<Exported> = records.collect();
-        let (cluster_id, chain) = (CLUSTER.to_vec().into(), link.to_vec().into());
+        let cluster_id = CLUSTER.to_vec().into();
+        let chain = link.to_vec().into();
         (records, v1::HeadResponse { cluster_id, chain, first_seq: 1, seq: numbers.len() as u64, ..Default::default() })
     }
 

@@ -81,8 +81,8 @@ impl Area for BreakGlass {
         self.cluster.put(SECRET, ("password", Uuid::new_v4().to_string()), None).await?;
         let request = v1::CreateBreakGlassRequest { profile: NAME.into(), reason: "chaos run".into(), ..Default::default() };
         let id = call!(self.requester, break_glass.request, request).map_err(Trouble::call("request access"))?.id;
-        let (approval, activation) =
-            (v1::ApproveBreakGlassRequest { id, ..Default::default() }, v1::ActivateBreakGlassRequest { id });
+        let approval = v1::ApproveBreakGlassRequest { id, ..Default::default() };
+        let activation = v1::ActivateBreakGlassRequest { id };
         remembered(call!(self.approvers[0], break_glass.approve, approval.clone()), Code::NotFound, "approve")?;
         let early = call!(self.requester, break_glass.activate, activation);
         refused(early, Code::FailedPrecondition, format!("request {id} was activated with one approval"))?;

@@ -105,7 +105,8 @@ mod tests {
     use crate::areas::tests::violation;
 
     fn refusal(code: Code) -> Result<(), ClientError> {
-        let (message, endpoint) = (String::new(), String::new());
+        let message = String::new();
+        let endpoint = String::new();
         Err(ClientError {
             code,
             message,

@@ -100,7 +100,8 @@ impl Areas {
 }
 
 async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Receiver<bool>) -> Vec<Trial> {
-    let (mut rounds, mut flaws) = (Vec::new(), Vec::new());
+    let mut rounds = Vec::new();
+    let mut flaws = Vec::new();
     while !*is_healed.borrow() {
         let before = recorder.power_epoch();
         let outcome = area.round().await;

@@ -61,7 +61,9 @@ impl Pipelines {
 
     async fn identity_token(&self) -> Result<String, Trouble> {
         let now = jiff::Timestamp::now().as_second();
-        let (jti, iat, exp) = (Uuid::new_v4().to_string(), now - VALID_SECONDS, now + VALID_SECONDS);
+        let jti = Uuid::new_v4().to_string();
+        let iat = now - VALID_SECONDS;
+        let exp = now + VALID_SECONDS;
         let claims = json!({ "iss": ISSUER, "aud": "holdfast", "sub": NAME, "jti": jti, "iat": iat, "exp": exp });
         let signed = [json!({ "alg": "EdDSA", "kid": NAME }), claims]
             .map(|part| BASE64URL_NOPAD.encode(part.to_string().as_bytes()))
@@ -83,7 +85,8 @@ impl Area for Pipelines {
     const INVARIANT: &'static str = "an identity token opens one pipeline run, whose token is revoked when it ends";
 
     async fn round(&self) -> Result<Run, Failure> {
-        let (root, jwt) = (&self.cluster.root, self.identity_token().await?);
+        let root = &self.cluster.root;
+        let jwt = self.identity_token().await?;
         let request = begin(&jwt);
         let opened = call!(root, pipelines.begin, request.clone()).map_err(Trouble::call("open a run"))?;
         let retried = call!(root, pipelines.begin, request).map_err(Trouble::call("open a run again"))?;

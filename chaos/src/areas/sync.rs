@@ -43,14 +43,16 @@ pub(super) struct Written {
 
 impl StoreSync {
     pub(super) async fn set_up(cluster: Cluster, stage: &Stage) -> Result<StoreSync, Trouble> {
-        let (kit, address) = (stage.aside("store"), format!("{}:{}", stage.host(), ports::free()?));
+        let kit = stage.aside("store");
+        let address = format!("{}:{}", stage.host(), ports::free()?);
         let server = start_store(stage, &kit, &address).await?;
         let store = Client::connect(kit::client_config(&kit, [address.clone()])?).await;
         let store = store.map_err(Trouble::cluster("connect to the store"))?;
         call!(store, tokens.lookup_self, v1::LookupSelfRequest {}).map_err(Trouble::call("wait for the store"))?;
         let read = |name: &str| std::fs::read_to_string(kit.join(name)).map_err(Trouble::io("read", &kit.join(name)));
         cluster.put(CREDENTIAL, ("token", read("root-token")?.trim().to_owned()), None).await?;
-        let (environment, name) = (cluster.environment.clone(), NAME.to_owned());
+        let environment = cluster.environment.clone();
+        let name = NAME.to_owned();
         let definition = v1::PutStoreRequest {
             environment: environment.clone(),
             name: name.clone(),

@@ -127,7 +127,8 @@ impl Desk<'_> {
     /// Opens everything with the cluster's keys.
     async fn verify(&self) -> Result<(), Trouble> {
         let key = |name: &str| self.stage.seal().join(name).display().to_string();
-        let (file, opens) = (key("seal.json"), key("seal.key"));
+        let file = key("seal.json");
+        let opens = key("seal.key");
         let verify = ["snapshot", "verify", &self.at(SET), "--seal-file", &file, "--seal-key-file", &opens];
         self.holdfast(&verify).await.map(drop)
     }
@@ -140,7 +141,8 @@ impl Desk<'_> {
     }
 
     async fn restore(&self) -> Result<Came, Trouble> {
-        let (kit, token) = (self.at(KIT), self.at("root-token"));
+        let kit = self.at(KIT);
+        let token = self.at("root-token");
         let config = self.at(&format!("{KIT}/node{SCRATCH_ID}/holdfast.toml"));
         let from = ["restore", "--json", "--from", &self.at(SET)];
         let to = ["--config", &config, "--kit", &kit, "--token-file", &token];

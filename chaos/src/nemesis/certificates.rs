@@ -29,7 +29,8 @@ pub(super) async fn certificates(scene: &Scene, lasts: Duration, chance: &mut Ch
         let evidence = renew(scene, &mut node).await?;
         return Ok(Blow::of(name(&node), evidence));
     }
-    let (mut told, mut missed) = (Vec::new(), Err(Trouble::unusable("certificates", "no node runs")));
+    let mut told = Vec::new();
+    let mut missed = Err(Trouble::unusable("certificates", "no node runs"));
     for (_, node) in scene.stage()?.nodes() {
         let mut node = node.lock_owned().await;
         match renew(scene, &mut node).await {
@@ -47,7 +48,8 @@ async fn renew(scene: &Scene, node: &mut Node) -> Result<String, Trouble> {
     if !node.is_running() || !node.log_of_this_life().contains(STARTED) {
         return Err(Trouble::unusable(name(node), "it is only just coming up"));
     }
-    let (before, began) = (node.log_bytes(), Instant::now());
+    let before = node.log_bytes();
+    let began = Instant::now();
     scene.stage()?.renew_certificates(node.place.id).await?;
     while !node.log_after(before).contains(REPLACED) {
         if !node.is_running() {

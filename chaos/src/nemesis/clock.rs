@@ -39,7 +39,8 @@ pub(super) async fn clock(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rn
     if !taken {
         return Err(Trouble::unusable(name(&node), "its clock was not asked for anything"));
     }
-    let (off, way) = (offset_ms.abs() / 1000, if offset_ms > 0 { "ahead" } else { "behind" });
+    let off = offset_ms.abs() / 1000;
+    let way = if offset_ms > 0 { "ahead" } else { "behind" };
     Ok(Blow::of(name(&node), format!("it led with a clock {off} s {way}, and {back}")))
 }
 

@@ -134,7 +134,8 @@ async fn add(scene: &Scene, place: &Place) -> Result<(), Trouble> {
 /// Makes it a voter, or a read replica again.
 async fn set_voter(scene: &Scene, id: u64, votes: bool) -> Result<(), Trouble> {
     until_done(if votes { "promote a learner" } else { "demote a voter" }, || async {
-        let (client, request) = (scene.asking(), v1::MemberRequest { node_id: id, even_so: false });
+        let client = scene.asking();
+        let request = v1::MemberRequest { node_id: id, even_so: false };
         let done = if votes { client.cluster().promote(request).await } else { client.cluster().demote(request).await };
         match done {
             Ok(_) => Ok(()),

@@ -32,12 +32,15 @@ pub(crate) async fn conduct(
     seed: u64,
     told: Told,
 ) -> Vec<Strike> {
-    let (up, extra) = (Instant::now() + lasts, lasts.clamp(EXTRA_TIME_MIN, EXTRA_TIME_MAX));
+    let up = Instant::now() + lasts;
+    let extra = lasts.clamp(EXTRA_TIME_MIN, EXTRA_TIME_MAX);
     let time = Time { up, over: up + extra };
     let bag = Arc::new(Mutex::new(Bag::of(faults.to_vec(), seed)));
     let mut running = JoinSet::new();
     for hand in 0..hands {
-        let (scene, bag, told) = (scene.clone(), bag.clone(), told.clone());
+        let scene = scene.clone();
+        let bag = bag.clone();
+        let told = told.clone();
         let chance = ChaCha8Rng::seed_from_u64(seed ^ (hand as u64 + 1).rotate_left(32));
         running.spawn(async move { one_hand(&scene, &bag, rest, time, chance, &*told).await });
     }

@@ -183,7 +183,8 @@ pub(super) async fn failing(scene: &Scene, lasts: Duration, chance: &mut ChaCha8
     // It ends with whom it watched.
     let _ = tokio::time::timeout(Duration::from_secs(5), strace.wait()).await;
     let calls = calls(&trace);
-    let (failed, of_log) = (calls.matches("INJECTED").count(), of_the_log(&calls));
+    let failed = calls.matches("INJECTED").count();
+    let of_log = of_the_log(&calls);
     // One whose log failed only just before it was killed had no time to end.
     if of_log > 0 && (ended || latched.is_some()) {
         let flaw = || format!("{} went on for {LATCHED:?} after a sync of its log failed: {}", name(&node), node.last_words(3));

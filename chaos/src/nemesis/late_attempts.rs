@@ -41,8 +41,10 @@ impl Request {
             Err(error) => (None, outcome::failed(&error, &self.key), error.to_string()),
         };
         let outcome = if outcome == Outcome::NotDone { Outcome::Unknown } else { outcome };
-        let (called_ns, returned_ns) = (self.called_ns, scene.recorder.now_ns());
-        let (key, call) = (self.key.clone(), self.call.clone());
+        let called_ns = self.called_ns;
+        let returned_ns = scene.recorder.now_ns();
+        let key = self.key.clone();
+        let call = self.call.clone();
         Operation { client: JUDGE + 1, request: self.id, record, called_ns, returned_ns, key, call, outcome, words }
     }
 
@@ -78,12 +80,15 @@ pub(super) async fn of_client(scene: &Scene, lasts: Duration, chance: &mut ChaCh
 
 pub(super) async fn of_follower(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     let _alone = scene.network.lock().await;
-    let (wire, ports) = (network::wire(scene)?, network::ports(scene, chance).await?);
+    let wire = network::wire(scene)?;
+    let ports = network::ports(scene, chance).await?;
     let leader = scene.leader().await.and_then(|id| Port::try_from(id).ok());
     let leader = leader.ok_or_else(|| Trouble::unusable("a target", "there is no leader"))?;
     let follower = if ports[0] == leader { ports[1] } else { ports[0] };
-    let (slow, fast) = (scene.stage()?.client(Some(follower.into())).await?, scene.stage()?.client(Some(leader.into())).await?);
-    let (request, began) = (Request::new(scene, chance), Instant::now());
+    let slow = scene.stage()?.client(Some(follower.into())).await?;
+    let fast = scene.stage()?.client(Some(leader.into())).await?;
+    let request = Request::new(scene, chance);
+    let began = Instant::now();
     wire.set(follower, leader, Link { delay: lasts, ..Link::default() });
     let meanwhile = async { request.overtake(scene, &fast).await.map(|()| began.elapsed()) };
     let (late, overtaken_after) = tokio::join!(request.send(scene, &slow), meanwhile);

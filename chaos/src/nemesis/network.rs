@@ -48,8 +48,10 @@ async fn endure(wire: &Wire, lasts: Duration, before: Tally, count: fn(Tally) ->
 
 pub(super) async fn isolate(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     let _alone = scene.network.lock().await;
-    let (wire, ports) = (wire(scene)?, ports(scene, chance).await?);
-    let (before, lonely) = (wire.tally(), ports[0]);
+    let wire = wire(scene)?;
+    let ports = ports(scene, chance).await?;
+    let before = wire.tally();
+    let lonely = ports[0];
     // Clients that still reach it must not be told what a majority does not know.
     let clients_too = chance.random_bool(0.3);
     for other in ports[1..].iter().copied().chain(clients_too.then_some(CLIENTS)) {
@@ -63,8 +65,10 @@ pub(super) async fn isolate(scene: &Scene, lasts: Duration, chance: &mut ChaCha8
 
 pub(super) async fn isolate_one_way(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     let _alone = scene.network.lock().await;
-    let (wire, ports) = (wire(scene)?, ports(scene, chance).await?);
-    let (before, lonely) = (wire.tally(), ports[0]);
+    let wire = wire(scene)?;
+    let ports = ports(scene, chance).await?;
+    let before = wire.tally();
+    let lonely = ports[0];
     let is_mute = chance.random_bool(0.5);
     for other in &ports[1..] {
         let (from, to) = if is_mute { (lonely, *other) } else { (*other, lonely) };
@@ -76,7 +80,8 @@ pub(super) async fn isolate_one_way(scene: &Scene, lasts: Duration, chance: &mut
 
 pub(super) async fn ring(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     let _alone = scene.network.lock().await;
-    let (wire, ports) = (wire(scene)?, ports(scene, chance).await?);
+    let wire = wire(scene)?;
+    let ports = ports(scene, chance).await?;
     let before = wire.tally();
     let count = ports.len();
     for (at, from) in ports.iter().enumerate() {
@@ -96,8 +101,10 @@ pub(super) async fn ring(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
 
 pub(super) async fn flap(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     let _alone = scene.network.lock().await;
-    let (wire, ports) = (wire(scene)?, ports(scene, chance).await?);
-    let (before, lonely) = (wire.tally(), ports[0]);
+    let wire = wire(scene)?;
+    let ports = ports(scene, chance).await?;
+    let before = wire.tally();
+    let lonely = ports[0];
     let end = Instant::now() + lasts;
     let mut times = 0;
     while Instant::now() < end {
@@ -116,7 +123,8 @@ pub(super) async fn flap(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
 
 pub(super) async fn delay(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     let _alone = scene.network.lock().await;
-    let (wire, ports) = (wire(scene)?, ports(scene, chance).await?);
+    let wire = wire(scene)?;
+    let ports = ports(scene, chance).await?;
     let before = wire.tally();
     let delay_ms = chance.random_range(3..60);
     let link = Link {
@@ -131,7 +139,8 @@ pub(super) async fn delay(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rn
 
 pub(super) async fn loss(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     let _alone = scene.network.lock().await;
-    let (wire, ports) = (wire(scene)?, ports(scene, chance).await?);
+    let wire = wire(scene)?;
+    let ports = ports(scene, chance).await?;
     let before = wire.tally();
     let link = Link {
         loss_percent: chance.random_range(3..25),

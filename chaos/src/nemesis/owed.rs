@@ -37,7 +37,8 @@ struct Debts {
 
 impl Owed {
     pub(crate) fn new(client: &Client, environment: &str, hooks: &Hooks) -> Owed {
-        let (client, environment) = (client.with_timeout(ASKED), environment.to_owned());
+        let client = client.with_timeout(ASKED);
+        let environment = environment.to_owned();
         Owed { client, environment, hooks: hooks.clone(), debts: Mutex::default() }
     }
 
@@ -109,7 +110,8 @@ impl Owed {
 }
 
 fn left_stopped(member: &v1::Member, trouble: &Trouble) -> String {
-    let (id, host) = (member.node_id, super::hooks::host(member));
+    let id = member.node_id;
+    let host = super::hooks::host(member);
     format!("node {id} may be stopped ({trouble}): run the command of {START} by hand, with {{id}} = {id} and {{host}} = {host}")
 }
 

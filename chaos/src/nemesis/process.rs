@@ -120,7 +120,8 @@ pub(super) async fn rolling_restart(scene: &Scene, lasts: Duration) -> Result<Bl
 
 /// Asks a node to stop, and waits until it has. One that does not, or not in order, has broken a promise.
 async fn stop(scene: &Scene, node: &mut Node) -> Result<String, Trouble> {
-    let (age, asked) = (node.age(), Instant::now());
+    let age = node.age();
+    let asked = Instant::now();
     node.is_meant_to_run = false;
     node.signal(Signal::TERM);
     let stopped = match node.ended_within(STOP).await {

@@ -54,7 +54,8 @@ pub(super) async fn switch(scene: &Scene, within: Duration, chance: &mut ChaCha8
 
 /// Promotes after the outage `lasts`, interrupts that within the same time, and replaces the old voters with new standbys.
 pub(super) async fn lose(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let (stage, mut members) = (scene.stage()?, scene.members.lock().await);
+    let stage = scene.stage()?;
+    let mut members = scene.members.lock().await;
     let (mut voters, standbys) = regions(scene).await?;
     let promoted = fail_over(scene, &mut voters, standbys, lasts, chance).await;
     scene.tried(PROMOTION, promoted.as_ref().err().map(Trouble::to_string));
@@ -143,7 +144,8 @@ impl<'a> Operator<'a> {
     }
 
     async fn run(&self, words: &str) -> Result<(), Trouble> {
-        let (mut command, key) = (Command::new(command_line(&self.stage.binary)), self.stage.seal().join("seal.key"));
+        let mut command = Command::new(command_line(&self.stage.binary));
+        let key = self.stage.seal().join("seal.key");
         command.args(["--yes", "--addr", self.addresses.as_str(), "cluster", "standby"]).args(words.split(' '));
         command.env("HOLDFAST_CONFIG", self.stage.client_toml()).env("XDG_STATE_HOME", self.stage.aside("state"));
         command.stdin(File::open(&key).map_err(Trouble::io("read", &key))?);
@@ -169,7 +171,8 @@ impl<'a> Operator<'a> {
         within: Duration,
         chance: &mut ChaCha8Rng,
     ) -> Result<String, Trouble> {
-        let (after, victim) = (within.mul_f64(chance.random_range(0.0..1.0)), chance.random_range(0..nodes.len()));
+        let after = within.mul_f64(chance.random_range(0.0..1.0));
+        let victim = chance.random_range(0..nodes.len());
         let moment = match timeout(after, self.run(words)).await {
             Ok(Ok(())) => "after the command had finished".to_owned(),
             Ok(Err(refusal)) => format!("after the command had failed ({refusal})"),

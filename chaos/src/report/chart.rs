@@ -31,7 +31,8 @@ pub(super) fn draw(report: &Report, series: &Series) -> String {
     kinds.sort_unstable();
     kinds.dedup();
     let lanes = kinds.len() as f64 * ROW;
-    let (calls_top, times_top) = (lanes + GAP, lanes + GAP + PLOT + GAP);
+    let calls_top = lanes + GAP;
+    let times_top = lanes + GAP + PLOT + GAP;
     let height = times_top + PLOT + GAP;
     let mut svg = format!(r#"<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="faults, calls and times of the run">"#);
     for (lane, kind) in kinds.iter().enumerate() {
@@ -50,7 +51,8 @@ pub(super) fn draw(report: &Report, series: &Series) -> String {
 }
 
 fn bar(svg: &mut String, scale: &Scale, top: f64, strike: &Strike) {
-    let (from, to) = (scale.x(strike.began_ms as f64), scale.x(strike.ended_ms as f64));
+    let from = scale.x(strike.began_ms as f64);
+    let to = scale.x(strike.ended_ms as f64);
     let class = if strike.fired { "struck" } else { "missed" };
     let told = escape(&format!("{} {} – {}", strike.kind.word(), strike.target, strike.evidence));
     put(
@@ -67,7 +69,8 @@ fn bar(svg: &mut String, scale: &Scale, top: f64, strike: &Strike) {
 /// While anything was broken, the plots stand on grey.
 fn shade(svg: &mut String, scale: &Scale, report: &Report, top: f64, bottom: f64) {
     for strike in report.strikes.iter().filter(|strike| strike.fired) {
-        let (from, to) = (scale.x(strike.began_ms as f64), scale.x(strike.ended_ms as f64));
+        let from = scale.x(strike.began_ms as f64);
+        let to = scale.x(strike.ended_ms as f64);
         put(
             svg,
             format_args!(
@@ -92,7 +95,8 @@ fn calls(svg: &mut String, scale: &Scale, series: &Series, top: f64) {
 
 /// On a logarithmic scale: a stall is a thousand times an answer.
 fn times(svg: &mut String, scale: &Scale, series: &Series, top: f64) {
-    let (least, most) = (0.1_f64, series.slices.iter().map(|slice| slice.p99_ms).fold(10.0, f64::max));
+    let least = 0.1_f64;
+    let most = series.slices.iter().map(|slice| slice.p99_ms).fold(10.0, f64::max);
     let y = |ms: f64| top + PLOT - PLOT * (ms.max(least) / least).ln() / (most / least).ln();
     let mut mark = 1.0;
     while mark <= most {

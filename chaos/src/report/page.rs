@@ -55,7 +55,8 @@ pub(super) fn of(report: &Report, operations: &[Operation]) -> String {
 }
 
 fn heading(report: &Report) -> String {
-    let (class, word) = (if report.passed { "kept" } else { "violated" }, escape(&headline::of(report)));
+    let class = if report.passed { "kept" } else { "violated" };
+    let word = escape(&headline::of(report));
     let busy = report.busy.map(|busy| format!("<p>While clients worked, {}.</p>", escape(&busy.to_string()))).unwrap_or_default();
     format!(
         "<h1>holdfast-chaos: {}</h1><p>{}</p><p class=\"verdict {class}\">{word}</p>\

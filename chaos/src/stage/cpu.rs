@@ -70,7 +70,8 @@ impl Window {
 
     /// Ends now, when nodes have taken so much.
     pub(crate) fn close(&self, after: Duration) -> Busy {
-        let (cpu, wall) = (after.saturating_sub(self.before), self.began.elapsed());
+        let cpu = after.saturating_sub(self.before);
+        let wall = self.began.elapsed();
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Busy {
             cores: cpu.as_secs_f64() / wall.as_secs_f64().max(f64::EPSILON),

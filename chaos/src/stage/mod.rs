@@ -152,7 +152,8 @@ impl Stage {
     }
 
     async fn lay_cable(&self, wire: &Wire, port: Port, address: &str) -> Result<String, Trouble> {
-        let (namespace, tap) = (format!("{}-n{port}", self.name), format!("{}n{port}", self.name));
+        let namespace = format!("{}-n{port}", self.name);
+        let tap = format!("{}n{port}", self.name);
         wire.plug(port, &tap)?;
         self.made().namespaces.push(namespace.clone());
         shell::words(&format!("ip netns add {namespace}")).await?;
@@ -242,7 +243,8 @@ impl Stage {
 
     /// New certificates for a node, by the kit's authority, in place of those that it shows.
     pub(crate) async fn renew_certificates(&self, id: u64) -> Result<(), Trouble> {
-        let (kit, id) = (self.kit.display().to_string(), id.to_string());
+        let kit = self.kit.display().to_string();
+        let id = id.to_string();
         shell::run(&self.binary.display().to_string(), ["kit", "--out", &kit, "--renew", "--id", &id]).await.map(drop)
     }
 

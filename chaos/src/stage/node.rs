@@ -51,8 +51,10 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) fn new(place: Place, disk: Option<LoopDisk>, throttle: Option<Throttle>, settings: Vec<String>) -> Node {
-        let (variables, server) = (Vec::new(), None);
-        let (born, cpu) = (Instant::now(), Meter::default());
+        let variables = Vec::new();
+        let server = None;
+        let born = Instant::now();
+        let cpu = Meter::default();
         Node { place, disk, throttle, settings, variables, server, born, log_before: 0, cpu, is_meant_to_run: false }
     }
 

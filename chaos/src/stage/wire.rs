@@ -104,7 +104,9 @@ impl Wire {
     /// A switch without taps.
     pub(crate) fn new(seed: u64) -> Wire {
         let (taps, plugged) = mpsc::channel();
-        let (links, counts, stop) = (Arc::<Mutex<Links>>::default(), Arc::<Counts>::default(), Arc::<AtomicBool>::default());
+        let links = Arc::<Mutex<Links>>::default();
+        let counts = Arc::<Counts>::default();
+        let stop = Arc::<AtomicBool>::default();
         let switch = Switch {
             links: links.clone(),
             counts: counts.clone(),
@@ -225,7 +227,8 @@ impl Switch {
         let with = |flag| -> Vec<Port> {
             self.taps.keys().zip(&asked).filter(|(_, asked)| asked.revents().contains(flag)).map(|(port, _)| *port).collect()
         };
-        let (ready, gone) = (with(PollFlags::IN), with(PollFlags::ERR));
+        let ready = with(PollFlags::IN);
+        let gone = with(PollFlags::ERR);
         // The device of a removed node ends with its namespace, and would end every wait at once.
         self.taps.retain(|port, _| !gone.contains(port));
         ready

@@ -12,7 +12,8 @@ pub(crate) async fn send(
     call: &Call,
     value_bytes: usize,
 ) -> Result<(u64, Outcome), ClientError> {
-    let (environment, path) = (environment.to_owned(), key.to_owned());
+    let environment = environment.to_owned();
+    let path = key.to_owned();
     let Call::Put { value, expect } = call else {
         let answer = client.secrets().delete(v1::VersionsRequest { environment, path, ..Default::default() }).await?;
         return Ok((answer.index, Outcome::Hidden { version: answer.versions.last().copied().unwrap_or(0) }));

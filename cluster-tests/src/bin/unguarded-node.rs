@@ -12,7 +12,9 @@ static ALLOCATOR: node::memory::Allocator = node::memory::ALLOCATOR;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut arguments = std::env::args().skip(1);
-    let (mut config, mut set, mut marker) = (PathBuf::new(), Vec::new(), Vec::new());
+    let mut config = PathBuf::new();
+    let mut set = Vec::new();
+    let mut marker = Vec::new();
     while let Some(argument) = arguments.next() {
         let value = arguments.next().ok_or("every argument has a value")?;
         match argument.as_str() {

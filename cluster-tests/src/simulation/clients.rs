@@ -232,7 +232,8 @@ impl Callers {
     }
 
     async fn call(&self, mut secrets: SecretsClient<Routes>, id: Uuid, key: &str, call: &Call) -> Result<Told, Status> {
-        let (environment, path) = (ENVIRONMENT.to_owned(), key.to_owned());
+        let environment = ENVIRONMENT.to_owned();
+        let path = key.to_owned();
         let told = |record, outcome| Told { outcome, record: Some(record), words: String::new() };
         match call {
             Call::Put { value, expect } => {

@@ -140,7 +140,8 @@ const SECTOR: usize = 512;
 impl Rotten {
     /// Damages a log at a place where it cannot pass for a write that was cut off; none where there is no such place.
     pub(super) fn decay(disk: &MemoryDisk, log: &Path, decay: Decay) -> io::Result<Option<Rotten>> {
-        let (mut files, mut places) = (Vec::new(), Vec::new());
+        let mut files = Vec::new();
+        let mut places = Vec::new();
         for path in disk.list(log)?.into_iter().map(|name| log.join(name)) {
             let bytes = storage::disk::read_all(&*disk.open(&path)?, 1 << 30)?;
             let frames = storage::segment::durable_ranges(&path, &bytes);
@@ -156,8 +157,10 @@ impl Rotten {
             Decay::Bit => (at, vec![1 << chance::of(0..=7)]),
             Decay::Misdirected => {
                 let Some((other, from, _)) = chance::one(&places) else { return Ok(None) };
-                let (sector, from) = (at / SECTOR * SECTOR, from / SECTOR * SECTOR);
-                let (here, there) = (&bytes[sector..(sector + SECTOR).min(*end)], &files[other].1[from..]);
+                let sector = at / SECTOR * SECTOR;
+                let from = from / SECTOR * SECTOR;
+                let here = &bytes[sector..(sector + SECTOR).min(*end)];
+                let there = &files[other].1[from..];
                 (sector, here.iter().zip(there).map(|(here, there)| here ^ there).collect())
             }
         };

@@ -47,7 +47,8 @@ pub(super) async fn judge(walk: &mut Walk) -> Result<Vec<String>, String> {
         }
         tokio::time::sleep(LOOK).await;
     }
-    let (deadline, released) = (Instant::now() + EQUAL, walk.world.released());
+    let deadline = Instant::now() + EQUAL;
+    let released = walk.world.released();
     while let Some((id, node)) = walk.world.up().into_iter().find(|(_, node)| node.level() != released) {
         if Instant::now() > deadline {
             return Ok(vec![format!(
@@ -202,7 +203,8 @@ async fn secrets(callers: &Callers, routes: &Routes, told: &[Operation]) -> Resu
             versions.push(FinalVersion { version: kept.version, held });
         }
         let secret = history.secret.unwrap_or_default();
-        let (newest, versions_kept) = (secret.newest_version, u64::from(secret.max_versions));
+        let newest = secret.newest_version;
+        let versions_kept = u64::from(secret.max_versions);
         secrets.push(FinalRegister { key: key.to_owned(), newest, versions_kept, versions });
     }
     Ok(secrets)

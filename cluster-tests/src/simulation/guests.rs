@@ -115,8 +115,11 @@ impl Walk {
 impl Callers {
     /// Asks whoever is there, again and again, until the old one has left.
     async fn replace(&self, guest: Guest) -> Result<(), String> {
-        let (new, old) = (guest.member.node_id, guest.instead_of);
-        let (mut next, mut missed, mut refused) = (Change::Add, 0, String::new());
+        let new = guest.member.node_id;
+        let old = guest.instead_of;
+        let mut next = Change::Add;
+        let mut missed = 0;
+        let mut refused = String::new();
         for _ in 0..REQUESTS {
             let said = match next {
                 Change::Add => self.change(async |mut at, asked| at.add_learner(asked).await, guest.member.clone()).await,

@@ -34,7 +34,8 @@ impl Walk {
             3..=4 => self.put(Expect::Version(1)),
             _ => self.put(Expect::Anything),
         };
-        let (clients, overtaking) = ([self.next_client(), self.next_client()], self.put(Expect::Anything));
+        let clients = [self.next_client(), self.next_client()];
+        let overtaking = self.put(Expect::Anything);
         let key = format!("sim/late/k{}", clients[0]);
         let late = LateAttempt { callers: self.callers.clone(), clients, key, held, overtaking, leader };
         match chance::one(&self.world.ids()).filter(|node| *node != leader && chance::happens(75)) {
@@ -67,7 +68,8 @@ impl LateAttempt {
 
     /// The retry, and then the other client's write. Returns whether both were answered.
     async fn overtake(&self, request: Begun) -> bool {
-        let (route, key) = ((self.leader, *ATTEMPTS.end()), || self.key.clone());
+        let route = (self.leader, *ATTEMPTS.end());
+        let key = || self.key.clone();
         let retry = self.callers.finish(request, self.clients[0], key(), self.held.clone(), route).await;
         let write = self.callers.ask(self.clients[1], key(), self.overtaking.clone(), route.0, route.1).await;
         retry.is_answered() && write.is_answered()

@@ -29,7 +29,8 @@ pub unsafe fn clock_gettime(clock: i32, time: *mut libc::timespec) -> i32 {
         let time = unsafe { &mut *time };
         let start_ns = start_ns.unwrap_or(time.tv_sec * SECOND_NS + time.tv_nsec);
         CLOCK.set(Some((elapsed_ns + TICK_NS, Some(start_ns))));
-        (time.tv_sec, time.tv_nsec) = ((start_ns + elapsed_ns) / SECOND_NS, (start_ns + elapsed_ns) % SECOND_NS);
+        time.tv_sec = (start_ns + elapsed_ns) / SECOND_NS;
+        time.tv_nsec = (start_ns + elapsed_ns) % SECOND_NS;
     }
     0
 }

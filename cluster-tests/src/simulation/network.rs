@@ -155,7 +155,10 @@ struct Dialer {
 
 impl Dial for Dialer {
     fn dial(&self, target: u64, address: &str) -> BoxFuture<'static, io::Result<PeerStream>> {
-        let (net, from, life, address) = (self.net.clone(), self.node, self.life.clone(), address.to_owned());
+        let net = self.net.clone();
+        let from = self.node;
+        let life = self.life.clone();
+        let address = address.to_owned();
         Box::pin(async move {
             let there = async {
                 net.cross(from, target).await;
@@ -174,7 +177,8 @@ impl Dial for Dialer {
             let (here, here_wire) = tokio::io::duplex(PIPE_BYTES);
             let (there, there_wire) = tokio::io::duplex(PIPE_BYTES);
             door.send(Box::new(there)).map_err(|_| gone())?;
-            let ((from_here, to_here), (from_there, to_there)) = (tokio::io::split(here_wire), tokio::io::split(there_wire));
+            let (from_here, to_here) = tokio::io::split(here_wire);
+            let (from_there, to_there) = tokio::io::split(there_wire);
             let lives = (life, other);
             tokio::spawn(carry(net.clone(), (from, target), lives.clone(), from_here, to_there));
             tokio::spawn(carry(net, (target, from), lives, from_there, to_here));

@@ -21,7 +21,8 @@ impl Callers {
     /// Has a node do it; says whether it said that it has.
     pub(super) async fn operate(&self, node: u64, what: Operating) -> bool {
         let Some((routes, life)) = self.door(node) else { return false };
-        let (mut cluster, mut keys) = (ClusterClient::new(routes.clone()), KeysClient::new(routes));
+        let mut cluster = ClusterClient::new(routes.clone());
+        let mut keys = KeysClient::new(routes);
         let id = Uuid::new_v4();
         let operating = async {
             let sealing = v1::SealEnvironmentRequest { environment: ENVIRONMENT.to_owned() };

@@ -162,7 +162,8 @@ impl Outsiders {
         if let Err(late) = ending::alive(walk).await {
             walk.findings.push(late);
         }
-        let (began, mut tried_again) = (Instant::now(), BTreeSet::new());
+        let began = Instant::now();
+        let mut tried_again = BTreeSet::new();
         while walk.findings.is_empty() {
             let busy = under_way(walk).await?;
             let Some(first) = busy.first() else { break };

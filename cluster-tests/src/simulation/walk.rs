@@ -304,7 +304,9 @@ impl Walk {
             57..=62 => Call::Look,
             _ => Call::Get,
         };
-        let (callers, client, attempts) = (self.callers.clone(), self.next_client(), chance::of(ATTEMPTS));
+        let callers = self.callers.clone();
+        let client = self.next_client();
+        let attempts = chance::of(ATTEMPTS);
         self.calls.spawn(async move {
             callers.ask(client, key, call, node, attempts).await;
             None

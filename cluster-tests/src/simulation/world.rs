@@ -133,7 +133,10 @@ impl Clock for NodeClock {
 
 impl Seat {
     fn of(disk: MemoryDisk, level: u32) -> Seat {
-        let (booted, pace, clock, life) = (disk.boot(), Pace::default(), Arc::default(), Life::default());
+        let booted = disk.boot();
+        let pace = Pace::default();
+        let clock = Arc::default();
+        let life = Life::default();
         Seat { disk, booted, pace, spoiled: false, leaves: false, rotten: None, clock, level, lives: 0, life, state: State::Down }
     }
 }
@@ -146,7 +149,9 @@ impl World {
         let kit = home.path().join("kit");
         kit::create(&kit, &NodePlan::local(nodes, PORT)).map_err(|error| error.to_string())?;
         let token = std::fs::read_to_string(kit.join("root-token")).map_err(laying_out)?.trim().to_owned();
-        let (net, doors, seats) = (Net::new(), Doors::default(), BTreeMap::new());
+        let net = Net::new();
+        let doors = Doors::default();
+        let seats = BTreeMap::new();
         let mut world = World { home, net, doors, token, outside: FakeTarget::default(), seats, newest: nodes, released: level };
         (1..=nodes).try_for_each(|id| world.seat(id, level))?;
         Ok(world)

@@ -55,7 +55,8 @@ impl World {
     /// A new token, and its accessor.
     async fn token(&self, principal: &str, policies: &[&str], roles: &[&str]) -> (Token, String) {
         let texts = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        let (policies, roles) = (texts(policies), texts(roles));
+        let policies = texts(policies);
+        let roles = texts(roles);
         let wanted = v1::CreateTokenRequest { principal: principal.into(), policies, roles, ..Default::default() };
         let made = self.clients[0].tokens().create(wanted).await.unwrap();
         (Token::parse(made.token).unwrap(), made.details.unwrap().accessor)

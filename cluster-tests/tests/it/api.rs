@@ -256,7 +256,8 @@ async fn a_token_may_what_its_policies_say_until_it_is_revoked_everywhere() {
     let token = Token::parse(created.token.clone()).unwrap();
     let details = created.details.unwrap();
 
-    let (as_ana, elsewhere) = (c.with_token(&token).unwrap(), a.with_token(&token).unwrap());
+    let as_ana = c.with_token(&token).unwrap();
+    let elsewhere = a.with_token(&token).unwrap();
     assert_eq!(read(&as_ana, "db/password", 0).await.unwrap(), "one");
     assert_eq!(as_ana.secrets().put(put("db/password", text("two"))).await.unwrap_err().code, Code::PermissionDenied);
     assert_eq!(read(&as_ana, "web/none", 0).await, Err(Code::PermissionDenied), "no hint of what exists");
@@ -366,7 +367,8 @@ async fn assert_same_state(one: &Client, other: &Client) {
             async move { client.cluster().status(v1::StatusRequest {}).await.unwrap() }
         };
         // Each look is a record itself: the later one may see what the earlier one added, never less.
-        let (first, second) = (of(one).await, of(other).await);
+        let first = of(one).await;
+        let second = of(other).await;
         if first.seq + 1 == second.seq {
             assert_eq!(first.state_digest, second.state_digest, "the same records made different states");
             return;
@@ -394,12 +396,14 @@ async fn as_somebody(world: &World, node: usize, name: &str, rules: &[(&str, &st
 }
 
 fn list(prefix: &str, recursive: bool, limit: u32, cursor: &str) -> v1::ListRequest {
-    let (prefix, cursor) = (prefix.into(), cursor.into());
+    let prefix = prefix.into();
+    let cursor = cursor.into();
     v1::ListRequest { environment: HOME.into(), prefix, recursive, limit, cursor, ..Default::default() }
 }
 
 async fn listed(client: &Client, prefix: &str, recursive: bool) -> Result<Vec<String>, Code> {
-    let (mut paths, mut cursor) = (Vec::new(), String::new());
+    let mut paths = Vec::new();
+    let mut cursor = String::new();
     loop {
         // Pages of one entry: what is not shown may not count as one either.
         let page = client.secrets().list(list(prefix, recursive, 1, &cursor)).await.map_err(|error| error.code)?;
@@ -470,7 +474,8 @@ async fn a_patch_is_merged_into_the_version_that_it_expects_and_into_no_other() 
     let mut version = a.secrets().put(put("app/config", structured(&[("kept", "0")]))).await.unwrap().version;
     // Each patch goes to another node than the write before it: one that has not seen it must not merge into what it has.
     for round in 1..=60 {
-        let (writer, patcher) = (&world.clients[round % 3], &world.clients[(round + 1) % 3]);
+        let writer = &world.clients[round % 3];
+        let patcher = &world.clients[(round + 1) % 3];
         let json = round.to_string();
         version = writer.secrets().put(put("app/config", structured(&[("kept", &json)]))).await.unwrap().version;
         version = patcher.secrets().patch(patch(Some(Version(version)), "more", &json)).await.unwrap().version;

@@ -90,7 +90,8 @@ async fn old_records_leave_the_nodes_and_the_journal_still_verifies_from_end_to_
 
     // What is changed or missing in the store is named.
     let file = archived(&store).remove(0);
-    let (name, bytes) = (file.file_name().unwrap().to_string_lossy().into_owned(), std::fs::read(&file).unwrap());
+    let name = file.file_name().unwrap().to_string_lossy().into_owned();
+    let bytes = std::fs::read(&file).unwrap();
     let changed = [&bytes[..1000], &[bytes[1000] ^ 1], &bytes[1001..]].concat();
     std::fs::write(&file, changed).unwrap();
     let said = damage(&client).await;

@@ -100,7 +100,8 @@ fn keys_and_data_of_somebody_else_are_refused_and_left_as_they_were() {
     let directory = tempfile::tempdir().unwrap();
     let ours = ProcessCluster::prepare(&directory.path().join("ours"), 2);
     let theirs = ProcessCluster::prepare(&directory.path().join("theirs"), 1);
-    let (home, other) = (ours.home(0), theirs.home(0));
+    let home = ours.home(0);
+    let other = theirs.home(0);
     let their = |file: &str| other.join(file).display().to_string();
 
     let said = refuses_to_start(&home, &[&format!("node.data={}", their("data"))], 1);

@@ -71,8 +71,10 @@ mod slow {
         let mut cluster = ProcessCluster::prepare(directory.path(), NODES);
         let other = directory.path().join("other");
         kit::create_without_keys(&other, &NodePlan::local(NODES, 7000)).unwrap();
-        let (trusted, read) = (cluster.kit().join("ca.pem"), |path: &Path| std::fs::read(path).unwrap());
-        let (old, new) = (read(&trusted), read(&other.join("ca.pem")));
+        let trusted = cluster.kit().join("ca.pem");
+        let read = |path: &Path| std::fs::read(path).unwrap();
+        let old = read(&trusted);
+        let new = read(&other.join("ca.pem"));
         let both = [old.clone(), new.clone()].concat();
         cluster.start_all();
         cluster.ready().await;
@@ -99,7 +101,8 @@ mod slow {
         lay(&[(&trusted, new.clone())]);
         for node in 0..cluster.len() {
             shows(&cluster, node, false).await;
-            let (from, home) = (kit::node_directory(&other, node as u64 + 1).join("tls"), cluster.home(node).join("tls"));
+            let from = kit::node_directory(&other, node as u64 + 1).join("tls");
+            let home = cluster.home(node).join("tls");
             let names = ["peer.pem", "peer.key", "client.pem", "client.key"];
             let files: Vec<_> = names.map(|name| (home.join(name), read(&from.join(name)))).into();
             lay(&files.iter().map(|(path, contents)| (path.as_path(), contents.clone())).collect::<Vec<_>>());

@@ -123,7 +123,8 @@ async fn exit_codes_say_what_happened() {
 /// Cuts a bundle into what stands before its records, the records, and what stands behind them.
 fn records(bundle: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>, Vec<u8>) {
     let first = (0..bundle.len()).find(|at| bundle[*at..].starts_with(b"HFR1")).unwrap();
-    let (mut at, mut records) = (first, Vec::new());
+    let mut at = first;
+    let mut records = Vec::new();
     while bundle[at..].starts_with(b"HFR1") {
         let length = u32::from_be_bytes(bundle[at + 12..at + 16].try_into().unwrap()) as usize;
         let end = at + 24 + 32 + length;

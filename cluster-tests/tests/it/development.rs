@@ -37,7 +37,8 @@ async fn start(data: &Path, log: &Path) -> Server {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_development_cluster_has_raised_its_feature_level_when_it_is_ready() {
     let directory = tempfile::tempdir().unwrap();
-    let (data, log) = (directory.path().join("dev"), directory.path().join("log"));
+    let data = directory.path().join("dev");
+    let log = directory.path().join("log");
     let _server = start(&data, &log).await;
     let mut command = Command::new(binary("holdfast"));
     command.args(["audit", "query", "--operation", "level.raised", "-o", "json"]);
@@ -49,7 +50,8 @@ async fn a_development_cluster_has_raised_its_feature_level_when_it_is_ready() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_development_cluster_keeps_its_leader_while_it_gets_no_processor() {
     let directory = tempfile::tempdir().unwrap();
-    let (data, log) = (directory.path().join("dev"), directory.path().join("log"));
+    let data = directory.path().join("dev");
+    let log = directory.path().join("log");
     let mut server = start(&data, &log).await;
     let term = || {
         let mut command = Command::new(binary("holdfast"));
@@ -80,7 +82,8 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
         Ok(disk) => disk,
         Err(reason) => return println!("NOT CHECKED: this test needs root and loop devices ({reason})"),
     };
-    let (data, log) = (disk.path().join("dev"), directory.path().join("log"));
+    let data = disk.path().join("dev");
+    let log = directory.path().join("log");
     let mut server = start(&data, &log).await;
     let has_said = |text: &str| std::fs::read_to_string(&log).unwrap().contains(text);
     let holdfast = |line: &str| {

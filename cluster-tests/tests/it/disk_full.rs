@@ -70,7 +70,8 @@ async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_
     (0..2).for_each(|node| cluster.start(node));
     let address = start_with_health_port(&mut cluster);
     cluster.ready().await;
-    let (client, own) = (cluster.client(None).await, cluster.client(Some(2)).await);
+    let client = cluster.client(None).await;
+    let own = cluster.client(Some(2)).await;
     until("the node with the small disk leads", async || {
         let _ = client.cluster().transfer_leader(v1::MemberRequest { node_id: 3, even_so: false }).await;
         cluster.ready().await == 2
@@ -80,7 +81,8 @@ async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_
 
     // First more than the log has allocated ahead, then so little that only the databases lack space.
     for (count, bytes) in [(20_u8, 200 << 10), (1, 10)] {
-        let (filler, value) = (fill(&disk), |at: u8| vec![at; bytes]);
+        let filler = fill(&disk);
+        let value = |at: u8| vec![at; bytes];
         for at in 0..count {
             put(&client, &format!("app/{at}"), &value(at)).await;
         }
@@ -147,7 +149,8 @@ async fn a_follower_archives_young_records_only_when_its_own_disk_is_low() {
     cluster.set("journal.archive_on_low_space=true");
     cluster.start_all();
     cluster.ready().await;
-    let (other, own) = (cluster.client(Some(0)).await, cluster.client(Some(2)).await);
+    let other = cluster.client(Some(0)).await;
+    let own = cluster.client(Some(2)).await;
     put_long(&other, 0..40).await;
     assert!(!store.join("journal").exists(), "there is enough space");
 
@@ -171,7 +174,8 @@ async fn a_paused_node_makes_room_once_its_backup_location_returns() {
     cluster.kill_all();
 
     // A file in place of the directory makes the location unavailable.
-    let (filler, store) = (fill(&disk), directory.path().join("store"));
+    let filler = fill(&disk);
+    let store = directory.path().join("store");
     std::fs::write(&store, "").unwrap();
     cluster.set(&format!("backup.to={}", store.display()));
     cluster.set("journal.keep_ms=1");

@@ -7,7 +7,10 @@ use cluster_tests::processes::ProcessCluster;
 async fn each_class_of_refusal_has_its_exit_code() {
     let mut desk = Desk::start(1).await;
     let path = |name: &str| desk.file(name).display().to_string();
-    let (folder, file, token, weak) = (path(""), path("a.env"), path("token"), path("weak"));
+    let folder = path("");
+    let file = path("a.env");
+    let token = path("token");
+    let weak = path("weak");
     std::fs::write(&file, "A=1\n").unwrap();
     std::fs::write(&token, "hf_unknown").unwrap();
     desk.says(&["import", &file, "-e", "development"]);

@@ -22,7 +22,8 @@ async fn put(client: &Client, path: &str, value: &str) -> u64 {
 
 /// What each call of the contract means by a prefix. An earlier client sends it as it was typed.
 async fn meant_by_calls(client: &Client, prefix: &str, before: u64) -> Vec<(&'static str, BTreeSet<String>)> {
-    let (environment, prefix) = (HOME.to_owned(), prefix.to_owned());
+    let environment = HOME.to_owned();
+    let prefix = prefix.to_owned();
     let list =
         v1::ListRequest { environment: environment.clone(), prefix: prefix.clone(), recursive: true, ..Default::default() };
     let listed = client.secrets().list(list).await.unwrap().entries;
@@ -36,7 +37,8 @@ async fn meant_by_calls(client: &Client, prefix: &str, before: u64) -> Vec<(&'st
         changed.insert(changes.next().await.unwrap().unwrap().path);
     }
 
-    let (from, to) = (environment.clone(), "production".to_owned());
+    let from = environment.clone();
+    let to = "production".to_owned();
     let plan = v1::PlanPromotionRequest { from, to, prefixes: vec![prefix.clone()], ..Default::default() };
     let plan = client.promotions().plan(plan).await.unwrap();
     client.promotions().cancel(v1::PromotionRequest { id: plan.id, ..Default::default() }).await.unwrap();

@@ -80,10 +80,13 @@ struct Readers {
 
 impl Readers {
     async fn start(cluster: &ProcessCluster) -> Readers {
-        let (stop, read_count) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+        let stop = Arc::new(AtomicBool::new(false));
+        let read_count = Arc::new(AtomicU64::new(0));
         let mut tasks = Vec::new();
         for reader in 0..4 {
-            let (client, stop, count) = (cluster.client(None).await, stop.clone(), read_count.clone());
+            let client = cluster.client(None).await;
+            let stop = stop.clone();
+            let count = read_count.clone();
             tasks.push(tokio::spawn(async move {
                 let mut number = reader;
                 while !stop.load(Ordering::Relaxed) {

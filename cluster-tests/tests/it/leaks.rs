@@ -53,8 +53,12 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
     cluster.ready().await;
     let client = cluster.client(None).await;
 
-    let (value, second, field) = (random_text("value"), random_text("second"), random_text("field"));
-    let (name, moved, refused) = (random_text("name"), random_text("moved"), random_text("refused"));
+    let value = random_text("value");
+    let second = random_text("second");
+    let field = random_text("field");
+    let name = random_text("name");
+    let moved = random_text("moved");
+    let refused = random_text("refused");
     let put =
         |path: &str, value| v1::PutRequest { environment: HOME.into(), path: path.into(), value, expect: None, metadata: None };
     let get = |path: &str| v1::GetRequest { environment: HOME.into(), path: path.into(), version: 0 };

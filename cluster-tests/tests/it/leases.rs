@@ -116,7 +116,8 @@ mod slow {
         let root = cluster.client(None).await;
         connect(&root, database.port).await;
 
-        let (one, other) = (create(&root).await, create(&root).await);
+        let one = create(&root).await;
+        let other = create(&root).await;
         for made in [&one, &other] {
             assert_eq!(database.ask(&made.username, &made.password, "SELECT count(*) FROM orders").unwrap(), "0");
             assert!(database.ask(&made.username, &made.password, "DROP TABLE orders").is_err(), "it reads, and no more");

@@ -100,7 +100,8 @@ async fn a_voter_is_not_taken_out_while_those_left_would_be_no_majority() {
     cluster.start_all();
     let leader = cluster.ready().await;
     let client = cluster.client_from(leader).await;
-    let (away, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let away = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.kill(away);
     let remove = async |node: usize| client.cluster().remove(member(node as u64 + 1)).await;
     let refused = remove(other).await.unwrap_err();
@@ -118,7 +119,8 @@ async fn a_demoted_leader_hands_over_and_answers_as_a_learner_until_it_votes_aga
     cluster.start_all();
     let leader = cluster.ready().await;
     let node_id = leader as u64 + 1;
-    let (itself, other) = (cluster.client(Some(leader)).await, cluster.client(Some((leader + 1) % 3)).await);
+    let itself = cluster.client(Some(leader)).await;
+    let other = cluster.client(Some((leader + 1) % 3)).await;
     let client = cluster.client_from(leader).await;
     let unknown = client.cluster().demote(member(9)).await.unwrap_err();
     assert_eq!(unknown.code, Code::NotFound, "{unknown}");
@@ -260,7 +262,8 @@ async fn a_node_that_comes_back_in_another_zone_is_known_to_stand_there() {
     let moved = (cluster.ready().await + 1) % 3;
     cluster.kill(moved);
     let settings = cluster.home(moved).join("holdfast.toml");
-    let (text, zone) = (std::fs::read_to_string(&settings).unwrap(), format!("zone-{}", moved + 1));
+    let text = std::fs::read_to_string(&settings).unwrap();
+    let zone = format!("zone-{}", moved + 1);
     assert!(text.contains(&zone), "{text}");
     std::fs::write(&settings, text.replace(&zone, "elsewhere")).unwrap();
     cluster.start(moved);

@@ -21,7 +21,8 @@ impl Way {
     async fn new() -> Way {
         let service = std::env::var("HOLDFAST_TEST_KMS_ENDPOINT").expect(NEEDS).trim_start_matches("http://").to_owned();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (endpoint, open) = (format!("http://{}", listener.local_addr().unwrap()), Arc::new(AtomicBool::new(true)));
+        let endpoint = format!("http://{}", listener.local_addr().unwrap());
+        let open = Arc::new(AtomicBool::new(true));
         let is_open = open.clone();
         tokio::spawn(async move {
             while let Ok((mut inward, _)) = listener.accept().await {
@@ -73,7 +74,8 @@ async fn nodes_whose_seal_a_service_keeps_unseal_by_themselves_and_wait_while_it
     if !crate::has_server("HOLDFAST_TEST_KMS_ENDPOINT") {
         return;
     }
-    let (directory, way) = (tempfile::tempdir().unwrap(), Way::new().await);
+    let directory = tempfile::tempdir().unwrap();
+    let way = Way::new().await;
     let mut cluster = prepare(directory.path(), |cluster| cluster.set(&format!("seal.kms_endpoint={}", way.endpoint)));
     let kms = "aws:00000000-0000-0000-0000-000000000000".to_owned();
     let unknown = v1::InitRequest { kms, setup_code: cluster.setup_code(), ..Default::default() };
@@ -125,7 +127,8 @@ async fn shares_become_a_seal_that_a_service_keeps_and_become_shares_again() {
     if !crate::has_server("HOLDFAST_TEST_KMS_ENDPOINT") {
         return;
     }
-    let (directory, way) = (tempfile::tempdir().unwrap(), Way::new().await);
+    let directory = tempfile::tempdir().unwrap();
+    let way = Way::new().await;
     // Where everything of AWS is said to be elsewhere, as for an object store, the service's own variable counts.
     let mut cluster = prepare(directory.path(), |cluster| {
         cluster.set_variable("AWS_ENDPOINT_URL", Some("http://127.0.0.1:1"));

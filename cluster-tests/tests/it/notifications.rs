@@ -30,7 +30,8 @@ fn has_only(object: &Value, keys: &[&str]) -> bool {
 /// Slack's incoming webhooks, with Block Kit's header and section blocks.
 fn slack(post: &Post) -> (u16, String) {
     let is_block = |block: &Value| {
-        let (text, kind) = (&block["text"], block["text"]["type"].as_str());
+        let text = &block["text"];
+        let kind = block["text"]["type"].as_str();
         let fits = match block["type"].as_str() {
             Some("header") => kind == Some("plain_text") && has_length(&text["text"], 150),
             Some("section") => matches!(kind, Some("plain_text" | "mrkdwn")) && has_length(&text["text"], 3000),
@@ -106,8 +107,11 @@ fn the_local_servers_reject_what_the_real_ones_reject() {
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_users_text_stays_text() {
     let desk = Desk::start(1).await;
-    let (chat, pager, mail) = (Receiver::enforcing(slack).await, Receiver::enforcing(pagerduty).await, Receiver::smtp().await);
-    let (webhook, events) = (format!("http://{}{WEBHOOK_PATH}", chat.address), format!("http://{}/v2/enqueue", pager.address));
+    let chat = Receiver::enforcing(slack).await;
+    let pager = Receiver::enforcing(pagerduty).await;
+    let mail = Receiver::smtp().await;
+    let webhook = format!("http://{}{WEBHOOK_PATH}", chat.address);
+    let events = format!("http://{}/v2/enqueue", pager.address);
     let (is_done, said) = put_sink(&desk, "chat --slack --least note --kind governance,test", &webhook);
     assert!(is_done && said.contains("governance, test alerts") && !said.contains("Planted0"), "{said}");
     let paging = format!("pager --pagerduty --least note --kind violation --events-url {events}");
@@ -132,7 +136,8 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_users_text_stays_text
     // Sinks get the most severe alert first, then the oldest. A later note therefore cannot overtake the governance warning.
     desk.says(&["env", "set", "staging", "--approvals", "0"]);
     desk.says(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
-    let (to_chat, to_pager) = (chat.next().await.body, pager.next().await.body);
+    let to_chat = chat.next().await.body;
+    let to_pager = pager.next().await.body;
     assert!(to_chat.contains("without any approval"), "{to_chat}");
     assert!(to_pager.contains("after the warning"), "PagerDuty skips governance alerts: {to_pager}");
 

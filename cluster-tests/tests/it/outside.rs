@@ -44,7 +44,8 @@ async fn older_tools_and_new_ones_learn_which_services_there_are() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_variable_of_somebody_else_that_is_no_text_ends_no_program() {
     let desk = Desk::start(1).await;
-    let (name, value) = (OsStr::from_bytes(b"CAF\xe9"), OsStr::from_bytes(b"\xff\xfe"));
+    let name = OsStr::from_bytes(b"CAF\xe9");
+    let value = OsStr::from_bytes(b"\xff\xfe");
     let listed = desk.command(&["env", "list"]).env(name, value).env("LEGACY", value).output().unwrap();
     assert!(listed.status.success(), "{}", String::from_utf8_lossy(&listed.stderr));
     let settings = desk.cluster.home(0).join("holdfast.toml");

@@ -69,7 +69,8 @@ mod slow {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn with_the_leader_killed_each_of_200_simultaneous_runs_ends_once_and_its_listing_is_complete() {
-        let (directory, key) = (tempfile::tempdir().unwrap(), rcgen::KeyPair::generate().unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        let key = rcgen::KeyPair::generate().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3);
         cluster.start_all();
         let leader = cluster.ready().await;
@@ -93,7 +94,8 @@ mod slow {
         };
         root.pipelines().put(pipeline).await.unwrap();
 
-        let (requests, begun): (Vec<_>, _) = ((0..RUNS).map(|number| begin(&key, number)).collect(), AtomicUsize::new(0));
+        let requests: Vec<_> = (0..RUNS).map(|number| begin(&key, number)).collect();
+        let begun = AtomicUsize::new(0);
         let jobs = futures::future::join_all(
             requests.iter().enumerate().map(|(number, request)| job(&root, request.clone(), number, &begun)),
         );

@@ -20,7 +20,8 @@ pub(super) struct Postgres {
 impl Postgres {
     /// A server with a table `orders` and a role `readers` that may read it; none where PostgreSQL is not installed.
     pub(super) fn start() -> Option<Postgres> {
-        let (initdb, postgres) = (installed("initdb")?, installed("postgres")?);
+        let initdb = installed("initdb")?;
+        let postgres = installed("postgres")?;
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
         std::fs::write(at("password"), PASSWORD).unwrap();

@@ -46,7 +46,8 @@ mod slow {
         cluster.start_all();
         let leader = cluster.ready().await;
         // Neither is the leader: both go the long way.
-        let (one, other) = (&cluster.client(Some((leader + 1) % 3)).await, &cluster.client(Some((leader + 2) % 3)).await);
+        let one = &cluster.client(Some((leader + 1) % 3)).await;
+        let other = &cluster.client(Some((leader + 2) % 3)).await;
         let fights = (0..SECRETS)
             .map(|secret| async move { fight(one, other, &format!("race/{secret}"), rounds.div_ceil(SECRETS)).await });
         let wins = futures::future::join_all(fights).await;

@@ -79,11 +79,13 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     let leader = cluster.ready().await;
     let client = cluster.client(Some(leader)).await;
     put(&client, "app/key", b"before").await;
-    let (allowed, denied) = (token(&client, "scaler", "cluster").await, token(&client, "reader", "read").await);
+    let allowed = token(&client, "scaler", "cluster").await;
+    let denied = token(&client, "reader", "read").await;
     let [first, second, refused] = [&allowed, &allowed, &denied].map(|token| cluster.lay_out_read_node(token));
     cluster.start_all();
 
-    let (first_id, second_id) = (ready(&cluster, first).await, ready(&cluster, second).await);
+    let first_id = ready(&cluster, first).await;
+    let second_id = ready(&cluster, second).await;
     let at_first = cluster.client(Some(first)).await;
     assert_eq!(get(&at_first, "app/key").await, b"before");
     put(&client, "app/key", b"after").await;

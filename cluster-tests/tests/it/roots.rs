@@ -189,7 +189,8 @@ async fn strangers_learn_neither_version_nor_paths_and_callers_with_a_token_do()
     cluster.ready().await;
     // A private key that no setting names, in a file of its own.
     std::fs::copy(cluster.home(0).join("tls/peer.key"), cluster.home(0).join("tls/client.key")).unwrap();
-    let (node, root) = (stranger(&cluster, 0).await, cluster.client(None).await);
+    let node = stranger(&cluster, 0).await;
+    let root = cluster.client(None).await;
     let says = async |client: &Client| {
         let health = client.cluster().health(v1::HealthRequest {}).await.unwrap();
         let certificates = health.indicators.iter().find(|indicator| indicator.name == "certificates");
@@ -214,7 +215,8 @@ async fn health_reports_the_first_root_token_once_there_is_a_user_until_it_is_re
     let (cluster, made) =
         initialized_with(directory.path(), v1::InitRequest { shares: 2, threshold: 2, ..Default::default() }).await;
     unseal_all(&cluster, &made.shares).await;
-    let (node, root) = (stranger(&cluster, 0).await, cluster.client(None).await);
+    let node = stranger(&cluster, 0).await;
+    let root = cluster.client(None).await;
     let status = async || {
         let indicators = node.cluster().health(v1::HealthRequest {}).await.unwrap().indicators;
         indicators.into_iter().find(|indicator| indicator.name == "root-token").unwrap().status

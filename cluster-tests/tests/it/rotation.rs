@@ -79,7 +79,8 @@ async fn a_folder_changes_when_it_is_asked_to_and_old_values_are_hidden_when_the
     schedule(&root, "app", 2_000).await;
     let asked = rotate(&root, "app").await;
     assert_eq!((asked.paths.len(), asked.refused.len()), (2, 0));
-    let (one, two) = (changed(&root, "app/a", 2).await, changed(&root, "app/b", 2).await);
+    let one = changed(&root, "app/a", 2).await;
+    let two = changed(&root, "app/b", 2).await;
     assert!(one.len() == 32 && two.len() == 32 && one != two);
     assert_eq!(get(&root, "app/a", 1).await.unwrap().0, "by hand", "the old value goes on");
     assert_eq!(get(&root, "other", 0).await.unwrap(), ("by hand".to_owned(), 1));

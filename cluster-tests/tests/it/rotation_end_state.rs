@@ -144,7 +144,8 @@ async fn an_emergency_stays_open_while_the_old_password_logs_in(shop: &Shop) {
     shop.create_user("trusted");
     shop.put("app/trusted", &json!({"username": "trusted", "password": "old-one"}));
     shop.says("rotate schedule app/trusted --never --connection db --user trusted");
-    let (file, rules) = (shop.sql("SHOW hba_file"), "VALUES ('host all trusted all trust'), ('host all all all scram-sha-256')");
+    let file = shop.sql("SHOW hba_file");
+    let rules = "VALUES ('host all trusted all trust'), ('host all all all scram-sha-256')";
     shop.sql(&format!("COPY ({rules}) TO '{file}'; SELECT pg_reload_conf()"));
     until("any password logs in", async || shop.logs_in("trusted", "any")).await;
     shop.says("rotate now app/trusted --emergency --reason leaked --yes");

@@ -13,8 +13,8 @@ use crate::command_line::Desk;
 
 #[test]
 fn every_block_of_the_guide_is_a_part_of_the_example() {
-    let (page, source) =
-        (include_str!("../../../ops/docs/use/rust-client.md"), include_str!("../../../proto/client/examples/guide.rs"));
+    let page = include_str!("../../../ops/docs/use/rust-client.md");
+    let source = include_str!("../../../proto/client/examples/guide.rs");
     let blocks: Vec<_> = page.split("```rust\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     assert!(blocks.len() > 4, "{} blocks", blocks.len());
     for block in blocks {

@@ -47,7 +47,9 @@ async fn a_scan_finds_stored_values_names_them_by_permission_and_raises_alerts()
     let first = value_of("app/rotated");
     says(&desk, "rotate now app/rotated");
     until("the value is rotated", async || value_of("app/rotated") != first).await;
-    let (key, rotated, elsewhere) = (value_of("app/key"), value_of("app/rotated"), value_of("db/key"));
+    let key = value_of("app/key");
+    let rotated = value_of("app/rotated");
+    let elsewhere = value_of("db/key");
     let encoded = STANDARD.encode(format!("ab:{rotated}"));
     let log = write(&desk, "app.log", &format!("saw id{key}x\nsaw {encoded}\nsaw {chosen}\nsaw {elsewhere}\n"));
 

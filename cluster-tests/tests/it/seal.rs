@@ -151,7 +151,8 @@ async fn a_node_that_is_sealed_serves_its_seal_alone_and_comes_back_with_everyth
     let (mut cluster, shares) = initialized(directory.path(), 3, 2).await;
     unseal_all(&cluster, &shares[..2]).await;
     put(&cluster.client(None).await, "a", b"before").await;
-    let (node, quiet) = (cluster.client(Some(1)).await, stranger(&cluster, 1).await);
+    let node = cluster.client(Some(1)).await;
+    let quiet = stranger(&cluster, 1).await;
     let refused = quiet.seal().seal(v1::SealRequest {}).await.unwrap_err();
     assert_eq!(refused.code, Code::Unauthenticated);
     node.seal().seal(v1::SealRequest {}).await.unwrap();
@@ -295,7 +296,8 @@ async fn a_large_write_moves_on_from_a_sealed_node() {
     let anonymous = stranger(&cluster, sealed).await;
     reaches(&anonymous, "sealed").await;
 
-    let (client, value) = (cluster.client_from(sealed).await, vec![7; 200 << 10]);
+    let client = cluster.client_from(sealed).await;
+    let value = vec![7; 200 << 10];
     put(&client, "large", &value).await;
     assert!(get(&client, "large").await == value);
     assert_eq!(anonymous.seal().unseal(share(&"x".repeat(200 << 10))).await.unwrap_err().code, Code::Unauthenticated);

@@ -25,8 +25,8 @@ async fn slowly_to(to: SocketAddr) -> SocketAddr {
 }
 
 async fn carry(near: TcpStream, to: SocketAddr) -> io::Result<()> {
-    let ((mut from_near, mut to_near), (mut from_far, mut to_far)) =
-        (near.into_split(), TcpStream::connect(to).await?.into_split());
+    let (mut from_near, mut to_near) = near.into_split();
+    let (mut from_far, mut to_far) = TcpStream::connect(to).await?.into_split();
     let (queue, mut queued) = mpsc::unbounded_channel::<Vec<u8>>();
     let take = async {
         loop {

@@ -131,7 +131,8 @@ mod timed {
         allow_reading(&root, "*").await;
         let request = v1::CreateTokenRequest { principal: "app".into(), policies: vec!["app".into()], ..Default::default() };
         cluster.keep_root_token(&root.tokens().create(request).await.unwrap().token);
-        let (app, start) = (cluster.client(None).await, put(&root, "a").await);
+        let app = cluster.client(None).await;
+        let start = put(&root, "a").await;
         let secrets = app.secrets();
         let mut watches = futures::future::try_join_all((0..500).map(|_| secrets.watch_paths(named(start)))).await.unwrap();
 

@@ -58,7 +58,8 @@ async fn a_node_that_is_reloaded_logs_what_its_settings_say_now() {
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.start_all();
     cluster.ready().await;
-    let (file, log) = (cluster.home(0).join("holdfast.toml"), cluster.log(0));
+    let file = cluster.home(0).join("holdfast.toml");
+    let log = cluster.log(0);
     let settings = std::fs::read_to_string(&file).unwrap();
     let reload = |settings: &str| {
         std::fs::write(&file, settings).unwrap();

@@ -114,7 +114,8 @@ async fn a_node_comes_by_a_ticket_that_opens_once() {
     let (code, said) = desk.join(&ticket, &taken);
     assert!(code == Some(2) && said.contains("not empty") && said.contains("was not used"), "{code:?} {said}");
 
-    let (kit, new) = (desk.cluster.home(3), desk.path("new/node4"));
+    let kit = desk.cluster.home(3);
+    let new = desk.path("new/node4");
     std::fs::create_dir(desk.path("new")).unwrap();
     let (code, said) = desk.join(&ticket, &new);
     assert_eq!(code, Some(0), "{said}");
@@ -234,10 +235,12 @@ async fn neither_ticket_nor_keys_are_left_in_a_data_directory_a_log_or_what_is_s
     let mut desk = desk_with(&["log.level=trace,openraft=trace", "storage.segment_bytes=1048576"]).await;
     desk.cluster.lay_out_node();
     let read = |name: &str| std::fs::read_to_string(desk.cluster.home(3).join(name)).unwrap();
-    let (peer, seal) = (read("tls/peer.key").lines().nth(1).unwrap().to_owned(), read("seal.key").trim().to_owned());
+    let peer = read("tls/peer.key").lines().nth(1).unwrap().to_owned();
+    let seal = read("seal.key").trim().to_owned();
     let (ticket, invited) = desk.invite(3, "10m");
     let token = opened(&ticket)["token"].as_str().unwrap().to_owned();
-    let (first, second) = (desk.join(&ticket, &desk.path("node4")), desk.join(&ticket, &desk.path("second")));
+    let first = desk.join(&ticket, &desk.path("node4"));
+    let second = desk.join(&ticket, &desk.path("second"));
     assert_eq!((first.0, second.0), (Some(0), Some(4)));
 
     let said = desk.path("said");

@@ -74,7 +74,8 @@ impl Dialer {
 
     fn set_verifier(&mut self, pinned: Vec<CertificateDer<'static>>) -> Result<(), TargetError> {
         let Some(security) = &mut self.security else { return Ok(()) };
-        let (mut config, mut roots) = (ClientConfig::clone(&security.config), RootCertStore::empty());
+        let mut config = ClientConfig::clone(&security.config);
+        let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(security.ca_certs.iter().cloned());
         let webpki = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), config.crypto_provider().clone()).build();
         let webpki = webpki.map_err(|error| TargetError::Refused(format!("cannot set up TLS: {error}")))?;
@@ -266,7 +267,8 @@ mod tests {
     async fn what_was_not_sent_when_a_call_is_given_up_never_arrives() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let wire = Dialer::new(&listener.local_addr().unwrap().to_string(), 1, &Tls::Off).unwrap();
-        let (mut given_up, (mut server, _)) = (wire.dial_no_linger().await.unwrap(), listener.accept().await.unwrap());
+        let mut given_up = wire.dial_no_linger().await.unwrap();
+        let (mut server, _) = listener.accept().await.unwrap();
         // Until neither side has room for more: the server reads nothing yet.
         while tokio::time::timeout(Duration::from_millis(100), given_up.write_all(&[0; 1 << 16])).await.is_ok() {}
         drop(given_up);

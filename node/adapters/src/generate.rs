@@ -211,7 +211,8 @@ mod tests {
 
     #[test]
     fn no_character_is_likelier_than_another() {
-        let (entropy, mut counts) = (SeededEntropy::new(2), [0_u32; 256]);
+        let entropy = SeededEntropy::new(2);
+        let mut counts = [0_u32; 256];
         for _ in 0..200 {
             random_chars(b"0123456789", 4000, &entropy).iter().for_each(|byte| counts[usize::from(*byte)] += 1);
         }

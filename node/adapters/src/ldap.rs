@@ -283,7 +283,8 @@ impl Directory {
         if !self.has_bind_login() {
             return session.bind_anonymously().await;
         }
-        let (user, password) = (&self.bind_login.user, String::from_utf8_lossy(self.bind_login.password.expose()));
+        let user = &self.bind_login.user;
+        let password = String::from_utf8_lossy(self.bind_login.password.expose());
         if session.try_bind(user, &password).await? {
             return Ok(());
         }
@@ -410,8 +411,8 @@ mod tests {
         let config = rustls::ServerConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into());
         let config = config.with_protocol_versions(&[&rustls::version::TLS12]).unwrap().with_no_client_auth();
         let config = config.with_single_cert(vec![certified.cert.der().clone()], key).unwrap();
-        let (acceptor, listener) =
-            (tokio_rustls::TlsAcceptor::from(std::sync::Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let acceptor = tokio_rustls::TlsAcceptor::from(std::sync::Arc::new(config));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("ldaps://{}", listener.local_addr().unwrap());
         for requires_tls13 in [false, true] {
             let directory = Directory { ca_pem: Some(certified.cert.pem()), requires_tls13, ..directory(url.clone()) };

@@ -100,7 +100,9 @@ pub fn connect(settings: &StoreSettings, login: StoreLogin, context: StoreContex
 /// # Errors
 /// Those of [`SecretStore::list`], and `Misconfigured` if the list has more than a million names or does not end.
 pub async fn list_all(store: &dyn SecretStore, prefix: &str) -> Result<Page, StoreError> {
-    let (mut entries, mut denied, mut next) = (Vec::new(), Vec::new(), None);
+    let mut entries = Vec::new();
+    let mut denied = Vec::new();
+    let mut next = None;
     for _ in 0..limits::LIST_PAGES_MAX {
         let page = store.list(prefix, next.as_deref()).await?;
         entries.extend(page.entries);

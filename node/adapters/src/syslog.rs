@@ -51,7 +51,8 @@ impl Syslog {
     /// When the receiver cannot be reached, or does not take them within [`TargetError::TIMEOUT`].
     pub async fn send(&mut self, messages: &[String]) -> Result<(), TargetError> {
         let frames: String = messages.iter().map(|message| format!("{} {message}", message.len())).collect();
-        let (dialer, open) = (&self.dialer, self.connection.take());
+        let dialer = &self.dialer;
+        let open = self.connection.take();
         let send = async move {
             let mut connection = match open {
                 Some(connection) => connection,
@@ -72,7 +73,8 @@ impl Syslog {
     /// When the receiver closed the connection first, reset it, or does not answer.
     pub async fn confirm(&mut self) -> Result<(), TargetError> {
         let Some(mut connection) = self.connection.take() else { return Ok(()) };
-        let (dialer, mut byte) = (&self.dialer, [0]);
+        let dialer = &self.dialer;
+        let mut byte = [0];
         match timeout(SETTLE_TIME, connection.read(&mut byte)).await {
             Err(_still_open) => {}
             Ok(Ok(0)) => return Err(dialer.unavailable(&"it closed the connection")),

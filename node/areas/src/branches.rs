@@ -91,8 +91,8 @@ impl BranchesService {
         }
         let _guard = self.verifying.lock().await;
         let branch = self.services.archive.check_branch(message.node_id, &message.backup).await?;
-        let (epoch, keep) =
-            (branch.epoch, Command::System(Box::new(SystemCommand::Recovery(RecoverySystemCommand::KeepBranch(branch)))));
+        let epoch = branch.epoch;
+        let keep = Command::System(Box::new(SystemCommand::Recovery(RecoverySystemCommand::KeepBranch(branch))));
         let (decided, view) =
             self.services.engine.submit_system("failback", keep, RECORD_TIMEOUT).await.map_err(Refused::Submit)?;
         decided.answer?;
@@ -103,7 +103,8 @@ impl BranchesService {
         let (caller, message) = self.services.receive(call, Operation::AuditQuery);
         let command = Command::Audit { operation: caller.operation, subject: BRANCHES.to_owned() };
         let view = self.services.submit(&caller, &message, Ok(command)).await?.view;
-        let (failback, mut loss) = (find(&view.state, message.epoch)?, Loss::default());
+        let failback = find(&view.state, message.epoch)?;
+        let mut loss = Loss::default();
         if let Some(branch) = &failback.branch {
             let _guard = self.verifying.lock().await;
             let mut reader = BranchReader::new(&self.services.archive, &failback.failover, branch).await?;
@@ -116,7 +117,8 @@ impl BranchesService {
                 loss = noted.await.map_err(|error| Refused::fault("list the changes of the branch", &error))?;
             }
         }
-        let (revocations, writes) = (changes(&loss.to_review), changes(&loss.lost));
+        let revocations = changes(&loss.to_review);
+        let writes = changes(&loss.lost);
         let listed: u64 = revocations.iter().chain(&writes).map(|change| change.count).sum();
         let unlisted = loss.to_review.count + loss.lost.count + loss.unreadable_records - listed;
         Ok(v1::VerifyBranchResponse { branch: Some(to_proto(failback)), revocations, writes, unlisted })
@@ -135,7 +137,8 @@ fn find(state: &State, epoch: u32) -> Reply<&Failback> {
 }
 
 fn to_proto(failback: &Failback) -> v1::Branch {
-    let (failover, branch) = (&failback.failover, failback.branch.as_ref());
+    let failover = &failback.failover;
+    let branch = failback.branch.as_ref();
     v1::Branch {
         epoch: failover.parent,
         successor: failover.epoch,

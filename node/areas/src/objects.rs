@@ -83,7 +83,8 @@ fn audit_retention(state: &State, key: &ObjectKey) -> Option<v1::SetAuditRetenti
 }
 
 fn store(state: &State, key: &ObjectKey) -> Option<v1::PutStoreRequest> {
-    let (environment, name) = (key.environment()?, key.identity()?);
+    let environment = key.environment()?;
+    let name = key.identity()?;
     let env = state.areas().stores.of(&environment);
     let v1::Store { environment, name, kind, endpoint, credential, node_identity, options, .. } =
         stores::handlers::views::store(state, &environment, env, env.stores.get(&name)?);
@@ -115,7 +116,8 @@ fn route(state: &State, key: &ObjectKey) -> Option<v1::PutRouteRequest> {
 }
 
 fn ssh_role(state: &State, key: &ObjectKey) -> Option<v1::SshRole> {
-    let (environment, name) = (key.environment()?, convert::path(key.get("name")).ok()?);
+    let environment = key.environment()?;
+    let name = convert::path(key.get("name")).ok()?;
     Some(ssh::handlers::roles::to_proto(&environment, &name, state.areas().ssh.role(&environment, &name)?))
 }
 

@@ -23,7 +23,8 @@ pub struct CacheTask {
 
 impl CacheTask {
     pub fn new(config: &Config, opened: &NodeStores) -> CacheTask {
-        let (values, pages) = (opened.values.clone(), opened.pages.clone());
+        let values = opened.values.clone();
+        let pages = opened.pages.clone();
         CacheTask {
             budget: config.storage.cache_budget(),
             values,
@@ -39,7 +40,8 @@ impl CacheTask {
         if workers::are_simulated() {
             return std::future::pending().await;
         }
-        let (mut log, mut journal) = (RecentWrites::default(), RecentWrites::default());
+        let mut log = RecentWrites::default();
+        let mut journal = RecentWrites::default();
         loop {
             report("log", self.wal.shrink_cache(log.bytes(self.wal.stats().bytes)) as u64, self.budget.log);
             let recent = journal.bytes(self.journal.stats().leaf_bytes);

@@ -200,7 +200,8 @@ impl Certificates {
     /// Switches to the certificates in the files, if they have changed and are valid.
     fn reload(&self) {
         let result = TlsFiles::new(&self.files).and_then(|mut contents| {
-            let (is_same, day) = (self.status.lock().fingerprint == contents.fingerprint(), today());
+            let is_same = self.status.lock().fingerprint == contents.fingerprint();
+            let day = today();
             if is_same && self.status.lock().day == day {
                 return Ok(None);
             }
@@ -302,7 +303,8 @@ impl TlsFiles {
             Some(verifier) => builder.with_client_cert_verifier(verifier.clone()),
         };
         let PeerCredentials { cert_pem, key_pem, .. } = &self.peer;
-        let (certificate, key) = (self.client_certificate.as_slice(), self.client_key.as_slice());
+        let certificate = self.client_certificate.as_slice();
+        let key = self.client_key.as_slice();
         let mut config = builder.with_cert_resolver(Arc::new(Resolver {
             client: certified_key(("tls.client_certificate", certificate), ("tls.client_key", key))?,
             public: self.public.as_ref().map(PublicCertificate::certified_key).transpose()?,

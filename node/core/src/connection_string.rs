@@ -73,7 +73,8 @@ impl<'a> ConnectionString<'a> {
     /// When a new value contains a character that this form cannot hold.
     pub fn replace(&self, changes: &[(CredentialPart, &str, &str)]) -> Result<Zeroizing<String>, String> {
         let extra: usize = changes.iter().map(|(_, _, new)| 3 * new.len() * self.spans.len()).sum();
-        let (mut text, mut done) = (Zeroizing::new(String::with_capacity(self.text.len() + extra)), 0);
+        let mut text = Zeroizing::new(String::with_capacity(self.text.len() + extra));
+        let mut done = 0;
         for span in &self.spans {
             let value = self.value(span);
             let Some((_, _, new)) = changes.iter().find(|(part, old, _)| *part == span.part && *old == *value) else { continue };
@@ -133,7 +134,8 @@ fn parameter_span(line: &str, equals: usize) -> Option<Span> {
     if let Some((_, terminators)) = quotes.into_iter().find(|(open, _)| value.starts_with(*open)) {
         let length = value[1..].find(|character| terminators.contains(character))?;
         // An escape or a doubled quote: drivers disagree on what those mean.
-        let (close, after) = (&terminators[..1], &value[1 + length..]);
+        let close = &terminators[..1];
+        let after = &value[1 + length..];
         after.strip_prefix(close).filter(|rest| !rest.starts_with(close))?;
         return Some(Span { part, range: start + 1..start + 1 + length, terminators: Some(terminators) });
     }

@@ -138,7 +138,8 @@ fn ensure_identity(config: &Config, platform: &Platform, unsealed: &Unsealed, ow
 /// Opens the write-ahead log of a node.
 pub(crate) fn open_wal(config: &Config, platform: &Platform, local: &LocalNode) -> Result<(Wal, Recovered), BootError> {
     let key = local.storage_key.derive("holdfast/v1/storage/wal", &local.owner.cluster);
-    let (segment_bytes, entropy) = (config.replication.log_segment_bytes(config.storage.segment_bytes), platform.entropy.clone());
+    let segment_bytes = config.replication.log_segment_bytes(config.storage.segment_bytes);
+    let entropy = platform.entropy.clone();
     let cache_bytes = config.storage.cache_budget().log as usize;
     let options = WalOptions { segment_bytes, cache_bytes, entropy, ..WalOptions::default() };
     let opened = Wal::open(platform.disk.clone(), &config.node.data.join("wal"), key, local.owner, options);
@@ -148,7 +149,8 @@ pub(crate) fn open_wal(config: &Config, platform: &Platform, local: &LocalNode) 
 /// Opens the journal of a node.
 pub(crate) fn open_journal(config: &Config, platform: &Platform, local: &LocalNode) -> Result<Journal, JournalError> {
     let key = local.identity.journal_key();
-    let (segment_bytes, entropy) = (config.storage.segment_bytes, platform.entropy.clone());
+    let segment_bytes = config.storage.segment_bytes;
+    let entropy = platform.entropy.clone();
     let cache_bytes = config.storage.cache_budget().journal as usize;
     let options = JournalOptions { segment_bytes, cache_bytes, entropy, ..JournalOptions::default() };
     let opened = Journal::open(platform.disk.clone(), &config.node.data.join("journal"), key, local.owner, options);
@@ -269,8 +271,9 @@ pub fn open_stores(
     let digests = Arc::new(Digests::new(platform.disk.clone(), data.clone()));
     let fold = Fold::new(view, published.clone(), parts, barrier, digests.clone(), (epoch.clone(), platform.build.clone()));
     let stores = Arc::downgrade(&stores);
-    let (fold, repairs, index) =
-        (Arc::new(fold), startup.repairs.clone(), index_journal(config, local, &journal, pages.clone())?);
+    let fold = Arc::new(fold);
+    let repairs = startup.repairs.clone();
+    let index = index_journal(config, local, &journal, pages.clone())?;
     Ok(NodeStores {
         wal,
         journal,

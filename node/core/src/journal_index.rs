@@ -123,7 +123,8 @@ pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
     let mut all = disclosures(engine, filter, (since, None), key_of).await?;
     let viewed = RecordFilter { subject: Some(Subject::Exact(principal.to_string())), ..approver_views() };
     for ((environment, secret, version, _), tally) in count_by(engine, viewed, (since, None), key_of).await? {
-        let (view, name) = (engine.view(), EnvironmentName::parse(&environment)?);
+        let view = engine.view();
+        let name = EnvironmentName::parse(&environment)?;
         let Some(found) = view.state.environment(&name).ok().and_then(|env| env.secret_by_id(SecretId(secret))) else {
             continue;
         };
@@ -131,8 +132,10 @@ pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
     }
     let mut seen: Vec<ReadVersion> = Vec::new();
     for ((environment, secret, version, path), Occurrences { count, last_us }) in all {
-        let (environment, path) = (EnvironmentName::parse(&environment)?, SecretPath::parse(&path)?);
-        let (secret, last) = (SecretId(secret), Stamp(last_us));
+        let environment = EnvironmentName::parse(&environment)?;
+        let path = SecretPath::parse(&path)?;
+        let secret = SecretId(secret);
+        let last = Stamp(last_us);
         match seen
             .last_mut()
             .filter(|before| (&before.environment, before.secret, before.version) == (&environment, secret, version))
@@ -141,7 +144,8 @@ pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
             Some(before) => {
                 before.count += count;
                 if last > before.last {
-                    (before.path, before.last) = (path, last);
+                    before.path = path;
+                    before.last = last;
                 }
             }
             None => seen.push(ReadVersion { environment, secret, version, path, last, count }),
@@ -172,7 +176,8 @@ pub async fn accessed_by(
 /// # Errors
 /// If this node lacks the records or cannot read them.
 pub async fn token_names(engine: &Engine, creator: &PrincipalName, since: Stamp) -> Result<Vec<PrincipalName>, QueryError> {
-    let (actor, operation) = (Some(creator.to_string()), Some(Operation::TokenCreate as u16));
+    let actor = Some(creator.to_string());
+    let operation = Some(Operation::TokenCreate as u16);
     let filter = RecordFilter { actor, operation, outcome: Some(Outcome::Done), ..RecordFilter::default() };
     let names = count_by(engine, filter, (since, None), |entry| PrincipalName::parse(entry.subject).ok()).await?;
     Ok(names.into_keys().flatten().collect())
@@ -256,7 +261,8 @@ pub enum UsageSubject {
 /// Returns the last use of each key in this node's journal, or `None` if there is none since `since`. A failed lookup also gives
 /// `None`, so that it does not fail a listing.
 pub async fn last_uses(engine: &Engine, usage: Vec<UsageSubject>, since: Stamp) -> Vec<Option<Stamp>> {
-    let (index, count) = (engine.index.clone(), usage.len());
+    let index = engine.index.clone();
+    let count = usage.len();
     let filter = |usage| match usage {
         UsageSubject::Token(accessor) => RecordFilter { accessor: Some(accessor.0), ..RecordFilter::default() },
         UsageSubject::Principal(name) => RecordFilter { actor: Some(name), ..RecordFilter::default() },

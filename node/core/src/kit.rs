@@ -200,7 +200,8 @@ fn set_common(node_dir: &Path, common: &CommonSettings) -> Result<(), KitError> 
 /// Writes a node's seal files and identity from an opened `key-file` seal.
 fn write_seal(directory: &Path, node: &NodePlan, Unsealed { file, key, keyring }: &Unsealed) -> Result<(), KitError> {
     let seal_text = zeroize::Zeroizing::new(storage_crypto::hex::encode(key.key().expose()));
-    let (cluster, seal_text) = (file.cluster(), seal_text.as_bytes());
+    let cluster = file.cluster();
+    let seal_text = seal_text.as_bytes();
     write_keys(
         directory,
         node,
@@ -353,7 +354,8 @@ mod tests {
     #[test]
     fn nodes_without_keys_ask_for_the_code_beside_the_settings_of_the_command_line() {
         let directory = tempfile::tempdir().unwrap();
-        let (kit, plan) = (directory.path().join("kit"), NodePlan::local(2, 7000));
+        let kit = directory.path().join("kit");
+        let plan = NodePlan::local(2, 7000);
         create_without_keys(&kit, &plan).unwrap();
         add_node(&kit, &NodePlan { id: 3, ..plan[0].clone() }).unwrap();
         let code = std::fs::read_to_string(kit.join("setup-code")).unwrap();

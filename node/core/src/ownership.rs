@@ -63,7 +63,8 @@ mod tests {
     #[test]
     fn files_that_root_wrote_are_given_to_the_owner_and_no_link_is_followed() {
         let top = tempfile::tempdir().unwrap();
-        let (data, outside) = (top.path().join("data"), top.path().join("outside"));
+        let data = top.path().join("data");
+        let outside = top.path().join("outside");
         std::fs::create_dir_all(data.join("wal/old")).unwrap();
         std::fs::create_dir(data.join("lost+found")).unwrap();
         std::fs::write(data.join("wal/old/segment"), "x").unwrap();

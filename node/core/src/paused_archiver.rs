@@ -62,7 +62,8 @@ impl PausedArchiver {
         if spans.len() <= SEGMENTS_KEPT {
             return Err("no old audit records are left on this disk: enlarge the volume, or remove unrelated files".to_owned());
         }
-        let (oldest, next) = (&spans[0], spans[1].first_seq);
+        let oldest = &spans[0];
+        let next = spans[1].first_seq;
         if oldest.first_seq < next {
             self.upload(oldest, next - 1).await?;
         }
@@ -73,7 +74,8 @@ impl PausedArchiver {
     }
 
     async fn upload(&self, span: &JournalSpan, last: u64) -> Result<(), String> {
-        let (settings, data) = (&self.config.journal, &self.config.node.data);
+        let settings = &self.config.journal;
+        let data = &self.config.node.data;
         let store = self.location.store().await.map_err(text)?;
         if shares_file_system(&store, data).await {
             return Err(
@@ -88,7 +90,8 @@ impl PausedArchiver {
             );
         }
         let identity = Identity::read_raw(&*self.platform.disk, data).map_err(text)?;
-        let (journal, number) = (self.journal.clone(), span.segment);
+        let journal = self.journal.clone();
+        let number = span.segment;
         let (copied, contents) =
             raft::offload(move || journal.copy_to_memory(number, &identity)).await.map_err(text)?.map_err(text)?;
         let pending = PendingSegment { segment: describe_segment(&copied, stamp), chain_before: span.chain_before };

@@ -72,8 +72,10 @@ impl Fixture {
     /// Writes a secret, and returns its encrypted value.
     pub fn put(&mut self, environment: &str, path: &str, text: &str) -> Sealed {
         let sealed = self.seal(environment, text);
-        let (environment, path) = (name(environment), SecretPath::parse(path).expect("the test gives a path"));
-        let (expect, metadata) = (None, MetadataPatch::default());
+        let environment = name(environment);
+        let path = SecretPath::parse(path).expect("the test gives a path");
+        let expect = None;
+        let metadata = MetadataPatch::default();
         self.decide(Command::Put { environment, path, sealed: sealed.clone(), expect, about: metadata, patch: false });
         sealed
     }

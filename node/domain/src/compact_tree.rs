@@ -116,7 +116,8 @@ impl<K: Ord + Clone, T: Keyed<K> + Clone> CompactTree<K, T> {
     where
         T: PartialEq,
     {
-        let (mut old, mut new) = (before.values(), self.values());
+        let mut old = before.values();
+        let mut new = self.values();
         std::iter::from_fn(move || new.next_difference(&mut old))
     }
 
@@ -273,6 +274,7 @@ fn split_exact<E>(entries: &mut Vec<E>) -> Vec<E> {
 
 /// Splits entries into half-full nodes, the size that a split produces.
 fn groups<E>(entries: Vec<E>) -> impl Iterator<Item = Vec<E>> {
-    let (count, mut rest) = (entries.len().div_ceil(ENTRIES_MAX / 2), entries.into_iter());
+    let count = entries.len().div_ceil(ENTRIES_MAX / 2);
+    let mut rest = entries.into_iter();
     (0..count).map(move |_| rest.by_ref().take(ENTRIES_MAX / 2).collect::<Vec<E>>())
 }

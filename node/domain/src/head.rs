@@ -76,7 +76,8 @@ impl Head {
     pub fn new(committed: State) -> Head {
         // The head's digest is never read, and would cost two hashes per change. Receipts are indexed, because each request looks
         // one up.
-        let (digest, receipts) = (Digest::disabled(), committed.receipts.clone().with_index());
+        let digest = Digest::disabled();
+        let receipts = committed.receipts.clone().with_index();
         let last_writes = LastWrites::starting_at(committed.revision());
         Head { state: State { digest, receipts, ..committed }, recent: RecentDenials::default(), last_writes }
     }

@@ -11,14 +11,17 @@ pub struct PrefixMap<T> {
 impl<T> PrefixMap<T> {
     /// The values of all keys that are a prefix of `text`, in insertion order.
     pub fn matching<'a>(&'a self, text: &str) -> impl Iterator<Item = &'a T> + use<'a, T> {
-        let (mut keys, mut text, mut found) = (self.keys.as_slice(), text.as_bytes(), Vec::new());
+        let mut keys = self.keys.as_slice();
+        let mut text = text.as_bytes();
+        let mut found = Vec::new();
         while let Some(((key, at), before)) = keys[..keys.partition_point(|(key, _)| key.as_bytes() <= text)].split_last() {
             let shared = key.as_bytes().iter().zip(text).take_while(|(one, other)| one == other).count();
             if shared == key.len() {
                 found.push(*at);
             }
             // A smaller key that is a prefix of the text is a prefix of this key too.
-            (keys, text) = (before, &text[..shared]);
+            keys = before;
+            text = &text[..shared];
         }
         found.sort_unstable();
         found.into_iter().map(move |at| &self.values[at])

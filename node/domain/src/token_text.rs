@@ -18,7 +18,8 @@ pub fn contains_token(text: &str) -> bool {
 pub fn mask_tokens(text: String) -> String {
     let Some(first) = find_token(&text) else { return text };
     let mut clean = String::with_capacity(text.len());
-    let (mut rest, mut next) = (text.as_str(), Some(first));
+    let mut rest = text.as_str();
+    let mut next = Some(first);
     while let Some((start, end)) = next {
         clean.push_str(&rest[..start]);
         clean.push_str(MASK);

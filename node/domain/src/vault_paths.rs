@@ -55,7 +55,8 @@ pub fn to_vault(path: &str) -> String {
         if segment == "~" {
             return String::new();
         }
-        let (mut bytes, mut decoded) = (segment.as_bytes(), Vec::with_capacity(segment.len()));
+        let mut bytes = segment.as_bytes();
+        let mut decoded = Vec::with_capacity(segment.len());
         while let Some((first, rest)) = bytes.split_first() {
             let found = (*first == b'~').then(|| parse_hex_byte(rest)).flatten();
             decoded.push(found.unwrap_or(*first));

@@ -57,7 +57,8 @@ fn apply(state: &mut State, events: Vec<Event>) {
 
 fn empty_production() -> State {
     let mut state = State::empty([7; 16]);
-    let (description, wrapped_key) = (String::new(), Bytes::new());
+    let description = String::new();
+    let wrapped_key = Bytes::new();
     let created = Event::EnvironmentCreated { name: production(), id: [1; 16], description, wrapped_key, key_digest: [0; 32] };
     apply(&mut state, vec![created]);
     state

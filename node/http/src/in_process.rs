@@ -218,7 +218,8 @@ impl Requester {
 
     /// Reads a secret, with the outcome that `Secrets.Get` has over gRPC.
     pub(crate) async fn read(self, message: v1::GetRequest) -> Result<v1::GetResponse, Status> {
-        let (mut headers, (_, address)) = (HeaderMap::new(), self.token_and_ip());
+        let mut headers = HeaderMap::new();
+        let (_, address) = self.token_and_ip();
         self.add_headers(&mut headers);
         let services = self.in_process.services.ok_or_else(|| Status::unimplemented("this node serves no secrets"))?;
         if services.gate.is_closed() {
@@ -296,7 +297,8 @@ impl Service<Request<Body>> for Requester {
             extensions.insert(vault);
         }
         let pending_login = self.connection_auth.clone().filter(|_| admission::is_login_path(request.uri().path()));
-        let (uri, last_refused) = (request.uri().clone(), self.last_refused.clone());
+        let uri = request.uri().clone();
+        let last_refused = self.last_refused.clone();
         let future = crate::limits::grpc::serve(self.in_process.routes.clone(), request);
         Box::pin(async move {
             let response = future.await;

@@ -43,7 +43,8 @@ pub fn running_service(
     services: Arc<ServiceContext>,
     extra_routes: Router,
 ) -> HttpService {
-    let (metrics_health, metrics_services) = (health.clone(), services.clone());
+    let metrics_health = health.clone();
+    let metrics_services = services.clone();
     let metrics = get(move |requester: Requester| metrics(requester, metrics_services, metrics_health));
     let metrics = Router::new().route("/metrics", metrics).with_state(in_process.clone());
     let routes =

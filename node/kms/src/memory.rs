@@ -45,7 +45,8 @@ impl MemoryKms {
     }
 
     fn check_available(&self) -> Result<(), KmsError> {
-        let (key, detail) = (self.name.clone(), "by the test".to_owned());
+        let key = self.name.clone();
+        let detail = "by the test".to_owned();
         match *self.mode.lock() {
             KmsMode::Available => Ok(()),
             KmsMode::Disabled => Err(KmsError::UnusableKey { key, message: detail }),

@@ -86,7 +86,10 @@ impl Pkcs11Kms {
     async fn decrypt_with_any(&self, encrypted_seal_key: &[u8], context: &Context) -> Result<(Key, bool), KmsError> {
         let mismatch = || KmsError::Mismatch { key: self.key_id() };
         let (iv, ciphertext) = encrypted_seal_key.split_first_chunk::<IV_BYTES>().ok_or_else(mismatch)?;
-        let (iv, ciphertext, header, prefix) = (*iv, ciphertext.to_vec(), context.header(), format!("{}.", self.label));
+        let iv = *iv;
+        let ciphertext = ciphertext.to_vec();
+        let header = context.header();
+        let prefix = format!("{}.", self.label);
         let decrypted = self.with_session(move |session, current| {
             let decrypt = |key: ObjectHandle| -> Result<SecretBytes, Error> {
                 let mut iv = iv;
@@ -107,7 +110,8 @@ impl Pkcs11Kms {
         &self,
         operation: impl FnOnce(&Session, ObjectHandle) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, KmsError> {
-        let (kms, (sender, result)) = (self.clone(), tokio::sync::oneshot::channel());
+        let kms = self.clone();
+        let (sender, result) = tokio::sync::oneshot::channel();
         let thread = std::thread::Builder::new().name("pkcs11".to_owned()).spawn(move || drop(sender.send(kms.run(operation))));
         thread.map_err(|error| KmsError::Busy(error.to_string()))?;
         let result = tokio::time::timeout(self.timeout, result).await.map_err(|_| self.timed_out())?;
@@ -177,7 +181,8 @@ impl Pkcs11Kms {
 
     fn classify(&self, error: &Error) -> KmsError {
         let Error::Pkcs11(code, function) = error else { return KmsError::Other(error.to_string()) };
-        let (key, detail) = (self.key_id(), format!("C_{function:?} returned {code:?}"));
+        let key = self.key_id();
+        let detail = format!("C_{function:?} returned {code:?}");
         match (code, function) {
             (RvError::DeviceError | RvError::DeviceRemoved | RvError::TokenNotPresent, _) => {
                 KmsError::Unreachable { endpoint: self.endpoint(), message: detail }
@@ -222,7 +227,9 @@ pub fn split_key_id(key_id: &str) -> Option<(&str, &str)> {
 impl Kms for Pkcs11Kms {
     fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
         Box::pin(async move {
-            let (seal_key, header, mut iv) = (seal_key.duplicate(), context.header(), [0_u8; IV_BYTES]);
+            let seal_key = seal_key.duplicate();
+            let header = context.header();
+            let mut iv = [0_u8; IV_BYTES];
             self.entropy.fill(&mut iv);
             let encrypted = self.with_session(move |session, key| {
                 let mechanism = Mechanism::AesGcm(GcmParams::new(&mut iv, &header, TAG_BITS.into())?);

@@ -122,7 +122,8 @@ impl Kms for TransitKms {
 
     fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key> {
         Box::pin(async move {
-            let (header, ciphertext) = (context.header(), String::from_utf8_lossy(encrypted_seal_key));
+            let header = context.header();
+            let ciphertext = String::from_utf8_lossy(encrypted_seal_key);
             let plaintext = self.remote.call("decrypt", self.client.decrypt(&ciphertext, &header)).await?;
             context.strip_from(&plaintext).ok_or_else(|| self.remote.mismatch())
         })

@@ -125,7 +125,9 @@ impl ConnectionLimiter {
     ) -> impl Stream<Item = io::Result<Connection>> {
         let mut idle_check = tokio::time::interval(IDLE_CHECK_INTERVAL);
         idle_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (limiter, pending, resume) = (self, JoinSet::new(), Instant::now());
+        let limiter = self;
+        let pending = JoinSet::new();
+        let resume = Instant::now();
         let acceptor =
             Acceptor { limiter, listener, tls, balancers, proxied: JoinSet::new(), pending, idle_check, resume, accepted: 0 };
         stream::unfold(acceptor, |mut acceptor| async move {
@@ -241,7 +243,8 @@ impl ConnectionLimiter {
         };
         let failed = match result {
             Ok(Ok(stream)) => {
-                let (slot, network) = (guard.slot().clone(), Some(network(from.ip())));
+                let slot = guard.slot().clone();
+                let network = Some(network(from.ip()));
                 self.register(&slot);
                 let client = Arc::new(ClientState::new(network, self, guard));
                 return Some(EvictableStream::new(stream, slot, ConnectionGuard { client, from, _permit: permit }));
@@ -325,7 +328,8 @@ async fn accept(listener: &TcpListener, not_before: Instant) -> io::Result<(TcpS
 
 impl ClientState {
     fn new(network: Network, limiter: Arc<ConnectionLimiter>, guard: SlotGuard) -> ClientState {
-        let (slot, guard) = (guard.slot().clone(), Mutex::new(Some(guard)));
+        let slot = guard.slot().clone();
+        let guard = Mutex::new(Some(guard));
         ClientState { network, limiter, slot, guard, tokenless_calls: AtomicU32::new(0) }
     }
 

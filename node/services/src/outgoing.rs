@@ -157,8 +157,10 @@ mod tests {
 
     #[tokio::test]
     async fn the_outside_is_asked_through_the_proxy_and_believed_by_a_private_authority() {
-        let (authority, directory) = (authority(), tempfile::tempdir().unwrap());
-        let (ca, acceptor) = (directory.path().join("ca.pem"), shown(&authority));
+        let authority = authority();
+        let directory = tempfile::tempdir().unwrap();
+        let ca = directory.path().join("ca.pem");
+        let acceptor = shown(&authority);
         std::fs::write(&ca, authority.as_ref().pem()).unwrap();
         let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = format!("http://{}", proxy.local_addr().unwrap());
@@ -190,8 +192,11 @@ mod tests {
 
     #[tokio::test]
     async fn why_a_certificate_is_not_believed_is_said() {
-        let (known, other, directory) = (authority(), authority(), tempfile::tempdir().unwrap());
-        let (ca, acceptor) = (directory.path().join("ca.pem"), shown(&other));
+        let known = authority();
+        let other = authority();
+        let directory = tempfile::tempdir().unwrap();
+        let ca = directory.path().join("ca.pem");
+        let acceptor = shown(&other);
         std::fs::write(&ca, known.as_ref().pem()).unwrap();
         let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = server.local_addr().unwrap();

@@ -32,7 +32,9 @@ where
         if !replica.is_leader() {
             continue;
         }
-        let (planning_engine, view, plan) = (engine.clone(), engine.view(), plan.clone());
+        let planning_engine = engine.clone();
+        let view = engine.view();
+        let plan = plan.clone();
         let Ok(steps) = raft::offload(move || plan(&planning_engine, &view)).await else { continue };
         for step in steps {
             if let Err(why) = submit(&engine, task.name, step).await {

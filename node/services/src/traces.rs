@@ -141,7 +141,10 @@ async fn post(outgoing: &Outgoing, collector: &str, body: Vec<u8>) -> Result<(),
 fn parse_traceparent(text: &str) -> Option<([u8; 16], [u8; 8], bool)> {
     let mut parts = text.trim().split('-');
     let mut next = |digits: usize| hex::decode(parts.next().filter(|part| part.len() == digits)?).ok();
-    let (version, trace, span, flags) = (next(2)?, next(32)?, next(16)?, next(2)?);
+    let version = next(2)?;
+    let trace = next(32)?;
+    let span = next(16)?;
+    let flags = next(2)?;
     let is_valid = version[0] != 0xff && trace.iter().any(|byte| *byte != 0) && span.iter().any(|byte| *byte != 0);
     is_valid.then_some((trace.try_into().ok()?, span.try_into().ok()?, flags[0] & 1 == 1))
 }

@@ -28,7 +28,10 @@ pub(super) fn init_if_new(
     let bootstrap =
         Bootstrap::read(&data, &local.owner.cluster, &local.identity_key).map_err(boot_error("read the bootstrap file"))?;
     let Some(bootstrap) = bootstrap else { return Ok(()) };
-    let (replica, services, disk, stop) = (replica.clone(), services.clone(), platform.disk.clone(), stop.clone());
+    let replica = replica.clone();
+    let services = services.clone();
+    let disk = platform.disk.clone();
+    let stop = stop.clone();
     let level = platform.build.level;
     tasks.spawn(async move {
         tokio::select! {

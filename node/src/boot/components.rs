@@ -123,8 +123,8 @@ pub(super) fn service_context(
         index: opened.index.index().clone(),
         backup: backups.tracker.clone(),
     });
-    let (location, files) =
-        (Arc::new(BackupLocation::for_node(config, platform.clock.clone())), (platform.disk.clone(), config.node.data.clone()));
+    let location = Arc::new(BackupLocation::for_node(config, platform.clock.clone()));
+    let files = (platform.disk.clone(), config.node.data.clone());
     let archive = Archive::new(engine.clone(), location, files, local.identity_key.duplicate(), config);
     Arc::new(ServiceContext {
         archive: Arc::new(archive),
@@ -270,7 +270,8 @@ pub(super) fn peer_routes(
 ) -> tonic::service::Routes {
     let NodeStores { journal, values, snapshots, epoch, digests, published, .. } = opened;
     let replica = greetings.replica();
-    let (all, members) = (AdmittedPeers::for_replication(published), AdmittedPeers::members(published, replica));
+    let all = AdmittedPeers::for_replication(published);
+    let members = AdmittedPeers::members(published, replica);
     let forward = forward_service(queue.clone(), published.clone(), replica.clone());
     let backfill = opened.repairs.backfill.clone();
     let repair = repair_service(journal.clone(), backfill, values.clone(), snapshots.clone(), replica.clone(), digests.clone());

@@ -56,10 +56,12 @@ pub(super) async fn start(
     jobs: &mut JoinSet<Result<(), String>>,
     stop_peers: &CancellationToken,
 ) -> Result<Member, BootError> {
-    let (id, published) = (local.owner.node, opened.published.clone());
+    let id = local.owner.node;
+    let published = opened.published.clone();
     let replica_config = config.replication.replica(&storage_crypto::hex::encode(&local.owner.cluster));
     let transport = GrpcTransport::new(channels.clone(), opened.epoch.clone());
-    let (ack_tracker, awaited) = (transport.ack_tracker().clone(), transport.awaited_commits().clone());
+    let ack_tracker = transport.ack_tracker().clone();
+    let awaited = transport.awaited_commits().clone();
     let replica = Replica::start_grpc(id, replica_config, opened.wal.clone(), opened.fold.clone(), transport).await;
     let replica = replica.map_err(boot_error("start replication"))?;
     let (queue, submissions) = mpsc::channel::<Submission>(proposer::QUEUE_MAX);
@@ -70,7 +72,8 @@ pub(super) async fn start(
     let backups = components::open_backups(config, platform, local, opened, &replica, &channels)?;
     let greetings =
         Greetings::new((config, &platform.disk, &published), &local.barrier, clock, &replica, &channels, certificates);
-    let (keys, standbys) = (components::node_keys(local, opened), Standbys::new(&replica, &published, &channels));
+    let keys = components::node_keys(local, opened);
+    let standbys = Standbys::new(&replica, &published, &channels);
     let promoter = components::promoter(config, platform, opened, &replica, &channels, &gate);
     let routes = components::peer_routes((&greetings, &standbys), &queue, (&keys, seal.kms()), opened, &backups, &promoter);
     components::serve_peers(jobs, listener, trust, routes, stop_peers.clone());
@@ -80,7 +83,8 @@ pub(super) async fn start(
     ctx.authn.set_client_tls(certificates.client());
     components::start_fencing((config, platform), (opened, &ctx), (&replica, &channels, &promoter), jobs).await?;
     bootstrap::init_if_new(config, platform, local, &replica, &ctx, jobs, stop_peers)?;
-    let (peers, engine) = (Peers::new(replica.clone(), channels), ctx.engine.clone());
+    let peers = Peers::new(replica.clone(), channels);
+    let engine = ctx.engine.clone();
     let rotation = Arc::new(Rotation::new(keys, peers, replica.clone(), engine.clone(), seal.kms().clone()));
     tasks::watch_logs(config, platform, &replica, (ack_tracker, engine), jobs);
     Ok(Member { replica, gate, ctx, greetings, standbys, awaited, promoter, backups, rotation })

@@ -25,10 +25,12 @@ pub(super) fn start(
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    let (value_repair, repairs) = (&services.value_repair, services.value_repair.repairs.clone());
+    let value_repair = &services.value_repair;
+    let repairs = services.value_repair.repairs.clone();
     let records = Arc::new(RecordRepair::new(value_repair, services.archive.clone()));
     spawn_until(stop, tasks, records.clone().run());
-    let (wal, snapshots) = (opened.wal.clone(), opened.snapshots.clone());
+    let wal = opened.wal.clone();
+    let snapshots = opened.snapshots.clone();
     let targets = ScrubTargets { repair: value_repair.clone(), replica: replica.clone(), wal, snapshots, records };
     scrub::start(targets, platform.disk.clone(), config.scrub, tasks, stop);
     let state_repair = Arc::new(StateRepair {

@@ -95,7 +95,9 @@ pub(super) fn start_backups(
     spawn_until(stop, tasks, backup.clone().alert_on_failure());
     spawn_until(stop, tasks, backup.clone().verify_regularly());
     spawn_until(stop, tasks, backup.engine.backup.clone().run());
-    let (backup, replica, clock) = (backup.clone(), replica.clone(), platform.clock.clone());
+    let backup = backup.clone();
+    let replica = replica.clone();
+    let clock = platform.clock.clone();
     let manager = snapshots::SnapshotTask { backups: backup, replica, clock, config: config.backup.clone() };
     spawn_until(stop, tasks, snapshots::run(manager));
 }
@@ -166,7 +168,8 @@ pub(super) fn start_maintenance(
     spawn_until(stop, tasks, archive::run_segment_checks(services.archive.clone()));
     spawn_until(stop, tasks, archive::run_scrub(services.archive.clone()));
     spawn_until(stop, tasks, archive::run_audit_backup(services.archive.clone(), replica.clone()));
-    let (engine, clock) = (services.engine.clone(), platform.clock.clone());
+    let engine = services.engine.clone();
+    let clock = platform.clock.clone();
     let areas = AreaTasks {
         engine,
         replica: replica.clone(),

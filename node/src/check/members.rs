@@ -70,9 +70,12 @@ fn compare_clocks(id: u64, remote_s: u64, local_s: u64) -> Finding {
 async fn remote_time(config: &Config, address: &str) -> Result<u64, Box<dyn Error + Send + Sync>> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']).to_owned();
     let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
-    let (tls, address) = (TlsConnector::from(Arc::new(member_tls(&config.tls.ca, b"h2")?)), address.to_owned());
+    let tls = TlsConnector::from(Arc::new(member_tls(&config.tls.ca, b"h2")?));
+    let address = address.to_owned();
     let connect = tower::service_fn(move |_: Uri| {
-        let (tls, name, address) = (tls.clone(), name.clone(), address.clone());
+        let tls = tls.clone();
+        let name = name.clone();
+        let address = address.clone();
         async move { tls.connect(name, connect_tcp(&address).await?).await.map(TokioIo::new) }
     });
     let channel = Endpoint::from_static("http://member").connect_with_connector(connect).await?;

@@ -44,7 +44,8 @@ pub(super) fn check_files(config: &Config) -> Finding {
         return Finding::good("owner", "the node's user can read its files");
     }
     let listed: Vec<String> = unreadable.iter().take(LISTED_MAX).map(|path| path.display().to_string()).collect();
-    let (more, listed) = (unreadable.len() - listed.len(), listed.join(" "));
+    let more = unreadable.len() - listed.len();
+    let listed = listed.join(" ");
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
     let fix = format!("as root: chown -R --reference={} {listed}", data.display());
     Finding::failed("owner", format!("the node's user cannot read {listed}{more}"), fix)

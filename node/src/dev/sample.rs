@@ -17,7 +17,9 @@ const STEPS: &str = include_str!("sample.json");
 /// Loads the example data, and returns a note on how to log in as its users.
 pub(super) async fn load(client: &RestClient) -> Result<String, String> {
     let steps: Vec<Value> = serde_json::from_str(STEPS).map_err(|error| error.to_string())?;
-    let (password, mut tokens, mut users) = (random_text(), BTreeMap::<String, String>::new(), Vec::new());
+    let password = random_text();
+    let mut tokens = BTreeMap::<String, String>::new();
+    let mut users = Vec::new();
     for step in &steps {
         let request = step["request"].as_str().unwrap_or_default();
         let token = match step["as"].as_str() {

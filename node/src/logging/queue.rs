@@ -49,7 +49,8 @@ impl LineQueue {
     }
 
     fn spawn(writer: impl Write + Send + 'static, report_lost: impl Fn(u64) + Send + 'static) -> LineQueue {
-        let ((queue, jobs), lost) = (sync_channel(QUEUE_MAX), Arc::<AtomicU64>::default());
+        let (queue, jobs) = sync_channel(QUEUE_MAX);
+        let lost = Arc::<AtomicU64>::default();
         let counter = lost.clone();
         // Without the thread every line is counted as lost, and the process goes on.
         let _ =
@@ -121,7 +122,8 @@ mod tests {
         let (tell, told) = channel();
         let outlet = LineQueue::spawn(writer, move |lost| tell.send(lost).unwrap());
         // Far more than a pipe and the queue hold.
-        let (line, count) = ("x".repeat(99), 20 * QUEUE_MAX);
+        let line = "x".repeat(99);
+        let count = 20 * QUEUE_MAX;
         (0..count).for_each(|_| outlet.print_line(&line));
         outlet.flush(Duration::from_millis(20));
         let reading = std::thread::spawn(move || {

@@ -96,7 +96,8 @@ fn map(bytes: usize) -> *mut u8 {
     if let Some(block) = SPARE.take(bytes) {
         return block;
     }
-    let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
     // SAFETY: a new anonymous mapping at an address that the kernel chooses affects no existing memory.
     let block = unsafe { libc::mmap(null_mut(), bytes, access, flags, -1, 0) };
     if block == libc::MAP_FAILED { null_mut() } else { block.cast() }
@@ -114,7 +115,8 @@ unsafe fn zero_used_pages(block: *mut u8, bytes: usize) {
     unsafe {
         let block = std::ptr::read_volatile(&raw const block);
         for offset in (0..bytes).step_by(PAGE_BYTES) {
-            let (page, length) = (block.add(offset).cast::<libc::c_void>(), PAGE_BYTES.min(bytes - offset));
+            let page = block.add(offset).cast::<libc::c_void>();
+            let length = PAGE_BYTES.min(bytes - offset);
             if libc::memcmp(page, ZEROES.as_ptr().cast(), length) != 0 {
                 #[cfg(not(target_os = "macos"))]
                 libc::explicit_bzero(page, length);
@@ -166,7 +168,8 @@ mod tests {
         let bytes = 3 * PAGE_BYTES + 5;
         for used in [0, PAGE_BYTES - 1, PAGE_BYTES, bytes - 1] {
             let mut block = vec![0_u8; bytes + 1];
-            (block[used], block[bytes]) = (1, 1);
+            block[used] = 1;
+            block[bytes] = 1;
             // SAFETY: the vector is longer than `bytes`.
             unsafe { zero_used_pages(block.as_mut_ptr(), bytes) };
             assert_eq!(block.iter().position(|byte| *byte != 0), Some(bytes));

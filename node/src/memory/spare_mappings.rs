@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn a_mapping_is_handed_out_once_for_its_own_length_and_few_are_kept() {
-        let (spare, block) = (SpareMappings::new(), std::ptr::without_provenance_mut::<u8>);
+        let spare = SpareMappings::new();
+        let block = std::ptr::without_provenance_mut::<u8>;
         assert!(!spare.keep(block(1), BYTES_MAX + 1));
         assert_eq!((1..=SLOTS + 1).filter(|address| spare.keep(block(*address), BYTES_MAX)).count(), SLOTS);
         assert_eq!(spare.take(BYTES_MAX - STEP_BYTES), None);

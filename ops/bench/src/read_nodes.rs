@@ -82,7 +82,8 @@ struct Report {
 /// Runs it. Fails when a read fails.
 pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
     let server = cluster::named_or_own(plan.server.as_deref()).await?;
-    let (mut ports, mut rows) = (Ports::from(plan.port), Vec::new());
+    let mut ports = Ports::from(plan.port);
+    let mut rows = Vec::new();
     for &count in &plan.read_nodes {
         say(&format!("starting three voters and {count} read nodes"));
         let directory = processes.directory_in(plan.directory.as_deref())?;
@@ -139,7 +140,10 @@ async fn measure_row(
     (read_nodes, leader_serves): (u8, bool),
 ) -> Result<Row, Fault> {
     let machine_cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
-    let (mut rates, mut at_leader, mut at_others, mut errors) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    let mut rates = Vec::new();
+    let mut at_leader = Vec::new();
+    let mut at_others = Vec::new();
+    let mut errors = 0;
     for _ in 0..plan.rounds {
         let leader = nodes.leader_position().await?;
         let serving = nodes.only(|node| leader_serves || node != leader);
@@ -161,7 +165,8 @@ async fn measure_row(
             .extend(slot.spent.waiting.map(|share| per_read_us(share * machine_cores * slot.seconds) / (nodes.len() - 1) as f64));
         errors += Figures::of(&[&slot]).errors;
     }
-    let (leader_cpu_us, other_cpu_us) = (median(at_leader), median(at_others));
+    let leader_cpu_us = median(at_leader);
+    let other_cpu_us = median(at_others);
     let projected_per_second = f64::from(plan.cores) * 1e6 / leader_cpu_us.max(other_cpu_us);
     Ok(Row {
         read_nodes,

@@ -51,7 +51,8 @@ fn text(mut line: impl FnMut(usize) -> String) -> Vec<u8> {
 }
 
 fn megabytes_per_second(patterns: &Patterns, text: &[u8]) -> f64 {
-    let (mut masker, mut out) = (Masker::default(), Vec::new());
+    let mut masker = Masker::default();
+    let mut out = Vec::new();
     let start = Instant::now();
     for chunk in text.chunks(CHUNK_BYTES) {
         masker.push(patterns, chunk, &mut out);

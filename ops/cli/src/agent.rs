@@ -58,7 +58,9 @@ impl Agent {
 
     /// Runs until a stop signal. `reload` reloads the templates after SIGHUP.
     pub(crate) async fn run(mut self, reload: impl Fn() -> Result<Vec<Template>, Failure>) -> Result<(), Failure> {
-        let (mut signals, mut watcher, mut backoff) = (Signals::listen_for_control()?, Watcher::default(), RETRY);
+        let mut signals = Signals::listen_for_control()?;
+        let mut watcher = Watcher::default();
+        let mut backoff = RETRY;
         if !self.tokens.can_log_in() {
             // A token that is rejected at startup is a configuration error, so fail instead of waiting for a replacement.
             self.tokens.client(&self.settings).await.err().filter(|failure| !is_temporary(failure)).map_or(Ok(()), Err)?;
@@ -118,7 +120,8 @@ impl Agent {
         }
         let out = self.settings.out.clone();
         let mut changed = pin!(watcher.wait(&client, &read_set, has_failed, &out));
-        let (is_watching, mut retry_ms) = (!read_set.first_index.is_empty(), 0);
+        let is_watching = !read_set.first_index.is_empty();
+        let mut retry_ms = 0;
         *backoff = RETRY;
         loop {
             tokio::select! {
@@ -144,7 +147,9 @@ impl Agent {
     }
 
     async fn round(&mut self, client: &Client) -> (ReadSet, Vec<Failure>) {
-        let (mut reader, mut failures, mut written) = (Reader::online(&self.settings, client), Vec::new(), Vec::new());
+        let mut reader = Reader::online(&self.settings, client);
+        let mut failures = Vec::new();
+        let mut written = Vec::new();
         for group in groups(&self.templates) {
             let rendered = Template::render_all(&group, &mut reader, &mut self.leases).await;
             match rendered.and_then(|rendered| self.writer.write(&group, &rendered, &self.settings.out)) {

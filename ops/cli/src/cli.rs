@@ -88,7 +88,8 @@ fn with_lenient_values(command: clap::Command) -> clap::Command {
     let adapt = |argument: Arg| {
         let is_empty = |text: String| trim_value(&text).is_empty();
         let argument = ignore_empty_env(argument, |name| std::env::var(name).is_ok_and(is_empty));
-        let (kind, has_variable) = (argument.get_value_parser().type_id(), argument.get_env().is_some());
+        let kind = argument.get_value_parser().type_id();
+        let has_variable = argument.get_env().is_some();
         if kind == TypeId::of::<PathBuf>() {
             let path = PathBufValueParser::new().map(|path| expand_home(&path));
             if has_variable { argument.value_parser(Unquoted(path)) } else { argument.value_parser(path) }
@@ -112,7 +113,8 @@ fn ignore_empty_env(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
     let mut arguments = commands::import::disambiguate_vault_file(arguments.into_iter().collect());
     suggestions::single_dash_error(&arguments, command).map_or(Ok(()), Err)?;
-    let (mut tree, mut has_no_verb) = (partial_command(&arguments), false);
+    let mut tree = partial_command(&arguments);
+    let mut has_no_verb = false;
     // Aliases, help and errors need the whole tree.
     let parsed = tree.try_get_matches_from_mut(&arguments).or_else(|_| {
         tree = command();
@@ -140,7 +142,8 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     if let Command::Rotate(rotate::Command::Schedule(rotate::ScheduleCommand::Create(put))) = &mut command {
         put.has_no_verb = has_no_verb;
     }
-    let (globals, edit_mode) = (Globals::from_arg_matches(&matches)?, edits::mode(invocation.command, invocation.matches));
+    let globals = Globals::from_arg_matches(&matches)?;
+    let edit_mode = edits::mode(invocation.command, invocation.matches);
     Ok((Cli { globals, command, has_environment_flag: invocation.has_global("env"), entry, edit_mode }, noun))
 }
 

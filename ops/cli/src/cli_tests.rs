@@ -87,7 +87,8 @@ fn words(text: &str) -> Vec<String> {
 
 #[test]
 fn every_example_in_the_help_is_understood() {
-    let (mut count, mut tree) = (0, command_with_aliases());
+    let mut count = 0;
+    let mut tree = command_with_aliases();
     for (name, command) in commands() {
         for line in examples(&command) {
             for arguments in invocations(&line) {

@@ -160,7 +160,8 @@ fn entries(current: &OsStr) -> Vec<String> {
     let folder = typed.rfind('/').map_or("", |end| &typed[..=end]).to_owned();
     query_cluster(async |client, environment| {
         let full = resolver::full_path(&session()?, &folder, Purpose::Folder).ok()?;
-        let (prefix, limit) = (full.clone(), CANDIDATES_MAX);
+        let prefix = full.clone();
+        let limit = CANDIDATES_MAX;
         let request = v1::ListRequest { environment: environment?, prefix, limit, names_only: true, ..Default::default() };
         let response = client.secrets().list(request).await.ok()?;
         Some(response.entries.into_iter().map(|entry| entry.path.replacen(&full, &folder, 1)).collect())

@@ -160,7 +160,8 @@ impl<'a> Invocation<'a> {
             && let Some(command) = found.command.find_subcommand(name)
         {
             found.path.push(name);
-            (found.command, found.matches) = (command, matches);
+            found.command = command;
+            found.matches = matches;
         }
         found
     }
@@ -196,7 +197,8 @@ impl<'a> Invocation<'a> {
             let pairs: Vec<(&str, &str)> = values.filter_map(|pair| pair.to_str()?.split_once('=')).collect();
             let is_repeated =
                 |(key, value): &&(&str, &str)| pairs.iter().any(|other| other.0.trim() == key.trim() && other.1 != *value);
-            let (key, flag) = (pairs.iter().find(is_repeated)?.0.trim(), argument.get_long()?);
+            let key = pairs.iter().find(is_repeated)?.0.trim();
+            let flag = argument.get_long()?;
             let advice =
                 if flag == "bound-claim" { r#". To accept any of several values, write NAME='["one","two"]'"# } else { "" };
             Some(format!("--{flag} sets {key:?} more than once, and only one value can be kept{advice}"))

@@ -154,7 +154,8 @@ pub(crate) fn read_text_file(path: &Path) -> Result<Zeroizing<String>, Failure> 
 
 /// Reads a PEM file. Tolerates the trailing zero byte in files that MySQL generates.
 pub(crate) fn read_pem(path: &Path) -> Result<Zeroizing<String>, Failure> {
-    let (bytes, name) = (read_file(path, DOCUMENT_BYTES_MAX)?, path.display().to_string());
+    let bytes = read_file(path, DOCUMENT_BYTES_MAX)?;
+    let name = path.display().to_string();
     decode(&bytes, &name).or_else(|failure| bytes.strip_suffix(b"\0").and_then(|text| decode(text, &name).ok()).ok_or(failure))
 }
 

@@ -71,7 +71,8 @@ impl NodeFiles {
             }
         }
         let files = NodeFiles::from_files(found)?;
-        let (bytes, limit) = (files.packed_len(), PACKAGE_BYTES_MAX);
+        let bytes = files.packed_len();
+        let limit = PACKAGE_BYTES_MAX;
         if bytes > limit {
             Err(format!("its files have {bytes} bytes, but a ticket can carry at most {limit}"))
         } else {

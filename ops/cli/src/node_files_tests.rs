@@ -32,7 +32,8 @@ fn package(files: &[(&str, &str)]) -> Vec<u8> {
 
 #[test]
 fn files_arrive_as_they_were_and_private_ones_stay_private() {
-    let (kit, new) = (kit(), tempfile::tempdir().unwrap());
+    let kit = kit();
+    let new = tempfile::tempdir().unwrap();
     let home = new.path().join("node4");
     let packed = NodeFiles::read(kit.path()).unwrap().pack();
     assert!(prepare_dirs(&home).unwrap());

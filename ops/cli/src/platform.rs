@@ -99,7 +99,9 @@ fn from_ps(only: Option<u32>) -> io::Result<Vec<ProcessInfo>> {
     ps.env("LC_ALL", "C").arg("-A").args(["pid=", "ppid=", "stat=", "lstart="].into_iter().flat_map(|column| ["-o", column]));
     let row = |line: &str| {
         let mut fields = line.split_whitespace();
-        let (id, parent, state) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?, fields.next()?);
+        let id = fields.next()?.parse().ok()?;
+        let parent = fields.next()?.parse().ok()?;
+        let state = fields.next()?;
         Some(ProcessInfo {
             id,
             parent,

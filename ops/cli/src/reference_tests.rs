@@ -120,7 +120,8 @@ fn section(name: &str, command: &clap::Command, printed: &mut Printed) -> String
 
 /// Options that the page has explained already are named with a link, where that is shorter.
 fn arguments(name: &str, own: &[&Arg], printed: &mut Printed) -> String {
-    let (mut text, mut repeated) = (String::new(), BTreeMap::<String, Vec<&Arg>>::new());
+    let mut text = String::new();
+    let mut repeated = BTreeMap::<String, Vec<&Arg>>::new();
     for &argument in own {
         match printed.earlier(&item(argument), name).filter(|_| !argument.is_positional()) {
             Some(link) => repeated.entry(link).or_default().push(argument),

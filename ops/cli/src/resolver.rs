@@ -111,7 +111,8 @@ pub(crate) async fn resolve_prefix(
 
 /// The environment and the folder of a command without a path. `flag` is what precedes a folder on its command line.
 pub(crate) fn default_folder(session: &Session, flag: &str) -> Result<(String, String), Failure> {
-    let (environment, project_dir) = (session.environment()?, session.project_folder()?);
+    let environment = session.environment()?;
+    let project_dir = session.project_folder()?;
     if project_dir.is_none()
         && let Some(last) = session.project_prefixes().last()
     {

@@ -78,7 +78,9 @@ impl Destination {
         file.as_file().sync_all()?;
         let record = record_of(&file.as_file().metadata()?);
 
-        let (path, (user, group), mut warnings) = (self.path.display(), record.owner, Vec::new());
+        let path = self.path.display();
+        let (user, group) = record.owner;
+        let mut warnings = Vec::new();
         if let Some((old_user, old_group)) = found.map(|found| (found.uid(), found.gid())).or(previous.map(|record| record.owner))
             && (self.owner.unwrap_or(old_user), self.group.unwrap_or(old_group)) != record.owner
         {

@@ -29,8 +29,8 @@ pub(crate) fn run(command: &mut Command, exit: Exit) -> Result<Vec<u8>, Failure>
 
 /// Like [`run`], for a command that has already exited.
 pub(crate) fn check_output(command: &Command, output: Output, exit: Exit) -> Result<Vec<u8>, Failure> {
-    let (program, subcommand) =
-        (Path::new(command.get_program()), command.get_args().next().unwrap_or_default().to_string_lossy());
+    let program = Path::new(command.get_program());
+    let subcommand = command.get_args().next().unwrap_or_default().to_string_lossy();
     if output.status.success() {
         return Ok(output.stdout);
     }

@@ -30,7 +30,9 @@ pub(crate) struct CommandPath {
 
 impl CommandPath {
     pub(crate) fn find(root: &Command, arguments: &[OsString]) -> CommandPath {
-        let (mut command, mut names, mut positions) = (root, Vec::new(), Vec::new());
+        let mut command = root;
+        let mut names = Vec::new();
+        let mut positions = Vec::new();
         let mut words = arguments.iter().map(|word| word.to_string_lossy()).enumerate().skip(1);
         while let Some((position, word)) = words.next() {
             if let Some(subcommand) = command.find_subcommand(&*word) {
@@ -70,7 +72,8 @@ impl CommandPath {
 
     /// Replaces the command word by word, so that global flags between its words stay at their level.
     pub(crate) fn replace(&self, arguments: &[OsString], command: &str) -> Vec<OsString> {
-        let (mut words, mut replaced) = (command.split(' ').map(OsString::from), Vec::new());
+        let mut words = command.split(' ').map(OsString::from);
+        let mut replaced = Vec::new();
         for (position, argument) in arguments.iter().enumerate() {
             if self.positions.last() == Some(&position) {
                 replaced.extend(words.by_ref());

@@ -77,7 +77,8 @@ const FLAG_SYNONYMS: &[(&str, &[&str])] = &[
 pub(crate) fn with_suggestion(mut error: clap::Error, root: &clap::Command) -> clap::Error {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let [usage, flag, word] = [ContextKind::Usage, ContextKind::InvalidArg, ContextKind::InvalidSubcommand].map(context);
-    let (mut command, mut names) = (root, Vec::new());
+    let mut command = root;
+    let mut names = Vec::new();
     for name in usage.split_whitespace().skip(2) {
         let Some(next) = command.find_subcommand(name) else { break };
         command = next;

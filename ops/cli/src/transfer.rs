@@ -136,7 +136,9 @@ impl FileFormat {
             Failure::usage(what, why, "use --format json or yaml, which can represent every name and value")
         };
         let mut text = Zeroizing::new(String::new());
-        let (mut misread, mut invalid_names, mut unquoted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut misread = Vec::new();
+        let mut invalid_names = Vec::new();
+        let mut unquoted = Vec::new();
         let mut expanded = Vec::new();
         for (name, plain) in entries {
             if !dotenv::is_name(name) {

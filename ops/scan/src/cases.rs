@@ -56,7 +56,8 @@ fn expand(template: &str, checksum: Option<Checksum>, seed: u64) -> Result<Vec<u
         match (counted, checksum) {
             (Some(("byte", byte @ ..256)), _) => text.push(byte as u8),
             (Some((name, count @ ..=TEMPLATE_COUNT_MAX)), _) => {
-                let (alphabet, mut bytes) = (alphabet(name)?, vec![0; count]);
+                let alphabet = alphabet(name)?;
+                let mut bytes = vec![0; count];
                 random.fill(&mut bytes);
                 text.extend(bytes.iter().map(|byte| alphabet[usize::from(*byte) % alphabet.len()]));
             }

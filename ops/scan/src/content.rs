@@ -99,7 +99,8 @@ impl Worker {
         let mut ended = io::empty();
         let source: &mut dyn Read = if matches!(filled, Ok(false)) { source } else { &mut ended };
         let head = self.buffer.as_slice();
-        let (is_zip, is_gzip) = (head.starts_with(ZIP_MAGIC), head.starts_with(b"\x1f\x8b\x08"));
+        let is_zip = head.starts_with(ZIP_MAGIC);
+        let is_gzip = head.starts_with(b"\x1f\x8b\x08");
         let is_tar = matches!(head.get(257..263), Some(b"ustar\0" | b"ustar ")) && head[..257].contains(&0);
         if let Some(format) = unsupported_format(head) {
             self.report.fail(
@@ -125,7 +126,8 @@ impl Worker {
                 _ => self.tar(place, &mut whole),
             }
         } else if let Some(order) = utf16::detect(head) {
-            let (first, whole) = (self.report.findings.len(), Cursor::new(mem::take(&mut self.buffer)).chain(source));
+            let first = self.report.findings.len();
+            let whole = Cursor::new(mem::take(&mut self.buffer)).chain(source);
             let scanned =
                 text::scan(place.job, name, &mut self.buffer, &mut utf16::Transcoder::new(whole, order), &mut self.report);
             self.report.findings[first..].iter_mut().for_each(|finding| finding.encodings.insert(0, "utf-16"));
@@ -154,7 +156,8 @@ impl Worker {
     fn tar(&mut self, place: Place<'_>, source: &mut dyn Read) -> io::Result<()> {
         // The library's messages quote the damaged header.
         let damaged = |_| place.budget.spend(0, 0).err().unwrap_or_else(|| io::Error::other("the tar archive is damaged"));
-        let (mut archive, mut long_name) = (tar::Archive::new(source), None);
+        let mut archive = tar::Archive::new(source);
+        let mut long_name = None;
         archive.set_ignore_zeros(true);
         for entry in archive.entries()?.raw(true) {
             place.budget.spend(0, 1)?;

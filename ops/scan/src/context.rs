@@ -10,7 +10,8 @@ use crate::{
 
 /// What the name announces. A bare `key` is judged with the word before it: `API key`, or `"Jwt": {"Key": …}`.
 pub(crate) fn kind(text: &[u8], assignment: &Assignment) -> Option<Kind> {
-    let (start, value) = (assignment.name.start, &text[assignment.value.clone()]);
+    let start = assignment.name.start;
+    let value = &text[assignment.value.clone()];
     let kind = names::classify(&text[assignment.name.clone()])?;
     if kind != Kind::BareKey || is_pgp_id(value) {
         return Some(kind);
@@ -24,7 +25,8 @@ pub(crate) fn kind(text: &[u8], assignment: &Assignment) -> Option<Kind> {
 
 /// Whether the finding deserves only low confidence.
 pub(crate) fn is_doubtful(text: &[u8], assignment: &Assignment, kind: Kind, origin: Origin) -> bool {
-    let (name, value) = (&text[assignment.name.clone()], &text[assignment.value.clone()]);
+    let name = &text[assignment.name.clone()];
+    let value = &text[assignment.value.clone()];
     let is_hex = value.iter().all(u8::is_ascii_hexdigit);
     let is_prose = assignment.is_loose && !starts_setting(text, assignment);
     let after_name = text[assignment.name.end];

@@ -64,9 +64,11 @@ pub(crate) fn is_base64(byte: u8) -> bool {
 /// Decodes either alphabet, and passes over all other characters.
 pub(crate) fn base64(text: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len() / 4 * 3 + 2);
-    let (mut buffer, mut bits) = (0_u32, 0);
+    let mut buffer = 0_u32;
+    let mut bits = 0;
     for value in text.iter().map(|byte| BASE64[usize::from(*byte)]).filter(|value| *value != NOT_BASE64) {
-        (buffer, bits) = (buffer << 6 | u32::from(value), bits + 6);
+        buffer = buffer << 6 | u32::from(value);
+        bits += 6;
         if bits >= 8 {
             bits -= 8;
             bytes.push((buffer >> bits) as u8);
@@ -185,7 +187,9 @@ pub(crate) fn unescaped(text: &[u8]) -> Vec<u8> {
 }
 
 fn unescape(text: &[u8]) -> (Vec<u8>, Vec<(u32, u32)>) {
-    let (mut decoded, mut shifts, mut from) = (Vec::with_capacity(text.len()), Vec::new(), 0);
+    let mut decoded = Vec::with_capacity(text.len());
+    let mut shifts = Vec::new();
+    let mut from = 0;
     while let Some(at) = memchr2(b'%', b'\\', &text[from..]).map(|found| from + found) {
         let (byte, length) = escape(&text[at..]).unwrap_or((text[at], 1));
         decoded.extend_from_slice(&text[from..at]);
@@ -215,7 +219,8 @@ fn escape(text: &[u8]) -> Option<(u8, usize)> {
 fn each_wide_string(text: &[u8], visit: &mut dyn FnMut(&Decoded)) {
     let Some(first_zero) = memchr(0, text) else { return };
     let is_wide = |at: usize| text.get(at + 1) == Some(&0) && is_printable(text[at]);
-    let (mut probe, mut done) = (first_zero.saturating_sub(1), 0);
+    let mut probe = first_zero.saturating_sub(1);
+    let mut done = 0;
     while probe < text.len() {
         let Some(mut start) = [probe, probe + 1].into_iter().find(|at| is_wide(*at)) else {
             probe += RUN_MIN;

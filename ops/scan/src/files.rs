@@ -18,11 +18,14 @@ use crate::{
 const STDIN: &str = "-";
 
 pub(crate) fn list(paths: &[PathBuf], excluded: &Globs, include_ignored: bool, report: &mut Report) -> Vec<Input> {
-    let (mut inputs, mut ignore_files, mut seen) = (Vec::new(), HashMap::new(), HashSet::new());
+    let mut inputs = Vec::new();
+    let mut ignore_files = HashMap::new();
+    let mut seen = HashSet::new();
     let checkouts: Vec<PathBuf> =
         [Path::new(".")].into_iter().chain(paths.first().map(PathBuf::as_path)).filter_map(git::repository_root).collect();
     for path in paths {
-        let (top, is_directory) = (project::root(path), path != Path::new(STDIN) && path.is_dir());
+        let top = project::root(path);
+        let is_directory = path != Path::new(STDIN) && path.is_dir();
         let ignored = ignore_files.entry(top).or_insert_with_key(|top| project::ignored(top, None, report));
         let root = Root::new(path, &checkouts, excluded, ignored);
         let files = if root.excludes(path) {
@@ -60,13 +63,14 @@ impl<'a> Root<'a> {
             _ => path.canonicalize().ok(),
         };
         let below = |top: &PathBuf| Some(absolute.as_ref()?.strip_prefix(top).ok()?.to_owned());
-        let (in_repository, in_checkout) =
-            (git::repository_root(path).as_ref().and_then(below), checkouts.iter().find_map(below));
+        let in_repository = git::repository_root(path).as_ref().and_then(below);
+        let in_checkout = checkouts.iter().find_map(below);
         Root { path, in_repository, in_checkout, excluded, ignored }
     }
 
     fn input(&self, file: PathBuf) -> Input {
-        let (path, display_path) = (self.project_path(&file), Some(shown(&file)));
+        let path = self.project_path(&file);
+        let display_path = Some(shown(&file));
         let repository_path = self.in_checkout.as_ref().map(|base| self.rebased(base, &file));
         let content = if file == Path::new(STDIN) { Content::Stdin } else { Content::File(file) };
         Input { version: Version { path, content }, display_path, repository_path, commit: None, parents: Vec::new() }
@@ -89,7 +93,8 @@ impl<'a> Root<'a> {
         if self.excluded.is_empty() && self.ignored.is_empty() {
             return false;
         }
-        let (name, project_path) = (shown(file), self.project_path(file));
+        let name = shown(file);
+        let project_path = self.project_path(file);
         // `--exclude build` must not match all of a repository that is checked out below `/build`.
         let is_named = if self.in_repository.is_some() && file.is_absolute() {
             self.excluded.matches_anchored(&name) || self.excluded.matches(&project_path)
@@ -101,7 +106,8 @@ impl<'a> Root<'a> {
     }
 
     fn walk(&self, ignored_by_git: &HashSet<PathBuf>, report: &mut Report) -> Vec<PathBuf> {
-        let (mut directories, mut files) = (vec![self.path.to_owned()], Vec::new());
+        let mut directories = vec![self.path.to_owned()];
+        let mut files = Vec::new();
         while let Some(directory) = directories.pop() {
             let typed = |entry: io::Result<fs::DirEntry>| entry.and_then(|entry| Ok((entry.path(), entry.file_type()?)));
             let entries = fs::read_dir(&directory).and_then(|entries| entries.map(typed).collect::<io::Result<Vec<_>>>());

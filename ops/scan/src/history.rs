@@ -47,7 +47,8 @@ pub(crate) fn list(repository: &Path, selection: Selection<'_>, excluded: &Globs
 
 fn all(repository: &Path, report: &mut Report) -> Result<Vec<Input>, Error> {
     let references = git::line(repository, &["for-each-ref", "--format=%(objectname) %(objecttype) %(*objecttype) %(refname)"])?;
-    let (mut tags, mut stashes) = (Vec::new(), String::new());
+    let mut tags = Vec::new();
+    let mut stashes = String::new();
     for line in references.lines() {
         let [id, kind, target_kind, name] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
         tags.extend((kind == "tag").then(|| input(object(TAG_MESSAGE_PATH, id), None, Vec::new())));
@@ -103,7 +104,9 @@ fn staged(repository: &Path, report: &mut Report) -> Result<Vec<Input>, Error> {
 /// Reads git's raw format. A header has one colon per parent, the modes, the objects and a status; the paths follow it.
 fn parse(raw: &[u8], report: &mut Report) -> Vec<Input> {
     let raw = String::from_utf8_lossy(raw);
-    let (mut inputs, mut commit, mut fields) = (Vec::new(), None, raw.split_terminator('\0'));
+    let mut inputs = Vec::new();
+    let mut commit = None;
+    let mut fields = raw.split_terminator('\0');
     while let Some(header) = fields.next() {
         let parents = header.bytes().take_while(|byte| *byte == b':').count();
         if parents == 0 {

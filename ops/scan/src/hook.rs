@@ -63,7 +63,8 @@ fn enforces_scan(script: &str) -> bool {
     let lines: Vec<&str> =
         script.lines().map(str::trim_end).filter(|line| !line.is_empty() && !line.trim_start().starts_with('#')).collect();
     let Some(at) = lines.iter().position(|line| line.contains(COMMAND)) else { return false };
-    let (before, line) = (&lines[..at], lines[at]);
+    let before = &lines[..at];
+    let line = lines[at];
     let is_unreachable = before
         .iter()
         .any(|line| line.split(' ').next() == Some("exit") || line.starts_with("exec ") && !line.contains(['<', '>']));

@@ -58,11 +58,13 @@ pub(crate) fn scan(job: &Job<'_>, repository: &Path, inputs: &[Input], report: &
     let current = Outcomes::of(job, repository, inputs.iter().map(|input| &input.version), report);
     let notable = || inputs.iter().enumerate().filter_map(|(index, input)| Some((input, current.at(index)?)));
     let earlier = Outcomes::of(job, repository, notable().flat_map(|(input, _)| &input.parents), &mut Report::default());
-    let (mut parent_indices, mut reported) = (0.., HashSet::new());
+    let mut parent_indices = 0..;
+    let mut reported = HashSet::new();
     for (input, outcome) in notable() {
         let parents = parent_indices.by_ref().take(input.parents.len()).filter_map(|index| earlier.at(index));
         let old: HashSet<_> = parents.flat_map(|parent| &parent.findings).map(|old| (&old.path, &old.fingerprint)).collect();
-        let (file, blob) = (input.display_path.as_ref().unwrap_or(&input.version.path), input.version.object());
+        let file = input.display_path.as_ref().unwrap_or(&input.version.path);
+        let blob = input.version.object();
         for finding in &outcome.findings {
             let identity = (&finding.path, &finding.fingerprint);
             if !old.contains(&identity) && (blob.is_none() || reported.insert((file, identity))) {
@@ -98,7 +100,9 @@ struct Outcomes {
 
 impl Outcomes {
     fn of<'a>(job: &Job<'_>, repository: &Path, versions: impl Iterator<Item = &'a Version>, totals: &mut Report) -> Outcomes {
-        let (mut representatives, mut distinct, mut seen) = (Vec::new(), Vec::new(), HashMap::new());
+        let mut representatives = Vec::new();
+        let mut distinct = Vec::new();
+        let mut seen = HashMap::new();
         for (index, version) in versions.enumerate() {
             let first =
                 version.object().map_or(index, |id| *seen.entry((id, job.matcher.file_type(&version.path))).or_insert(index));
@@ -173,8 +177,8 @@ impl Reader {
     }
 
     fn keep_outcome(&mut self, index: usize, path: &str) {
-        let (mut findings, mut skipped) =
-            (mem::take(&mut self.worker.report.findings), mem::take(&mut self.worker.report.skipped));
+        let mut findings = mem::take(&mut self.worker.report.findings);
+        let mut skipped = mem::take(&mut self.worker.report.skipped);
         let paths = findings.iter_mut().map(|one| &mut one.path).chain(skipped.iter_mut().map(|one| &mut one.path));
         paths.for_each(|whole| whole.replace_range(..path.len(), ""));
         if !findings.is_empty() || !skipped.is_empty() {

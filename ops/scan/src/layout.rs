@@ -36,7 +36,8 @@ fn cells(text: &[u8]) -> Vec<(Kind, Range<usize>)> {
 
 /// Splits at a delimiter that is not within quotes.
 fn split(text: &[u8], span: Range<usize>, delimiter: u8) -> impl Iterator<Item = Range<usize>> {
-    let (mut start, mut is_quoted) = (span.start, false);
+    let mut start = span.start;
+    let mut is_quoted = false;
     let parts = text[span].split(move |byte| {
         is_quoted ^= *byte == b'"';
         *byte == delimiter && !is_quoted

@@ -33,14 +33,17 @@ struct Head {
 
 impl<T: Copy> Literals<T> {
     pub(crate) fn new(literals: Vec<(Vec<u8>, T)>) -> Literals<T> {
-        let (mut is_used, mut spare_bits) = (Box::new([0; SLOTS]), Box::new([0; SLOTS]));
-        let (mut is_head, mut slots) = (Box::new([0; 1 << HEAD_BITS]), vec![Vec::new(); SLOTS]);
+        let mut is_used = Box::new([0; SLOTS]);
+        let mut spare_bits = Box::new([0; SLOTS]);
+        let mut is_head = Box::new([0; 1 << HEAD_BITS]);
+        let mut slots = vec![Vec::new(); SLOTS];
         for (index, (literal, _)) in literals.iter().enumerate() {
             let spare = 8 * (HEAD - literal.len().min(HEAD)) as u8;
             let bytes = literal.iter().take(HEAD).rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
             for third in literal.get(2).map_or(0..=u8::MAX, |third| *third..=*third) {
                 let slot = slot(u32::from_le_bytes([literal[0], literal[1], third, 0]));
-                (is_used[slot], spare_bits[slot]) = (1, spare.max(spare_bits[slot]));
+                is_used[slot] = 1;
+                spare_bits[slot] = spare.max(spare_bits[slot]);
                 if slots[slot].last().is_none_or(|last: &Head| last.index != index) {
                     slots[slot].push(Head { bytes, mask: u64::MAX >> spare, index });
                 }
@@ -54,7 +57,8 @@ impl<T: Copy> Literals<T> {
 
     /// Calls `found` with the position and value of each occurrence, in order.
     pub(crate) fn each(&self, text: &[u8], mut found: impl FnMut(usize, T)) {
-        let (mut offsets, mut padded) = ([0; BLOCK], [0; BLOCK + HEAD]);
+        let mut offsets = [0; BLOCK];
+        let mut padded = [0; BLOCK + HEAD];
         for start in (0..text.len()).step_by(BLOCK) {
             let rest = &text[start..];
             let block = rest.first_chunk().unwrap_or_else(|| {
@@ -78,7 +82,8 @@ impl<T: Copy> Literals<T> {
     /// count moves on. The function stays out of line, so that its loops have all registers.
     #[inline(never)]
     fn candidates(&self, block: &[u8; BLOCK + HEAD], offsets: &mut [u8; BLOCK]) -> usize {
-        let (is_used, mut count) = (&*self.is_used, 0);
+        let is_used = &*self.is_used;
+        let mut count = 0;
         for group in 0..BLOCK / 8 {
             for offset in 8 * group..8 * group + 8 {
                 offsets[count % BLOCK] = offset as u8;

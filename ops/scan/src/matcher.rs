@@ -55,7 +55,9 @@ enum Rank {
 impl Match {
     fn new((rule, description): (&str, &str), rank: Rank, confidence: Confidence, span: Range<usize>, value: &[u8]) -> Match {
         let hash = blake3::Hasher::new().update(rule.as_bytes()).update(&[0]).update(value).finalize();
-        let (rule, description, fingerprint) = (rule.to_owned(), description.to_owned(), hash.to_hex()[..32].to_owned());
+        let rule = rule.to_owned();
+        let description = description.to_owned();
+        let fingerprint = hash.to_hex()[..32].to_owned();
         Match { rule, description, confidence, fingerprint, at: span.start, span, encodings: Vec::new(), rank, specificity: 0 }
     }
 }
@@ -147,7 +149,8 @@ impl Matcher {
     fn find_plain(&self, text: &[u8], origin: Origin) -> Vec<Match> {
         let mut found = Vec::new();
         // Where each rule's last search ended. Without it, a line full of literals takes quadratic time.
-        let (mut searched, mut name_end) = (BTreeMap::<usize, usize>::new(), 0);
+        let mut searched = BTreeMap::<usize, usize>::new();
+        let mut name_end = 0;
         self.literals.each(text, |at, trigger| match trigger {
             Trigger::Name if at < name_end => {}
             Trigger::Name => {
@@ -160,7 +163,8 @@ impl Matcher {
             }
             Trigger::Prefix(_) if !starts_token(text, at) => {}
             Trigger::Prefix(index) | Trigger::Contains(index) | Trigger::Near(index) => {
-                let (rule, end) = (&self.rules[index], searched.entry(index).or_default());
+                let rule = &self.rules[index];
+                let end = searched.entry(index).or_default();
                 if at >= *end {
                     *end = match trigger {
                         Trigger::Prefix(_) => prefixed(rule, text, at, &mut found),
@@ -175,7 +179,8 @@ impl Matcher {
 
     /// Judges an assignment. A provider's name nearby, with a value in its format, gives that provider's rule.
     fn assigned(&self, text: &[u8], assignment: &Assignment, origin: Origin) -> Option<Match> {
-        let (value, span) = (&text[assignment.value.clone()], assignment.value.clone());
+        let value = &text[assignment.value.clone()];
+        let span = assignment.value.clone();
         let kind = context::kind(text, assignment)?;
         let confidence = credential::judge(kind, value)?;
         if origin.is_lock_file && value.iter().all(u8::is_ascii_hexdigit) {
@@ -190,7 +195,8 @@ impl Matcher {
 
     /// The rule whose word is nearest before the value, and whose format the value has.
     fn provider(&self, text: &[u8], assignment: &Assignment) -> Option<&Rule> {
-        let (start, value) = (assignment.value.start, &text[assignment.value.clone()]);
+        let start = assignment.value.start;
+        let value = &text[assignment.value.clone()];
         let before = text[start.saturating_sub(NEARBY_BYTES / 2)..start].to_ascii_lowercase();
         let name = names::words(&text[assignment.name.clone()]);
         let position = |word: &String| {
@@ -264,7 +270,8 @@ fn after_word(rule: &Rule, text: &[u8], at: usize, found: &mut Vec<Match>) -> us
         |span: &Range<usize>| span.start > at && b"\"'`=: ".contains(&text[span.start - 1]) && ends_token(text, span.end);
     let matches = rule.regex().find_iter(Input::new(text).span(at..at + line.len()));
     if let Some(span) = matches.map(|one| one.range()).filter(is_delimited).last() {
-        let (gap, value) = (&text[at..span.start], &text[span.clone()]);
+        let gap = &text[at..span.start];
+        let value = &text[span.clone()];
         let words = names::words(gap);
         let is_labelled = words.iter().rev().take(4).any(|word| word == "login" || names::classify(word.as_bytes()).is_some())
             && !gap.contains(&b'=');
@@ -289,7 +296,8 @@ fn in_whole_file(rule: &Rule, text: &[u8], origin: Origin) -> Vec<Match> {
     let matches = rule.regex().find_iter(body).filter(|one| !one.is_empty());
     let mut found: Vec<Match> = matches.filter_map(|one| validated(rule, body, one.range())).collect();
     for one in &mut found {
-        (one.at, one.span) = (one.at + shift, one.span.start + shift..one.span.end + shift);
+        one.at += shift;
+        one.span = one.span.start + shift..one.span.end + shift;
         if !rule.is_custom {
             one.rank = Rank::Fallback;
             // `pgpass.go` reads such a file, and is none.

@@ -149,12 +149,16 @@ impl<'a> Parser<'a> {
                     break;
                 }
                 [b' ' | b'\t' | b'\r' | b'\n' | b',' | b':', ..] => self.at += 1,
-                [b'}' | b']', ..] => (self.at, level) = (self.at + 1, level - 1),
+                [b'}' | b']', ..] => {
+                    self.at += 1;
+                    level -= 1;
+                }
                 [b'#', ..] => self.at = self.line_end(),
                 _ => {
                     self.member(level, true);
                     if matches!(self.rest(), [b'{' | b'[', ..]) {
-                        (self.at, level) = (self.at + 1, level + 1);
+                        self.at += 1;
+                        level += 1;
                     }
                 }
             }
@@ -164,11 +168,13 @@ impl<'a> Parser<'a> {
 
     /// Reads `key: scalar` or a scalar alone, and stops before a collection.
     fn member(&mut self, level: usize, is_flow: bool) {
-        let (mut key, mut value) = (0..0, self.scalar(is_flow));
+        let mut key = 0..0;
+        let mut value = self.scalar(is_flow);
         if self.rest().starts_with(b":") {
             self.at += 1;
             self.blanks();
-            (key, value) = (value, self.scalar(is_flow));
+            key = value;
+            value = self.scalar(is_flow);
         }
         self.open(level, key);
         self.entries.last_mut().expect("an entry was just opened").value = value;

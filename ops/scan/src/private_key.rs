@@ -15,7 +15,9 @@ pub(crate) struct Body {
 pub(crate) fn read(text: &[u8]) -> Option<Body> {
     let text = &text[..text.len().min(CONTEXT_BYTES - 128)];
     let text = &text[..memchr::memmem::find(text, b"----").unwrap_or(text.len())];
-    let (mut characters, mut end, mut at) = (Vec::new(), 0, 0);
+    let mut characters = Vec::new();
+    let mut end = 0;
+    let mut at = 0;
     // Armor headers come before the body, and only quotes and indentation between its lines.
     while at < text.len() && at - end <= if characters.is_empty() { 240 } else { 64 } {
         let length = text[at..].iter().take_while(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(byte)).count();

@@ -37,7 +37,8 @@ pub(crate) fn read(root: &Path, range: Option<&str>, name: &str) -> Result<Optio
 /// The patterns of the ignore file. A mistake in it makes the scan incomplete.
 pub(crate) fn ignored(root: &Path, range: Option<&str>, report: &mut Report) -> Globs {
     let text = read(root, range, IGNORE_FILE).inspect_err(|error| report.fail(IGNORE_FILE, error.to_string()));
-    let (text, mut globs) = (text.ok().flatten().unwrap_or_default(), Globs::default());
+    let text = text.ok().flatten().unwrap_or_default();
+    let mut globs = Globs::default();
     for (index, line) in text.lines().map(str::trim).enumerate().filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
         if let Err(error) = globs.add(line) {
             report.fail(IGNORE_FILE, format!("line {}: {error}", index + 1));

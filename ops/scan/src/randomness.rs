@@ -24,9 +24,11 @@ const PLACEHOLDER_WORDS: &[&str] = &[
 
 /// Whether the value reads as words or an identifier. Random text scores 0.2 to 0.4, and identifiers about 0.8.
 pub(crate) fn is_wordy(value: &[u8]) -> bool {
-    let (mut pairs, mut common) = (0_usize, 0_usize);
+    let mut pairs = 0_usize;
+    let mut common = 0_usize;
     for (index, pair) in value.windows(2).enumerate() {
-        let (first, second) = (pair[0], pair[1]);
+        let first = pair[0];
+        let second = pair[1];
         if !first.is_ascii_alphanumeric() || !second.is_ascii_alphanumeric() || first.is_ascii_digit() && second.is_ascii_digit()
         {
             continue;

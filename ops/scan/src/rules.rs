@@ -156,7 +156,8 @@ impl RuleSet {
             if rule.finds.is_empty() {
                 return Err(refuse("`finds` needs at least one test case"));
             }
-            (rule.id, rule.is_custom) = (id.clone(), is_custom);
+            rule.id = id.clone();
+            rule.is_custom = is_custom;
             rule.prepare().map_err(|why| refuse(&why))?;
             if is_custom {
                 rule.regex = rule.compile().map_err(|why| refuse(&why))?.into();

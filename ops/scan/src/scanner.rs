@@ -98,7 +98,8 @@ impl Scanner {
 
     /// Scans on all cores. Whatever could not be read is in the report, which is then not complete.
     pub fn scan(&self, source: &Source) -> Report {
-        let (mut report, excluded) = (Report::default(), &self.excluded);
+        let mut report = Report::default();
+        let excluded = &self.excluded;
         let mut objects =
             |repository: &PathBuf, selection| (history::list(repository, selection, excluded, &mut report), repository.clone());
         let (listed, repository) = match source {
@@ -123,7 +124,9 @@ impl Scanner {
     }
 
     fn run(&self, scan: impl FnOnce(&Job<'_>) -> Report) -> Report {
-        let (matcher, min_confidence, progress) = (&self.matcher, self.min_confidence, self.progress.as_deref());
+        let matcher = &self.matcher;
+        let min_confidence = self.min_confidence;
+        let progress = self.progress.as_deref();
         let job = Job { matcher, min_confidence, progress, findings: AtomicUsize::new(0) };
         let mut report = scan(&job);
         if job.is_full() {

@@ -54,7 +54,9 @@ pub(crate) fn scan(
     source: &mut dyn Read,
     report: &mut Report,
 ) -> io::Result<()> {
-    let (mut start, mut owned_from, mut seen) = (Position::default(), 0, HashSet::new());
+    let mut start = Position::default();
+    let mut owned_from = 0;
+    let mut seen = HashSet::new();
     report.summary.files += 1;
     loop {
         let filled = fill(buffer, source);
@@ -103,7 +105,8 @@ pub(crate) fn scan(
             seen.clear();
         }
         buffer.drain(..start.offset);
-        (start.offset, owned_from) = (0, CONTEXT_BYTES);
+        start.offset = 0;
+        owned_from = CONTEXT_BYTES;
     }
 }
 

@@ -96,7 +96,8 @@ fn basic(value: &[u8]) -> Option<Confidence> {
 fn jwt(value: &[u8]) -> Option<Confidence> {
     let mut parts = value.split(|byte| *byte == b'.');
     let mut document = || serde_json::from_slice::<Value>(&decode::base64(parts.next()?)).ok();
-    let (header, claims) = (document()?, document()?);
+    let header = document()?;
+    let claims = document()?;
     let is_signed = !header["alg"].as_str()?.eq_ignore_ascii_case("none") && is_random(parts.next()?);
     // The examples of jwt.io and RFC 7519, and the key that Supabase means to be public.
     let is_public =

@@ -28,7 +28,8 @@ impl Job<'_> {
     pub(crate) fn run<T: Sync, S: Default + Send>(&self, items: &[T], work: impl Fn(&mut S, &T, &[T]) + Sync) -> Vec<S> {
         let threads = thread::available_parallelism().map_or(1, usize::from).min(items.len());
         let batch = (items.len() / (threads.max(1) * 16)).clamp(1, 256);
-        let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
+        let next = AtomicUsize::new(0);
+        let done = AtomicU64::new(0);
         let worker = || {
             let mut state = S::default();
             while let Some(items_of_batch) = items.chunks(batch).nth(next.fetch_add(1, Relaxed)) {

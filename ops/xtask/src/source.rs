@@ -83,7 +83,8 @@ struct Lines<'a> {
 
 impl Lines<'_> {
     fn of(text: &str) -> Lines<'_> {
-        let (mut starts, mut start) = (Vec::new(), 0);
+        let mut starts = Vec::new();
+        let mut start = 0;
         for line in text.split('\n') {
             starts.push((start, line.is_ascii()));
             start += line.len() + 1;

@@ -72,7 +72,8 @@ impl Secrets<'_> {
         let mean_bytes = requests.iter().map(Message::encoded_len).sum::<usize>() / requests.len().max(1);
         let maximum = (SMALL_WRITES_BYTES / mean_bytes.max(1)).clamp(initial, SMALL_WRITES_IN_FLIGHT);
         let rate_limited = Semaphore::new(CALLS_IN_FLIGHT);
-        let (mut calls, mut in_flight) = (stream::FuturesOrdered::new(), initial);
+        let mut calls = stream::FuturesOrdered::new();
+        let mut in_flight = initial;
         let mut results = Vec::with_capacity(requests.len());
         loop {
             for request in requests[results.len() + calls.len()..].iter().take(in_flight - calls.len()) {
@@ -107,7 +108,8 @@ impl Secrets<'_> {
     }
 
     async fn read_batch(&self, environment: &str, items: &[v1::GetManyItem]) -> Result<Vec<v1::GetManyResponse>, ClientError> {
-        let (mut waiting, mut responses) = (vec![items], Vec::new());
+        let mut waiting = vec![items];
+        let mut responses = Vec::new();
         while let Some(items) = waiting.pop() {
             match self.get_many(v1::GetManyRequest { environment: environment.to_owned(), items: items.to_vec() }).await {
                 Ok(mut response) => {

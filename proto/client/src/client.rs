@@ -258,8 +258,10 @@ impl Client {
             let index = (choice.first + attempt as usize) % self.nodes.len();
             let node = &self.nodes[index];
             let attempt_deadline = deadline.max(Instant::now() + self.attempt_timeout);
-            let (request, Link { channel, state, speed }) = (request(request_id, scope, attempt_deadline), node.link(is_bulk));
-            let (service, upload) = (self.with_credentials(GatewayFilter(channel)), speed.begin_upload(bytes));
+            let request = request(request_id, scope, attempt_deadline);
+            let Link { channel, state, speed } = node.link(is_bulk);
+            let service = self.with_credentials(GatewayFilter(channel));
+            let upload = speed.begin_upload(bytes);
             // Wait for the last node even if it connects slowly, since no other is left to try.
             let has_others = attempt as usize + 1 < self.nodes.len();
             let status = tokio::select! {
@@ -384,7 +386,8 @@ impl Failure {
     fn merge(self, earlier: Option<Failure>) -> Failure {
         match earlier {
             Some(earlier) if earlier.kind > self.kind => {
-                let (attempts, outcome_unknown) = (self.error.attempts, self.error.outcome_unknown);
+                let attempts = self.error.attempts;
+                let outcome_unknown = self.error.outcome_unknown;
                 Failure { error: ClientError { attempts, outcome_unknown, ..earlier.error }, kind: earlier.kind }
             }
             _ => self,

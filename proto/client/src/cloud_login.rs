@@ -38,7 +38,8 @@ impl Login<'_> {
     /// # Errors
     /// When the cloud or the cluster refuses, or does not answer in time.
     pub async fn cloud(&self, login: &CloudLogin) -> Result<v1::LoginResponse, CloudLoginError> {
-        let (deadline, mut backoff) = (Instant::now() + self.0.timeout(), RETRY);
+        let deadline = Instant::now() + self.0.timeout();
+        let mut backoff = RETRY;
         let jwt = loop {
             let error = match Box::pin(request_identity_token(login.cloud, login.audience.as_deref())).await {
                 Ok(jwt) => break jwt,

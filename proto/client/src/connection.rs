@@ -218,12 +218,14 @@ impl Link {
             let channel = endpoint.clone().keep_alive_timeout(ping_timeout_min).connect_lazy();
             return Link { channel, state: ConnectState::default(), speed };
         };
-        let (http, proxy) = (dialer.connector(), Proxy::from_environment(endpoint.uri(), dialer.connector()));
+        let http = dialer.connector();
+        let proxy = Proxy::from_environment(endpoint.uri(), dialer.connector());
         let is_connected = Arc::<AtomicBool>::default();
         let state = ConnectState(Some(is_connected.clone()));
         let shared_speed = speed.clone();
         let connect = tower::service_fn(move |to: Uri| {
-            let (connecting, is_connected) = (dialer.clone().connect(http.clone(), proxy.clone(), to), is_connected.clone());
+            let connecting = dialer.clone().connect(http.clone(), proxy.clone(), to);
+            let is_connected = is_connected.clone();
             let speed = shared_speed.clone();
             async move {
                 is_connected.store(false, Ordering::SeqCst);

@@ -74,7 +74,9 @@ impl Service<Name> for Names {
     }
 
     fn call(&mut self, name: Name) -> Self::Future {
-        let (lookup, pending, timeout) = (self.join_lookup(name), Arc::clone(&self.pending), self.timeout);
+        let lookup = self.join_lookup(name);
+        let pending = Arc::clone(&self.pending);
+        let timeout = self.timeout;
         let result = async move {
             let result = tokio::time::timeout(timeout, lookup).await;
             let result = result.map_err(|_| Arc::new(io::Error::new(io::ErrorKind::TimedOut, LOOKUP_TIMED_OUT)))?;

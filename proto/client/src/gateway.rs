@@ -59,7 +59,8 @@ impl Service<Request<Body>> for GatewayFilter {
 
 /// Converts a non-gRPC response, such as an error page, to a gRPC status. The body is omitted, because it might echo the request.
 fn map_page(response: Response<Body>) -> Response<Body> {
-    let (code, content_type) = (response.status(), response.headers().get(header::CONTENT_TYPE));
+    let code = response.status();
+    let content_type = response.headers().get(header::CONTENT_TYPE);
     if code == StatusCode::OK && content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {
         return response;
     }

@@ -60,7 +60,8 @@ impl LinkSpeed {
     }
 
     pub(crate) fn begin_upload(&self, bytes: usize) -> Upload<'_> {
-        let (bytes, mut state) = (bytes + REQUEST_OVERHEAD_BYTES, self.state());
+        let bytes = bytes + REQUEST_OVERHEAD_BYTES;
+        let mut state = self.state();
         state.in_flight_bytes += bytes;
         Upload { speed: self, bytes, queued_bytes: state.in_flight_bytes, began: Instant::now() }
     }
@@ -74,7 +75,8 @@ impl Upload<'_> {
     /// Updates the estimate if the response was fast. A slow response says nothing about the link, because the node may have been
     /// slow.
     pub(crate) fn record_response(&self) {
-        let (elapsed, mut state) = (self.began.elapsed(), self.speed.state());
+        let elapsed = self.began.elapsed();
+        let mut state = self.speed.state();
         state.round_trip = state.round_trip.min(elapsed);
         if elapsed < self.speed.ping_timeout_min {
             state.proven_bytes = state.proven_bytes.max(self.queued_bytes);

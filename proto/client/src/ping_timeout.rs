@@ -85,7 +85,8 @@ impl<S> PingTimeout<S> {
 
 impl<S: AsyncRead + Unpin> AsyncRead for PingTimeout<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let (this, start) = (self.get_mut(), buffer.filled().len());
+        let this = self.get_mut();
+        let start = buffer.filled().len();
         let Poll::Ready(result) = Pin::new(&mut this.stream).poll_read(context, buffer) else {
             return this.poll_timeout(context);
         };

@@ -47,7 +47,8 @@ impl Proxy {
     /// The error for a node that neither route reached.
     pub(crate) fn unreachable(&self, proxied: &dyn Error, direct: &dyn Error) -> BoxError {
         let host = self.intercept.uri().host().unwrap_or_default();
-        let (proxied, direct) = (error_text::of(proxied, ""), error_text::of(direct, ""));
+        let proxied = error_text::of(proxied, "");
+        let direct = error_text::of(direct, "");
         let variable = if self.is_preferred { "HOLDFAST_PROXY" } else { "HTTPS_PROXY" };
         format!("{} {variable} ({host}): {proxied}; directly: {direct}", error_text::THROUGH_PROXY).into()
     }
@@ -73,7 +74,8 @@ pub(crate) async fn with_fallback<T, E>(
     head_start: impl Future<Output = ()>,
     fallback: impl Future<Output = Result<T, E>>,
 ) -> Result<T, (E, E)> {
-    let (mut preferred, fallback) = (pin!(preferred), pin!(fallback));
+    let mut preferred = pin!(preferred);
+    let fallback = pin!(fallback);
     let early = tokio::select! {
         result = preferred.as_mut() => Some(result),
         () = head_start => None,

@@ -143,7 +143,8 @@ impl Entra {
         fields.extend(self.client_id.as_deref().map(|id| ("client_id", id)));
         let request = Http::direct()?.request(Method::GET, &format!("{url}?{}", query(&fields))).header(header, proof);
         let response = http::send(request, Effect::Reads).await?;
-        let (now_s, mut since_s) = (self.node.now().as_second(), self.updating_since_s.lock());
+        let now_s = self.node.now().as_second();
+        let mut since_s = self.updating_since_s.lock();
         *since_s = matches!(response.status, 404 | 410).then_some(since_s.unwrap_or(now_s));
         if since_s.is_some_and(|since_s| now_s - since_s <= UPDATE_S_MAX) {
             return Err(response.error(ErrorKind::Throttled, "cannot issue a token for the managed identity yet"));

@@ -161,7 +161,9 @@ impl Response {
 
     /// An error that ends with the server's own explanation.
     pub fn error(&self, kind: ErrorKind, what: &str) -> StoreError {
-        let (server, status, explanation) = (&self.server, self.status, self.explanation());
+        let server = &self.server;
+        let status = self.status;
+        let explanation = self.explanation();
         let separator = if explanation.is_empty() { "" } else { ": " };
         let message = format!("{server} {what} (HTTP {status}{separator}{explanation})");
         StoreError { kind, message, retry_after: self.retry_after }

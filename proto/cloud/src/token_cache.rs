@@ -30,7 +30,8 @@ impl Token {
     /// `lifetime_s` is `None` if the token does not expire.
     pub fn new(secret: &str, lifetime_s: Option<u64>) -> Token {
         let lifetime = Duration::from_secs(lifetime_s.unwrap_or(LIFETIME_S_MAX).clamp(LIFETIME_S_MIN, LIFETIME_S_MAX));
-        let (secret, refresh_at) = (Zeroizing::new(secret.to_owned()), Instant::now() + lifetime / 2);
+        let secret = Zeroizing::new(secret.to_owned());
+        let refresh_at = Instant::now() + lifetime / 2;
         Token { secret, access_key_id: String::new(), session_token: Zeroizing::default(), quota_project: None, refresh_at }
     }
 }

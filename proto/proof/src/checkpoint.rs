@@ -175,7 +175,8 @@ impl Checkpoint {
         let [origin, size, root] = head.split('\n').collect::<Vec<_>>()[..] else {
             return Err(invalid("the checkpoint does not have three lines before its signatures"));
         };
-        let (origin, size) = (Origin::parse(origin)?, text::number(size, "the size of the tree")?);
+        let origin = Origin::parse(origin)?;
+        let size = text::number(size, "the size of the tree")?;
         if size == 0 || origin.first == 0 {
             return Err(invalid("the checkpoint covers no record"));
         }

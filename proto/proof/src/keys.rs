@@ -93,7 +93,8 @@ impl KeyFile {
     pub fn verify(&self, checkpoint: &Checkpoint) -> Result<Vec<NodePublicKey>, Invalid> {
         let origin = checkpoint.head.origin;
         if origin.cluster != self.cluster {
-            let (found, expected) = (hex::encode(&origin.cluster), hex::encode(&self.cluster));
+            let found = hex::encode(&origin.cluster);
+            let expected = hex::encode(&self.cluster);
             return Err(invalid(format!("the checkpoint is of cluster {found}, but the keys are of cluster {expected}")));
         }
         let mut signers = Vec::new();

@@ -97,10 +97,12 @@ pub fn consistency_ranges(old: u64, new: u64) -> Vec<Range<u64>> {
 
 /// Walks from the root towards a leaf. Returns where it stopped, and the siblings on the way, lowest first.
 fn descend(index: u64, size: u64, stop: impl Fn(&Range<u64>) -> bool) -> (Range<u64>, Vec<Range<u64>>) {
-    let (mut subtree, mut siblings) = (0..size, Vec::new());
+    let mut subtree = 0..size;
+    let mut siblings = Vec::new();
     while !stop(&subtree) {
         let middle = split(&subtree);
-        let (left, right) = (subtree.start..middle, middle..subtree.end);
+        let left = subtree.start..middle;
+        let right = middle..subtree.end;
         let (next, sibling) = if index < middle { (left, right) } else { (right, left) };
         siblings.push(sibling);
         subtree = next;

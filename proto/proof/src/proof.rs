@@ -70,8 +70,8 @@ impl Proof {
                 if !rest.is_empty() {
                     return Err(invalid("the extra line has data after its keys"));
                 }
-                let (old, new) =
-                    (Checkpoint::from_parts(old_head, old_signatures)?, Checkpoint::from_parts(new_head, new_signatures)?);
+                let old = Checkpoint::from_parts(old_head, old_signatures)?;
+                let new = Checkpoint::from_parts(new_head, new_signatures)?;
                 Ok(Proof::Consistency(Consistency { path: parse_path(path)?, old, new, keys }))
             }
             ([INCLUSION | CONSISTENCY, ..], _) => Err(invalid("the proof is truncated, or has lines that do not belong to it")),
@@ -107,7 +107,8 @@ impl Consistency {
     /// When the newer tree does not extend the older one, or a signature does not match.
     pub fn verify(&self, trusted: Option<&KeyFile>) -> Result<(), Invalid> {
         verify_signatures(&[&self.old, &self.new], &self.keys, trusted)?;
-        let (old, new) = (&self.old.head, &self.new.head);
+        let old = &self.old.head;
+        let new = &self.new.head;
         if (old.origin.cluster, old.origin.first) != (new.origin.cluster, new.origin.first) || old.origin.epoch > new.origin.epoch
         {
             return Err(invalid("the two checkpoints are of different logs, or in the wrong order"));

@@ -39,7 +39,8 @@ impl WitnessPolicy {
     /// # Errors
     /// When it is malformed or requires no witness; the error names the line.
     pub fn parse(text: &str) -> Result<WitnessPolicy, Invalid> {
-        let (mut policy, mut quorums) = (WitnessPolicy { entries: Vec::new(), quorum: 0 }, 0);
+        let mut policy = WitnessPolicy { entries: Vec::new(), quorum: 0 };
+        let mut quorums = 0;
         for (number, line) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
             let words: Vec<&str> = line.split([' ', '\t']).filter(|word| !word.is_empty()).collect();
             if words.first().is_some_and(|word| !word.starts_with('#')) {
@@ -63,7 +64,8 @@ impl WitnessPolicy {
     /// # Errors
     /// When a cosignature of a known witness is wrong.
     pub fn verify(&self, checkpoint: &Checkpoint) -> Result<Option<Witnessed>, Invalid> {
-        let (mut reached_at, mut witnesses) = (Vec::<Option<u64>>::new(), Vec::new());
+        let mut reached_at = Vec::<Option<u64>>::new();
+        let mut witnesses = Vec::new();
         for (_, entry) in &self.entries {
             let (needed, mut times): (usize, Vec<u64>) = match entry {
                 Entry::Witness(witness) => {

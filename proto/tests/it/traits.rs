@@ -12,7 +12,8 @@ const FIELD_DEPENDENT: [&str; 3] = ["Copy", "Eq", "Hash"];
 #[test]
 fn every_released_type_keeps_its_traits() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden/traits.txt");
-    let (released, today) = (std::fs::read_to_string(&path).unwrap(), derived(GENERATED));
+    let released = std::fs::read_to_string(&path).unwrap();
+    let today = derived(GENERATED);
     let lost = lost(&released, &today);
     assert!(lost.is_empty(), "a new field took these away; use a number, a flag or an enum:\n{}", lost.join("\n"));
     if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
@@ -37,7 +38,9 @@ fn lost(released: &str, today: &BTreeMap<String, Vec<&str>>) -> Vec<String> {
 
 /// The field-dependent traits of each type in generated code.
 fn derived(code: &str) -> BTreeMap<String, Vec<&'static str>> {
-    let (mut types, mut module, mut derive) = (BTreeMap::new(), String::new(), String::new());
+    let mut types = BTreeMap::new();
+    let mut module = String::new();
+    let mut derive = String::new();
     for line in code.lines() {
         if let Some(name) = line.strip_prefix("pub mod ") {
             module = format!("{}::", name.trim_end_matches([' ', '{']));

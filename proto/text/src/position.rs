@@ -31,7 +31,10 @@ impl<'a> LineCursor<'a> {
         for character in self.text[self.offset..offset].chars() {
             match character {
                 '\n' if self.after_cr => {}
-                '\n' | '\r' => (self.line, self.column) = (self.line + 1, 1),
+                '\n' | '\r' => {
+                    self.line += 1;
+                    self.column = 1;
+                }
                 _ => self.column += 1,
             }
             self.after_cr = character == '\r';

@@ -185,7 +185,8 @@ mod tests {
     #[test]
     fn what_another_leader_may_overwrite_is_not_held_against_a_node() {
         let all = AckTracker::default();
-        let (first, late) = (all.session(2), all.session(2));
+        let first = all.session(2);
+        let late = all.session(2);
         first.record_request(&request(1, None));
         late.record_request(&request(1, None));
         first.record_response(&Ok(Some(log_id(1, 9)))).unwrap();

@@ -282,7 +282,8 @@ fn forward_responses(
 
 async fn copy(source: SnapshotFile, target: &mut IncomingSnapshot) -> io::Result<()> {
     while target.length() < source.length() {
-        let (source, offset) = (source.clone(), target.length());
+        let source = source.clone();
+        let offset = target.length();
         let chunk = blocking(move || source.read(offset, SNAPSHOT_CHUNK_BYTES)).await?;
         target.write(chunk).await?;
     }

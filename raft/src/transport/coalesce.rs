@@ -315,8 +315,9 @@ mod tests {
         };
         let _others = (awaited.expect_next(asked_at(3)), awaited.expect_next(heard_at(2)));
         assert!(!is_sent(4));
-        let (first, second, refused) =
-            (awaited.expect_next(asked_at(2)), awaited.expect_next(asked_at(2)), awaited.expect_next(asked_at(2)));
+        let first = awaited.expect_next(asked_at(2));
+        let second = awaited.expect_next(asked_at(2));
+        let refused = awaited.expect_next(asked_at(2));
         assert!(is_sent(5));
         first.mark_committed(6);
         second.mark_committed(7);
@@ -352,7 +353,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_read_node_gets_entries_in_groups_unless_its_own_callers_wait() {
-        let (awaited, node) = (AwaitedCommits::default(), READ_NODE_IDS.start);
+        let awaited = AwaitedCommits::default();
+        let node = READ_NODE_IDS.start;
         let (sender, requests) = mpsc::unbounded();
         let mut joined = Coalescer::new(requests, node, awaited.clone());
         let send = |request| sender.unbounded_send(request).unwrap();

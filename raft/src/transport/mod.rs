@@ -127,7 +127,8 @@ impl Inbox {
     pub(crate) async fn receive_snapshot(&self) -> io::Result<IncomingSnapshot> {
         let machine = Arc::clone(&self.machine);
         blocking(move || {
-            let (disk, path) = (machine.disk(), machine.receive_path()?);
+            let disk = machine.disk();
+            let path = machine.receive_path()?;
             let file = disk.create_new(&path)?;
             Ok(IncomingSnapshot { disk, path, file, length: 0 })
         })
@@ -179,7 +180,8 @@ impl IncomingSnapshot {
 
     /// Appends the next chunk.
     pub(crate) async fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        let (file, offset) = (Arc::clone(&self.file), self.length);
+        let file = Arc::clone(&self.file);
+        let offset = self.length;
         self.length += chunk.len() as u64;
         blocking(move || file.write_all_at(&chunk, offset)).await
     }

@@ -51,7 +51,8 @@ over_both_transports! {
 }
 
 async fn a_new_cluster_has_a_leader_long_before_an_election_is_due(net: Net) {
-    let (election_min, election_max) = (Duration::from_secs(60), Duration::from_secs(90));
+    let election_min = Duration::from_secs(60);
+    let election_max = Duration::from_secs(90);
     let world = World::cluster(net, ReplicaConfig { election_min, election_max, ..patient() }, 3).await;
     world.write("a").await;
     world.finish().await;
@@ -287,7 +288,8 @@ async fn a_member_that_a_quorum_has_not_agreed_on_is_no_news(net: Net) {
     let others = world.others(old);
     world.start(4).await;
     world.net.isolate(old, &others);
-    let (replica, member) = (world.replica(old).clone(), world.member(4));
+    let replica = world.replica(old).clone();
+    let member = world.member(4);
     let adding = tokio::spawn(async move { replica.add_learner(4, member).await });
     soon("the leader to have it in its log", async {
         while !world.replica(old).members().contains_key(&4) {
@@ -322,7 +324,8 @@ async fn a_node_hears_from_its_leader_what_has_committed_also_beside_raft(net: N
     world.net.isolate(others[0], &[leader, others[1]]);
     let last = world.write_at(leader, "b").await;
 
-    let (away, news) = (world.replica(others[0]), world.replica(leader).commit_notice());
+    let away = world.replica(others[0]);
+    let news = world.replica(leader).commit_notice();
     away.apply_commit_notice(others[1], &news);
     away.apply_commit_notice(leader, b"no news");
     assert!(away.status().cluster_committed < Some(last));

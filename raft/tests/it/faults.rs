@@ -111,7 +111,8 @@ async fn a_sync_that_fails_stops_the_node_and_nothing_is_acknowledged_after_it()
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_acknowledged_write_survives_when_all_nodes_lose_power_at_once() {
     let mut world = World::cluster_on_memory_disks(Net::channel(), patient(), 3).await;
-    let (mut acknowledged, mut number) = (Vec::new(), 0_u64);
+    let mut acknowledged = Vec::new();
+    let mut number = 0_u64;
     for round in 0..4 {
         let mut leader = world.leader().await;
         let mut waiting = FuturesOrdered::new();

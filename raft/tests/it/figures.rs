@@ -39,11 +39,13 @@ async fn throughput_and_latency_by_proposals_in_flight() {
 async fn load(replica: &Replica, in_flight: usize, time: Duration) -> (f64, Duration, Duration) {
     let payload = Bytes::from(vec![1; PAYLOAD_BYTES]);
     let timed = || {
-        let (started, proposal) = (Instant::now(), replica.propose(payload.clone()));
+        let started = Instant::now();
+        let proposal = replica.propose(payload.clone());
         async move { proposal.await.map(|_| started.elapsed()) }
     };
     let mut waiting: FuturesUnordered<_> = (0..in_flight).map(|_| timed()).collect();
-    let (started, mut latencies) = (Instant::now(), Vec::new());
+    let started = Instant::now();
+    let mut latencies = Vec::new();
     while started.elapsed() < time {
         latencies.push(waiting.next().await.unwrap().unwrap());
         waiting.push(timed());
@@ -84,7 +86,8 @@ async fn time_without_a_leader() {
     println!("handed over: p50 {:?}, max {:?}", hand_overs[hand_overs.len() / 2], hand_overs.last().unwrap());
 
     let leader = world.leader().await;
-    let (started, others) = (Instant::now(), world.others(leader));
+    let started = Instant::now();
+    let others = world.others(leader);
     world.stop(leader).await;
     let stopped = started.elapsed();
     next_write(&world, &others).await;

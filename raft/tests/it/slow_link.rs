@@ -34,7 +34,8 @@ impl Dial for SlowDial {
 }
 
 async fn carry(queue: DuplexStream, far: TcpStream) {
-    let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (tokio::io::split(queue), far.into_split());
+    let (mut from_near, mut to_near) = tokio::io::split(queue);
+    let (mut from_far, mut to_far) = far.into_split();
     let there = async {
         let mut part = vec![0; 16 << 10];
         loop {

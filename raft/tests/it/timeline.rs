@@ -14,7 +14,8 @@ use crate::support::{
 /// Writes the data directory of node 1 as a restore does, with nodes 1 to 3 as members. Returns the index of its snapshot.
 fn restore(world: &World, first: &'static str) -> u64 {
     let directory = world.node_dir(1);
-    let (memory, log) = (Memory::open(&directory.join("state")), TestLog::open(&directory.join("wal"), 1));
+    let memory = Memory::open(&directory.join("state"));
+    let log = TestLog::open(&directory.join("wal"), 1);
     let before = timeline::last_position(&log.wal(), None).unwrap();
     let position = timeline::next_position(&before, 1, (1..=3).map(|id| (id, world.member(id))).collect()).unwrap();
     let index = timeline::read_position(&position).unwrap().index;

@@ -149,7 +149,8 @@ fn credentials_that_do_not_fit_are_refused_with_the_reason() {
 async fn replaced_credentials_reach_new_connections_and_bad_ones_change_nothing() {
     let mut world = World::empty(Net::grpc(), patient());
     world.start(1).await;
-    let (old, new) = (Authority::new(), authority(&world));
+    let old = Authority::new();
+    let new = authority(&world);
     let tls = Arc::new(PeerTls::new(2, &old.credentials(2)).unwrap());
     let mut transport = GrpcTransport::new(
         PeerChannels::new(PeerTrust::certificates_only(tls.clone()), Arc::new(TcpDial::default())),

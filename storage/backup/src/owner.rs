@@ -204,7 +204,8 @@ impl Store {
         if owner.is_released {
             return Some(false);
         }
-        let (path, locked_on) = (self.local_path(&lock_path(&owner.cluster))?, owner.locked_on.clone()?);
+        let path = self.local_path(&lock_path(&owner.cluster))?;
+        let locked_on = owner.locked_on.clone()?;
         let probe = move || {
             // A network file system may not show one machine's locks to another.
             if boot_id()? != locked_on {
@@ -304,11 +305,13 @@ mod tests {
         drop(lock);
         assert!(!is_alive().await);
 
-        (owner.locked_on, owner.renewed_us) = (Some("another machine".into()), u64::MAX);
+        owner.locked_on = Some("another machine".into());
+        owner.renewed_us = u64::MAX;
         store.put_owner(&owner, &signer).await.unwrap();
         assert!(!is_alive().await);
 
-        (owner.renew_every_ms, owner.renewed_us) = (60_000, 0);
+        owner.renew_every_ms = 60_000;
+        owner.renewed_us = 0;
         store.put_owner(&owner, &signer).await.unwrap();
         let renew = async {
             while store.put_owner(&owner, &signer).await.is_ok() {

@@ -129,7 +129,9 @@ impl RecordName {
 
     fn parse(name: &str) -> Option<RecordName> {
         let [cluster, sequence, epoch, generation] = name.split('-').collect::<Vec<_>>()[..] else { return None };
-        let (sequence, epoch, generation) = (sequence.parse().ok()?, epoch.parse().ok()?, generation.parse().ok()?);
+        let sequence = sequence.parse().ok()?;
+        let epoch = epoch.parse().ok()?;
+        let generation = generation.parse().ok()?;
         Some(RecordName { sequence, cluster: cluster.to_owned(), epoch, generation })
     }
 }
@@ -140,15 +142,16 @@ mod tests {
     use storage_crypto::OsEntropy;
 
     fn seal() -> SealParts {
-        let (key, ring) =
-            (SealKey::from_key_file(&SealKey::generate_key_file(&OsEntropy)).unwrap(), Keyring::generate(&OsEntropy));
+        let key = SealKey::from_key_file(&SealKey::generate_key_file(&OsEntropy)).unwrap();
+        let ring = Keyring::generate(&OsEntropy);
         (SealFile::create(&key, &[7; 16], &ring, 1, &OsEntropy).unwrap(), key, ring)
     }
 
     #[test]
     fn only_the_seal_key_yields_the_seal_file_and_only_the_root_key_the_settings() {
         let saved = serde_json::json!({ "common": { "limits.burst": 3 } });
-        let (own, other) = (seal(), seal());
+        let own = seal();
+        let other = seal();
         let record = SettingsRecord::new(&own, &saved, &OsEntropy);
         assert_eq!((record.seal_file(own.1.key()), record.seal_file(other.1.key())), (Some(own.0), None));
         assert!(record.settings(&own.2) == Some(saved) && record.settings::<serde_json::Value>(&other.2).is_none());

@@ -111,7 +111,9 @@ impl Store {
         cluster: &str,
         from_epoch: u32,
     ) -> Result<(Vec<Succession>, Vec<UnreadableRecord>), StoreError> {
-        let (folder, mut names, mut records) = (folder(cluster), Vec::new(), Vec::new());
+        let folder = folder(cluster);
+        let mut names = Vec::new();
+        let mut records = Vec::new();
         let mut revoked: Vec<u32> = Vec::new();
         for (name, bytes) in self.list_folder(Some(&folder)).await? {
             revoked.extend(name.strip_suffix(REVOKED_EXTENSION).and_then(|epoch| epoch.parse::<u32>().ok()));

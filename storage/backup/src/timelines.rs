@@ -193,7 +193,8 @@ mod tests {
 
     #[test]
     fn a_record_decides_unless_it_is_foreign_or_the_old_side_went_on() {
-        let (entries, record) = ([saved(7, 2), saved(1, 3)], || child_of_first(7, &[1]));
+        let entries = [saved(7, 2), saved(1, 3)];
+        let record = || child_of_first(7, &[1]);
         assert_eq!(followed(&entries, &[record()], None), Ok(vec![1, 7]));
         assert!(followed(&entries, &[Succession { signer: "another".into(), ..record() }], None).is_err());
         assert!(followed(&[saved(7, 2), saved(1, 60)], &[record()], None).is_err());
@@ -201,7 +202,8 @@ mod tests {
 
     #[test]
     fn a_revoked_timeline_is_followed_only_on_request() {
-        let (entries, records) = ([saved(1, 1), saved(7, 2)], [Succession { is_revoked: true, ..child_of_first(7, &[1]) }]);
+        let entries = [saved(1, 1), saved(7, 2)];
+        let records = [Succession { is_revoked: true, ..child_of_first(7, &[1]) }];
         assert_eq!(followed(&entries, &records, None), Ok(vec![1]));
         assert_eq!(followed(&entries, &records, Some(7)), Ok(vec![1, 7]));
     }

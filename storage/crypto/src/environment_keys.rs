@@ -134,7 +134,8 @@ mod tests {
     #[test]
     fn an_environment_key_opens_with_the_root_key_in_its_place_only() {
         let entropy = SeededEntropy::new(1);
-        let (root, key) = (Key::generate(&entropy), Key::generate(&entropy));
+        let root = Key::generate(&entropy);
+        let key = Key::generate(&entropy);
         let wrapped = wrap_environment_key(&root, 1, &SCOPE, 3, &key, &entropy);
         assert_eq!(unwrap_environment_key(&root, &SCOPE, &wrapped).unwrap(), key);
         assert_eq!(unwrap_environment_key(&key, &SCOPE, &wrapped).unwrap_err(), OpenError::WrongKey);
@@ -147,7 +148,8 @@ mod tests {
     #[test]
     fn the_systems_key_is_no_environments_key_and_opens_in_its_cluster_and_version_only() {
         let entropy = SeededEntropy::new(1);
-        let (root, key) = (Key::generate(&entropy), Key::generate(&entropy));
+        let root = Key::generate(&entropy);
+        let key = Key::generate(&entropy);
         let wrapped = wrap_system_key(&root, 2, &[1; 16], 3, &key, &entropy);
         assert_eq!(unwrap_system_key(&root, &[1; 16], &wrapped).unwrap(), key);
         assert_eq!(unwrap_system_key(&root, &[2; 16], &wrapped).unwrap_err(), OpenError::DamagedOrMoved);

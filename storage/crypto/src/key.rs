@@ -142,7 +142,8 @@ mod tests {
     #[test]
     fn two_generated_keys_differ_in_their_check_values() {
         let entropy = SeededEntropy::new(1);
-        let (one, two) = (Key::generate(&entropy), Key::generate(&entropy));
+        let one = Key::generate(&entropy);
+        let two = Key::generate(&entropy);
         assert_ne!(one.check_value(), two.check_value());
         assert_eq!(one.check_value(), one.duplicate().check_value());
     }

@@ -69,7 +69,8 @@ impl Keyring {
         }
         for entry in proof.chunks(ENTRY_BYTES) {
             let (version, mac) = entry.split_first_chunk::<VERSION_BYTES>().ok_or(InvalidProof::Malformed)?;
-            let (version, mac) = (u32::from_be_bytes(*version), <&[u8; 32]>::try_from(mac).map_err(|_| InvalidProof::Malformed)?);
+            let version = u32::from_be_bytes(*version);
+            let mac = <&[u8; 32]>::try_from(mac).map_err(|_| InvalidProof::Malformed)?;
             if entries.last().is_some_and(|(last, _)| *last >= version) {
                 return Err(InvalidProof::Malformed);
             }

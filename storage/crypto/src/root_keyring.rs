@@ -187,7 +187,8 @@ impl Keyring {
         let (format, header) = header.split_first()?;
         let (identity, header) = header.split_at(KEY_BYTES);
         let (lookup, header) = header.split_at(KEY_BYTES);
-        let (current, count) = (read_u32(&header[..4])?, read_u32(&header[4..])?);
+        let current = read_u32(&header[..4])?;
+        let count = read_u32(&header[4..])?;
         let count = usize::try_from(count).ok().filter(|count| (1..=ROOTS_MAX).contains(count))?;
         if *format != FORMAT || rest.len() != count * ROOT_BYTES {
             return None;
@@ -282,7 +283,9 @@ mod tests {
             bytes[at] = byte;
             Keyring::decode(&bytes).is_none()
         };
-        let (current, count, first) = (1 + 64 + 3, 1 + 64 + 7, HEADER_BYTES + 3);
+        let current = 1 + 64 + 3;
+        let count = 1 + 64 + 7;
+        let first = HEADER_BYTES + 3;
         assert!(changed(0, 2) && changed(current, 6) && changed(count, 1) && changed(count, 3) && changed(first, 0));
         assert!(changed(first, 7) && changed(first, 8), "versions ascend");
     }

@@ -56,7 +56,8 @@ mod tests {
 
     #[test]
     fn the_tag_in_an_index_is_no_proof_even_of_a_value_as_long_as_its_window() {
-        let (key, value) = (ScanKey([7; 32]), [b'a'; WINDOW_BYTES]);
+        let key = ScanKey([7; 32]);
+        let value = [b'a'; WINDOW_BYTES];
         assert!(key.verifies(&value, &key.proof(&value)));
         assert!(!key.verifies(&value, &key.window_tag(&value)));
         assert!(!key.verifies(&value, &[]));

@@ -97,7 +97,8 @@ impl SealFile {
     }
 
     fn seal(seal_key: &SealKey, cluster: [u8; 16], keyring: &Keyring, generation: u64, entropy: &dyn Entropy) -> SealFile {
-        let (method, additional) = (seal_key.sealed_with().clone(), seal_key.additional().to_vec());
+        let method = seal_key.sealed_with().clone();
+        let additional = seal_key.additional().to_vec();
         let mut file = SealFile {
             cluster,
             method,

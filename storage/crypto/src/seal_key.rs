@@ -222,7 +222,8 @@ mod tests {
     #[test]
     fn a_key_is_handed_over_to_nodes_of_the_cluster_for_one_generation() {
         let entropy = SeededEntropy::new(7);
-        let (ring, other) = (Keyring::generate(&entropy), Keyring::generate(&entropy));
+        let ring = Keyring::generate(&entropy);
+        let other = Keyring::generate(&entropy);
         let key = SealKey::from_key_file(&SealKey::generate_key_file(&entropy)).unwrap();
         for handed in [key.wrap_for_peer(&ring, &[1; 16], 4, &entropy), key.wrap_for_legacy_peer(&ring, &[1; 16], 4, &entropy)] {
             let taken = SealKey::unwrap_from_peer(&handed, &ring, &[1; 16], 4, key.sealed_with()).unwrap();

@@ -232,7 +232,9 @@ mod tests {
     fn a_dropped_or_doubled_or_swapped_character_is_named_as_mistyped() {
         let text = share().text();
         for position in PREFIX.len()..text.len() - 1 {
-            let (before, here, after) = (&text[..position], &text[position..=position], &text[position + 1..]);
+            let before = &text[..position];
+            let here = &text[position..=position];
+            let after = &text[position + 1..];
             if here == "-" {
                 continue;
             }

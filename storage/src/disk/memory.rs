@@ -88,7 +88,8 @@ impl MemoryDisk {
     /// Replaces the faults to inject, and cancels any scheduled power cut.
     pub fn set_faults(&self, faults: Faults) {
         let mut state = self.0.lock();
-        (state.faults, state.pending_cut) = (faults, None);
+        state.faults = faults;
+        state.pending_cut = None;
     }
 
     /// The number of file syncs so far.

@@ -100,7 +100,9 @@ impl Journal {
         copy.extend_from_slice(&u32::try_from(identity.len()).expect("an identity is a short file").to_be_bytes());
         copy.extend_from_slice(MAGIC);
         let digest = *blake3::hash(&copy).as_bytes();
-        let (first_seq, next_seq, chain) = (span.first_seq, next.first_seq, next.chain_before);
+        let first_seq = span.first_seq;
+        let next_seq = next.first_seq;
+        let chain = next.chain_before;
         Ok((CopiedSegment { first_seq, next_seq, chain, digest, bytes: copy.len() as u64 }, copy))
     }
 
@@ -180,7 +182,8 @@ impl CopyReader {
         let start = SegmentMeta::decode(&opened)?;
         let mut verifier = SegmentVerifier::starting_at(start);
         recovery::read_valid_prefix(&*disk, &opened, &mut |at, frame| verifier.advance(&codec, at, frame))?;
-        let (blocks, chain) = (verifier.blocks.found, verifier.chain);
+        let blocks = verifier.blocks.found;
+        let chain = verifier.chain;
         Ok(CopyReader {
             disk,
             path: path.to_owned(),

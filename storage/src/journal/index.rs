@@ -61,7 +61,8 @@ impl SegmentMeta {
     pub(crate) fn parse(bytes: &[u8]) -> Option<SegmentMeta> {
         let (flags, rest) = bytes.split_first()?;
         let (seq, chain) = rest.split_first_chunk()?;
-        let (reset, restored) = (flags & 1 != 0, flags & 2 != 0);
+        let reset = flags & 1 != 0;
+        let restored = flags & 2 != 0;
         let next_seq = Some(u64::from_be_bytes(*seq)).filter(|seq| *seq <= NUMBER_MAX)?;
         Some(SegmentMeta { reset, restored, next_seq, chain: chain.try_into().ok()? })
     }

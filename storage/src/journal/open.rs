@@ -147,11 +147,14 @@ mod tests {
     use bytes::Bytes;
 
     fn opened(starts: [u64; 2]) -> Result<JournalHead, JournalError> {
-        let (disk, dir) = (Arc::new(MemoryDisk::new()), Path::new("/journal"));
-        let (key, owner) = (Key::from_bytes([5; 32]), Owner { cluster: [1; 16], node: 2 });
+        let disk = Arc::new(MemoryDisk::new());
+        let dir = Path::new("/journal");
+        let key = Key::from_bytes([5; 32]);
+        let owner = Owner { cluster: [1; 16], node: 2 };
         for (id, next_seq) in (1..).zip(starts) {
             let start = SegmentMeta { reset: false, restored: false, next_seq, chain: [1; 32] };
-            let (number, entropy) = (id - 1, SeededEntropy::new(id));
+            let number = id - 1;
+            let entropy = SeededEntropy::new(id);
             let bytes = segment(false, (&key, owner), (id, number), &start.encode(), &[], &entropy);
             disk.create_new(&segment_path(dir, id)).unwrap().write_all_at(&bytes, 0).unwrap();
         }
@@ -164,8 +167,10 @@ mod tests {
     fn a_link_that_only_the_newest_segment_carries_is_held_against_the_records_before_it() {
         let block = Block::new(1, [1; 32], vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")]);
         for (carried, is_sound) in [(block.chain_after, true), ([9; 32], false)] {
-            let (disk, dir) = (Arc::new(MemoryDisk::new()), Path::new("/journal"));
-            let (key, owner) = (Key::from_bytes([5; 32]), Owner { cluster: [1; 16], node: 2 });
+            let disk = Arc::new(MemoryDisk::new());
+            let dir = Path::new("/journal");
+            let key = Key::from_bytes([5; 32]);
+            let owner = Owner { cluster: [1; 16], node: 2 };
             let body = block.encode();
             let frames = [SealedFrame { count: 2, first: 1, watermark: 0, body: &body }];
             let segments = [(1, 0, 1, [1; 32], &frames[..]), (2, 2, 3, carried, &[])];

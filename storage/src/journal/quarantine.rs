@@ -169,7 +169,8 @@ impl Journal {
     fn read_quarantined(&self, path: &Path, quarantined: &Quarantined, from: u64, to: u64) -> Result<Block, JournalError> {
         let shared = self.0.shared();
         let from = from.max(quarantined.start.next_seq);
-        let (mut chain_before, mut leaves) = (quarantined.start.chain, Vec::new());
+        let mut chain_before = quarantined.start.chain;
+        let mut leaves = Vec::new();
         let segment =
             Segment { id: quarantined.id, path: path.to_owned(), start: quarantined.first_frame, carryover: Vec::new() };
         recovery::read_valid_prefix(&*shared.disk, &segment, &mut |at, frame| {

@@ -237,7 +237,9 @@ struct Body {
 fn split_block(block: &Block, count_max: usize) -> Vec<Body> {
     let chunk_bytes = BLOCK_BYTES.max(leaf_bytes(&block.leaves) / count_max.max(1) + 1);
     let mut bodies = Vec::new();
-    let (mut first_seq, mut chain, mut rest) = (block.first_seq, block.chain_before, &block.leaves[..]);
+    let mut first_seq = block.first_seq;
+    let mut chain = block.chain_before;
+    let mut rest = &block.leaves[..];
     while !rest.is_empty() {
         let mut bytes = 0;
         let cut = rest.iter().position(|leaf| {
@@ -249,7 +251,9 @@ fn split_block(block: &Block, count_max: usize) -> Vec<Body> {
         let chunk = Block::new(first_seq, chain, chunk.to_vec());
         let count = u32::try_from(chunk.leaves.len()).expect("a piece of a segment has fewer leaves than that");
         bodies.push(Body { first_seq, count, bytes: chunk.encode() });
-        (first_seq, chain, rest) = (chunk.next_seq(), chunk.chain_after, after);
+        first_seq = chunk.next_seq();
+        chain = chunk.chain_after;
+        rest = after;
     }
     bodies
 }
@@ -285,7 +289,8 @@ impl Shared {
         for _ in 0..empty_frames {
             stage(0, 0, &[], &mut bytes);
         }
-        let (temp, path) = (temp_path(&self.dir, id), segment_path(&self.dir, id));
+        let temp = temp_path(&self.dir, id);
+        let path = segment_path(&self.dir, id);
         let write = || {
             if self.disk.exists(&temp)? {
                 self.disk.remove(&temp)?;

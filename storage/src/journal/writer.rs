@@ -65,7 +65,9 @@ fn merge_run(run: &mut Vec<(Arc<Block>, u64)>) -> Option<Task> {
         return Some(Task::Append(Arc::clone(first), *op));
     }
     let leaves = run.iter().flat_map(|(block, _)| block.leaves.iter().cloned()).collect();
-    let (first_seq, chain_before, chain_after) = (first.first_seq, first.chain_before, last.chain_after);
+    let first_seq = first.first_seq;
+    let chain_before = first.chain_before;
+    let chain_after = last.chain_after;
     Some(Task::Append(Arc::new(Block { first_seq, leaves, chain_before, chain_after }), *op))
 }
 

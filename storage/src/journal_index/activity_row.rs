@@ -36,7 +36,9 @@ impl ActivityRow {
 
     /// Visits each activity that satisfies `is_match`. The row must have been [validated](ActivityRow::validate).
     pub(super) fn for_each_match(&self, is_match: impl Fn(&Activity<&str>) -> bool, mut visit: impl FnMut(IndexEntry<'_>)) {
-        let (mut texts, mut rest, mut offsets) = (self.texts.iter(), &self.steps[..], Vec::new());
+        let mut texts = self.texts.iter();
+        let mut rest = &self.steps[..];
+        let mut offsets = Vec::new();
         for (activity, last_us, count) in &self.activities {
             let activity = activity.with_texts([(); 3].map(|()| texts.next().unwrap_or_default()));
             let deltas = rest.split_off(..*count as usize).unwrap_or_default();

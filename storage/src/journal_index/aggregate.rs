@@ -48,7 +48,8 @@ impl JournalIndex {
     fn bisect(&self, stamp_us: u64) -> Result<u64, JournalError> {
         self.run_if_simulated();
         let (resets, head) = self.journal.resets_and_head();
-        let (mut low, mut high) = (head.first_seq, head.next_seq);
+        let mut low = head.first_seq;
+        let mut high = head.next_seq;
         let is_retained = |chapter: &&ChapterHead| chapter.span.start >= head.first_seq && chapter.span.end <= head.next_seq;
         for chapter in self.catalog.lock().heads(resets).filter(is_retained) {
             if chapter.stamps_us[1] < stamp_us {
@@ -116,7 +117,8 @@ impl JournalIndex {
             }
         }
         // The index omits removed records without an error.
-        let (seq, first_seq) = (records.start.max(head.first_seq), self.journal.first_seq());
+        let seq = records.start.max(head.first_seq);
+        let first_seq = self.journal.first_seq();
         if seq < first_seq.min(records.end) { Err(JournalError::NotKept { seq, first_seq }) } else { Ok(()) }
     }
 
@@ -129,7 +131,8 @@ impl JournalIndex {
         part: Range<u64>,
         visit: &mut impl FnMut(Activity<&str>, Occurrences),
     ) -> Result<(), JournalError> {
-        let (mut found, mut has_later) = (Vec::new(), false);
+        let mut found = Vec::new();
+        let mut has_later = false;
         self.count_in_chapter(filter, number, part.clone(), &mut |activity: Activity<&str>, occurrences| {
             found.push((activity.into_owned(), occurrences))
         })?;

@@ -139,7 +139,9 @@ impl Search {
 
     /// The unsearched range of each chapter, in the requested order.
     fn chapters(&self) -> impl Iterator<Item = Range<u64>> + use<> {
-        let (records, oldest_first, mut rest) = (self.index.chapter_records, self.oldest_first, self.rest.clone());
+        let records = self.index.chapter_records;
+        let oldest_first = self.oldest_first;
+        let mut rest = self.rest.clone();
         std::iter::from_fn(move || {
             let next = if oldest_first { rest.clone().next() } else { rest.clone().next_back() }?;
             let first = next - next % records;
@@ -209,7 +211,8 @@ impl Search {
 
     /// Reads the first `limit` hits in parallel, since each may be in a different block that must be read and decrypted.
     fn read(&self, limit: usize) -> Result<Vec<Match>, JournalError> {
-        let (mut jobs, mut left) = (Vec::new(), limit);
+        let mut jobs = Vec::new();
+        let mut left = limit;
         for hits in &self.pending {
             let seqs = &hits.seqs[..left.min(hits.seqs.len())];
             jobs.extend(seqs.chunks(RECORDS_PER_JOB).map(|seqs| (seqs, &hits.seek_points)));
@@ -307,7 +310,8 @@ impl JournalIndex {
 impl Source<'_> {
     /// Like `offsets`, for several filters. Also returns the least precise lookup that was used.
     fn offsets_of_any(&self, filters: &[RecordFilter]) -> Result<(Vec<u16>, FoundBy), String> {
-        let (mut all, mut weakest) = (Vec::new(), FoundBy::Activity);
+        let mut all = Vec::new();
+        let mut weakest = FoundBy::Activity;
         for filter in filters {
             let (offsets, found_by) = self.offsets(filter)?;
             all.extend(offsets);

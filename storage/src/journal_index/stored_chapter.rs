@@ -120,7 +120,8 @@ pub(super) fn encode_chapter(chapter: &MemoryChapter, links: [Link; 2], seek_poi
             }
         }
     }
-    let (terms, offsets) = (Postings::rows(rows_by_term), Postings::rows(chapter.offsets_by_term()));
+    let terms = Postings::rows(rows_by_term);
+    let offsets = Postings::rows(chapter.offsets_by_term());
     let mut requests: Vec<(u32, u16)> = chapter.requests.iter().copied().zip(chapter.first_offset()..=u16::MAX).collect();
     requests.sort_unstable();
     let requests = split_rows(requests, REQUESTS_PER_ROW, |_| 1);
@@ -132,7 +133,9 @@ pub(super) fn encode_chapter(chapter: &MemoryChapter, links: [Link; 2], seek_poi
         requests: requests.iter().map(|row| row[0].0).collect(),
         landmarks: seek_points,
     };
-    let (number, span, stamps_us) = (chapter.number, chapter.span.clone(), chapter.stamps_us);
+    let number = chapter.number;
+    let span = chapter.span.clone();
+    let stamps_us = chapter.stamps_us;
     let mut encoder = Encoder {
         output: EncodedChapter {
             head: ChapterHead { number, span, stamps_us, links, digest: [0; 32] },
@@ -220,7 +223,8 @@ impl StoredChapter {
     /// Returns the ascending offsets of the records that have all of the filter's terms. Returns `None` if it has no terms, or a
     /// lookup by subject is cheaper.
     pub(super) fn find_by_terms(&self, filter: &RecordFilter) -> Result<Option<Vec<u16>>, String> {
-        let (terms, rows) = (filter.terms(), self.rows_by_subject(filter).len());
+        let terms = filter.terms();
+        let rows = self.rows_by_subject(filter).len();
         let has_subject = filter.subject.is_some();
         let Some((first, others)) = terms.split_first().filter(|_| !has_subject || rows > terms.len()) else { return Ok(None) };
         let mut offsets = self.posting_list(OFFSETS, &self.contents.places, *first)?;
@@ -246,7 +250,8 @@ impl StoredChapter {
 
     /// BLAKE3 over all rows as they are stored.
     pub(super) fn digest(&self) -> Result<[u8; 32], String> {
-        let (mut hasher, stored) = (blake3::Hasher::new(), StoredChapter::open(self.database.clone(), &self.head)?);
+        let mut hasher = blake3::Hasher::new();
+        let stored = StoredChapter::open(self.database.clone(), &self.head)?;
         for (table, rows) in stored.contents.tables() {
             for row in 0..rows {
                 let row = self.row_bytes(table, row)?;

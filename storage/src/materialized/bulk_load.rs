@@ -142,7 +142,8 @@ mod tests {
     const OWNER: Owner = Owner { cluster: [4; 16], node: 1 };
 
     fn databases(dir: &Path) -> [Arc<Database>; 2] {
-        let (key, options) = (Key::from_bytes([5; 32]), DatabaseOptions::default());
+        let key = Key::from_bytes([5; 32]);
+        let options = DatabaseOptions::default();
         let in_memory = DatabaseOptions { in_memory: true, ..options.clone() };
         let sled = Database::open(&dir.join("one"), &key, OWNER, "one", options).unwrap();
         [Arc::new(sled), Arc::new(Database::open(&dir.join("two"), &key, OWNER, "two", in_memory).unwrap())]
@@ -158,8 +159,8 @@ mod tests {
             let chance = SeededEntropy::new(gathered_bytes as u64);
             for count in 0..3000 {
                 let [which, number, many] = random(&chance);
-                let (at, key) =
-                    (usize::from(which % 2), format!("{}/{number}/{}", ["s", "v", "t"][usize::from(which) % 3], many % 8));
+                let at = usize::from(which % 2);
+                let key = format!("{}/{number}/{}", ["s", "v", "t"][usize::from(which) % 3], many % 8);
                 let value = format!("{count} of {key}").into_bytes();
                 filling.push(&databases[at], key.clone().into_bytes(), value.clone()).unwrap();
                 expected[at].insert(key.into_bytes(), value);

@@ -63,7 +63,8 @@ impl Handle {
 
     /// Writes or removes one of `rows` rows that are written in key order.
     pub(super) fn set(&self, key: &[u8], value: Option<IVec>, rows: usize) -> sled::Result<()> {
-        let (db, after) = (self.db_within_budget()?, length(&value));
+        let db = self.db_within_budget()?;
+        let after = length(&value);
         let before = value.map_or_else(|| db.remove(key), |value| db.insert(key, value));
         self.writes.fetch_add(1, SeqCst);
         let before = length(&before?);
@@ -94,7 +95,8 @@ impl Handle {
     /// The next rows whose keys begin with `prefix`. Empty at the end.
     pub(super) fn scan(&self, prefix: &[u8], from: Bound<IVec>) -> sled::Result<Vec<(IVec, IVec)>> {
         let db = self.db_within_budget()?;
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         for row in db.range::<IVec, _>((from, Bound::Unbounded)) {
             let (key, value) = row?;
             if !key.starts_with(prefix) || bytes >= SCAN_BYTES {

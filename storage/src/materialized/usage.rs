@@ -85,7 +85,8 @@ impl Usage {
 
     /// The estimated memory of the cached pages, or `None` while the database is closed.
     pub(super) fn cached_bytes(&self) -> Option<u64> {
-        let (kept, queued) = (self.capacity_bytes.max(SHARDS * self.page_bytes()), self.capacity_bytes);
+        let kept = self.capacity_bytes.max(SHARDS * self.page_bytes());
+        let queued = self.capacity_bytes;
         Some(self.visited_bytes?.min(self.stored_bytes).min(kept + queued))
     }
 

@@ -141,7 +141,10 @@ impl Shared {
                 state = self.state.lock();
                 state.in_progress = None;
                 match result {
-                    Ok(file) => (state.ready, state.failure) = (Some((id, file)), None),
+                    Ok(file) => {
+                        state.ready = Some((id, file));
+                        state.failure = None;
+                    }
                     // Not fatal yet: `take` retries and returns the error.
                     Err(error) => state.failure = Some(error.to_string()),
                 }
@@ -160,7 +163,8 @@ impl Shared {
     }
 
     fn create(&self, id: u64, capacity: u64) -> io::Result<Arc<dyn DiskFile>> {
-        let (temp, path) = (temp_path(&self.dir, id), segment_path(&self.dir, id));
+        let temp = temp_path(&self.dir, id);
+        let path = segment_path(&self.dir, id);
         if self.disk.exists(&temp)? {
             self.disk.remove(&temp)?;
         }
@@ -200,7 +204,8 @@ impl Shared {
 /// Writes zeros over `from..to`, and syncs them.
 pub(crate) fn zero_fill(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
     let zeros = vec![0; FILL_BYTES];
-    let (mut offset, mut synced) = (from, from);
+    let mut offset = from;
+    let mut synced = from;
     while offset < to {
         let count = (to - offset).min(FILL_BYTES as u64);
         file.write_all_at(&zeros[..usize::try_from(count).map_err(io::Error::other)?], offset)?;

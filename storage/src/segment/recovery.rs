@@ -73,7 +73,8 @@ pub(crate) fn list_segments(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> 
     let ids: Vec<u64> = names.iter().filter_map(|name| segment_id(name)).collect();
     let gap = ids.windows(2).rposition(|pair| pair[1] != pair[0] + 1).map_or(0, |index| index + 1);
     let stale = ids[..gap].iter().map(|id| segment_path(dir, *id)).collect();
-    let (mut segments, mut unused) = (Vec::new(), Vec::new());
+    let mut segments = Vec::new();
+    let mut unused = Vec::new();
     for &id in ids[gap..].iter().rev() {
         let path = segment_path(dir, id);
         let file = disk.open(&path).map_err(SegmentError::io("opening", &path))?;

@@ -110,7 +110,8 @@ impl SnapshotHeader {
         let created_ms = u64::from_be_bytes(take(rest)?);
         let key_version = u32::from_be_bytes(take(rest)?);
         let [kind] = take(rest)?;
-        let (revision, chain) = (u64::from_be_bytes(take(rest)?), take(rest)?);
+        let revision = u64::from_be_bytes(take(rest)?);
+        let chain = take(rest)?;
         let contents = match kind {
             FULL => Contents::Full,
             INCREMENT => Contents::Increment { revision, chain },

@@ -113,10 +113,12 @@ struct Chunks<'a> {
 impl Chunks<'_> {
     /// Returns the next decompressed chunk, or `None` once the trailer and the signature are verified.
     fn next(&mut self) -> Result<Option<Bytes>, SnapshotError> {
-        let (number, digest) = (self.sections.chunks, self.sections.hasher.clone());
+        let number = self.sections.chunks;
+        let digest = self.sections.hasher.clone();
         let section = self.sections.next();
         if section.is_err() && injected_bugs::is_active("half-snapshot-visible") {
-            let (records, bytes) = (self.records, self.sections.offset);
+            let records = self.records;
+            let bytes = self.sections.offset;
             self.summary = Some(SnapshotSummary { records, bytes, digest: [0; 32], signer: PublicKey([0; 32]) });
             return Ok(None);
         }

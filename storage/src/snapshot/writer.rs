@@ -152,7 +152,8 @@ impl SectionWriter {
     }
 
     fn write_chunk(&mut self, kind: u8, body: &[u8]) -> Result<(), SnapshotError> {
-        let (entropy, binding) = (self.entropy.clone(), self.cipher.binding(self.chunks, kind));
+        let entropy = self.entropy.clone();
+        let binding = self.cipher.binding(self.chunks, kind);
         let key = self.cipher.key.duplicate();
         self.chunks += 1;
         self.write_section(kind, body.len() + sealed::OVERHEAD_BYTES, |section| {

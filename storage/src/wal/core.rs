@@ -162,7 +162,8 @@ impl WalCore {
             written.segments.push((tail.id, LiveSegment { file: Arc::clone(&tail.file), bytes: tail.capacity }));
         }
         let entries = frame.iter().filter_map(|record| if let Record::Entry(index, _) = record { Some(*index) } else { None });
-        let (first, count) = (entries.clone().next().unwrap_or(0), entries.count());
+        let first = entries.clone().next().unwrap_or(0);
+        let count = entries.count();
         let position = self.appender.stage(first, u32::try_from(count).expect("a frame is cut at a mebibyte"), body);
         for record in frame.drain(..) {
             self.carryover.apply(record);

@@ -31,7 +31,8 @@ impl Wal {
             state.view.segments.range(segment + 1..).next().map(|(id, _)| *id)
         };
         let Some(next) = next.filter(|_| is_closed()) else { return Ok(0) };
-        let (path, next_path) = (segment_path(&shared.dir, segment), segment_path(&shared.dir, next));
+        let path = segment_path(&shared.dir, segment);
+        let next_path = segment_path(&shared.dir, next);
         let result = recovery::verify_closed(disk, &shared.codec, (segment, &path), (next, &next_path));
         match result {
             // The segment was purged during the check, so it is no longer needed.

@@ -150,7 +150,8 @@ impl Shared {
 
     /// Appends to `read` the entries of `run` that are within `wanted`.
     fn read_run(&self, run: Run, segment: &LiveSegment, wanted: Range<u64>, read: &mut Vec<(u64, Bytes)>) -> io::Result<()> {
-        let (id, offset) = (run.position.segment, run.position.offset);
+        let id = run.position.segment;
+        let offset = run.position.offset;
         let path = segment_path(&self.dir, id);
         let damaged = || io::Error::other(format!("{} cannot be read back at offset {offset}", path.display()));
         let bytes = recovery::read_frame(&*segment.file, &path, offset).map_err(io::Error::other)?.ok_or_else(damaged)?;

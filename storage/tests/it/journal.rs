@@ -107,10 +107,12 @@ fn shrinking_the_cache_loses_no_record_whether_it_is_written_or_not() {
 
 #[test]
 fn blocks_that_come_close_together_are_written_as_one_and_read_back_from_memory_and_disk() {
-    let (disk, segment_bytes) = (MemoryDisk::new(), 16 * 1024);
+    let disk = MemoryDisk::new();
+    let segment_bytes = 16 * 1024;
     let gathering = Duration::from_millis(20);
     let (journal, _) = open_gathering(&disk, segment_bytes, gathering).unwrap();
-    let (mut appended, mut until) = (0, 0);
+    let mut appended = 0;
+    let mut until = 0;
     // Each round reads all that there is: no more of it than it takes for several blocks on disk, on any machine.
     while until < 400 || journal.stats().blocks < 5 {
         until += 20;
@@ -201,7 +203,8 @@ fn every_flipped_byte_is_refused_when_opened_or_read_or_is_harmless() {
     let whole: Vec<(PathBuf, Vec<u8>)> =
         files(&disk, DIR).into_iter().filter(|(path, _)| path.extension().is_some_and(|e| e == "seg")).collect();
     drop(journal);
-    let (mut refused, mut harmless) = (0, 0);
+    let mut refused = 0;
+    let mut harmless = 0;
     for (file, (_, bytes)) in whole.iter().enumerate() {
         let (starts, end) = frames(bytes);
         let worth = |at: usize| {
@@ -293,7 +296,8 @@ fn what_two_resets_set_aside_does_not_take_the_place_of_one_another() {
     while journal.restore_quarantined(20).unwrap() > 0 {}
     assert_eq!(journal.first_seq(), 1);
     let aside = || disk.list(Path::new(DIR)).unwrap().iter().filter(|name| name.ends_with(".superseded")).count();
-    let (before, segments) = (aside(), journal.spans().len());
+    let before = aside();
+    let segments = journal.spans().len();
     let leaves = leaves.into_iter().chain((101..=200).map(leaf)).collect();
     journal.reset(201, Block::new(1, genesis(), leaves).chain_after).unwrap();
     assert_eq!(aside(), before + segments);

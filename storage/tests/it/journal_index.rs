@@ -113,7 +113,8 @@ fn index(journal: &Journal, directory: &Path) -> Arc<JournalIndex> {
 
 impl World {
     fn new(seed: u64) -> World {
-        let (directory, journal) = (tempfile::tempdir().unwrap(), journal(&MemoryDisk::new()));
+        let directory = tempfile::tempdir().unwrap();
+        let journal = journal(&MemoryDisk::new());
         let index = index(&journal, directory.path());
         World { chance: Chance(SeededEntropy::new(seed)), directory, journal, index, leaves: BTreeMap::new() }
     }
@@ -466,7 +467,8 @@ fn the_index_does_not_pause_while_it_is_behind_the_journal() {
 
 #[test]
 fn a_closed_index_that_cannot_be_reopened_now_is_neither_damaged_nor_checked() {
-    let (mut world, cache) = (World::new(1), Arc::new(PageCache::new(0)));
+    let mut world = World::new(1);
+    let cache = Arc::new(PageCache::new(0));
     let path = world.directory.path().join("index");
     let options =
         IndexOptions { directory: path.clone(), key: key(), owner: OWNER, chapter_records: CHAPTER, cache: cache.clone() };

@@ -38,7 +38,8 @@ pub(crate) fn link(seq: u64) -> [u8; 32] {
 
 pub(crate) fn append(journal: &Journal, from: u64, to: u64) {
     for seq in from..=to {
-        let (first, before) = (seq, journal.head().chain);
+        let first = seq;
+        let before = journal.head().chain;
         let before = if journal.head().next_seq == 0 { link(1) } else { before };
         journal.append(Block::new(first, before, vec![leaf(seq)])).unwrap();
     }

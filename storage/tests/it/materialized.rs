@@ -235,7 +235,8 @@ fn a_flipped_bit_is_noticed_or_harmless_and_never_a_wrong_value() {
     db.make_durable().unwrap();
     drop(db);
     let whole = std::fs::read(origin.path().join("db")).unwrap();
-    let (mut noticed, mut harmless) = (0, 0);
+    let mut noticed = 0;
+    let mut harmless = 0;
     // A panic inside sled is caught; its report would only drown the others.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| ()));
@@ -322,7 +323,8 @@ fn rows_swapped_in_a_stopped_database_are_found_and_never_read_as_each_other() {
 
 #[test]
 fn a_row_of_another_database_or_another_node_does_not_open() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     open(here.path()).unwrap().apply(vec![put("sa", "here")], 1).unwrap();
     let place = raw_rows(here.path())[0].0.clone();
     let others = [("staging", OWNER), ("production", storage::Owner { node: 8, ..OWNER })];

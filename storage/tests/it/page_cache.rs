@@ -21,7 +21,8 @@ fn filled(dir: &Path, cache: &Arc<PageCache>, rows: u32) -> Database {
 
 #[test]
 fn databases_are_closed_until_they_fit_and_keep_their_rows() {
-    let (dir, cache) = (tempfile::tempdir().unwrap(), Arc::new(PageCache::new(64 << 10)));
+    let dir = tempfile::tempdir().unwrap();
+    let cache = Arc::new(PageCache::new(64 << 10));
     let databases = ["a", "b", "c", "d"].map(|name| filled(&dir.path().join(name), &cache, 20));
     cache.tick();
     assert!(cache.stats().bytes <= 64 << 10);
@@ -38,7 +39,8 @@ fn databases_are_closed_until_they_fit_and_keep_their_rows() {
 
 #[test]
 fn an_idle_database_is_closed_and_one_in_use_is_not() {
-    let (dir, cache) = (tempfile::tempdir().unwrap(), Arc::new(PageCache::new(1 << 20)));
+    let dir = tempfile::tempdir().unwrap();
+    let cache = Arc::new(PageCache::new(1 << 20));
     let [busy, _idle] = ["busy", "idle"].map(|name| filled(&dir.path().join(name), &cache, 1));
     for _ in 0..30 {
         busy.get(&row(0).key).unwrap();
@@ -49,7 +51,8 @@ fn an_idle_database_is_closed_and_one_in_use_is_not() {
 
 #[test]
 fn a_scan_returns_each_row_once_although_the_database_is_closed_during_it() {
-    let (dir, cache) = (tempfile::tempdir().unwrap(), Arc::new(PageCache::new(0)));
+    let dir = tempfile::tempdir().unwrap();
+    let cache = Arc::new(PageCache::new(0));
     let database = filled(dir.path(), &cache, 500);
     let mut found: Vec<_> = database.iter_table(b'v').inspect(|_| cache.tick()).map(|row| row.unwrap().1).collect();
     found.sort();
@@ -59,7 +62,8 @@ fn a_scan_returns_each_row_once_although_the_database_is_closed_during_it() {
 
 #[test]
 fn writes_that_race_with_evictions_are_kept() {
-    let (dir, cache) = (tempfile::tempdir().unwrap(), Arc::new(PageCache::new(0)));
+    let dir = tempfile::tempdir().unwrap();
+    let cache = Arc::new(PageCache::new(0));
     let database = filled(dir.path(), &cache, 1);
     for round in 0..8 {
         std::thread::scope(|scope| {
@@ -76,7 +80,8 @@ fn writes_that_race_with_evictions_are_kept() {
 
 #[test]
 fn a_database_that_was_emptied_removed_or_replaced_while_closed_is_unusable() {
-    let (dir, cache) = (tempfile::tempdir().unwrap(), Arc::new(PageCache::new(0)));
+    let dir = tempfile::tempdir().unwrap();
+    let cache = Arc::new(PageCache::new(0));
     let path = dir.path().join("production");
     let database = filled(&path, &cache, 1);
     let is_unusable = || matches!(database.get(&row(0).key), Err(MaterializedError::Unusable { .. }));

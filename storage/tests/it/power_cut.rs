@@ -104,7 +104,8 @@ fn child_writes_until_the_power_is_cut() {
     let variable = |name| std::env::var(name).unwrap();
     let file = OpenOptions::new().append(true).open(variable(CHILD_ACKS)).unwrap();
     let acks = Acks(Arc::new(Mutex::new(file)));
-    let (round, in_flight_max) = (variable(CHILD_ROUND).parse().unwrap(), variable(CHILD_IN_FLIGHT).parse().unwrap());
+    let round = variable(CHILD_ROUND).parse().unwrap();
+    let in_flight_max = variable(CHILD_IN_FLIGHT).parse().unwrap();
     let Stores { wal, recovered, journal, rows, .. } = open(Path::new(&dir));
     let rows = rows.unwrap_or_else(|_| {
         std::fs::remove_dir_all(Path::new(&dir).join("rows")).unwrap();
@@ -138,7 +139,8 @@ fn write_log(wal: &Wal, recovered: &storage::Recovered, round: u64, in_flight_ma
         drop(changed.wait_while(count.lock().unwrap(), |count| *count >= limit).unwrap());
     };
     let done = |ack: Ack, a: u64, b: u64| {
-        let (acks, in_flight) = (acks.clone(), Arc::clone(&in_flight));
+        let acks = acks.clone();
+        let in_flight = Arc::clone(&in_flight);
         *in_flight.0.lock().unwrap() += 1;
         Completion::new(move |result| {
             if result.is_ok() {
@@ -241,7 +243,8 @@ struct Figures {
 #[test]
 fn nothing_acknowledged_is_lost_when_the_power_is_cut_at_any_instant() {
     let number = |name: &str, otherwise: u64| std::env::var(name).ok().map_or(otherwise, |text| text.parse().unwrap());
-    let (cuts, seed) = (number("HOLDFAST_POWER_CUTS", 6), number("HOLDFAST_POWER_CUT_SEED", 20_261_122));
+    let cuts = number("HOLDFAST_POWER_CUTS", 6);
+    let seed = number("HOLDFAST_POWER_CUT_SEED", 20_261_122);
     let chance = SeededEntropy::new(seed);
     let mut figures = Figures::default();
     let mut store: Option<LoopFs> = None;

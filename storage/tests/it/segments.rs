@@ -58,7 +58,8 @@ fn add_unused_segments(disk: &MemoryDisk, dir: &str) {
 
 #[test]
 fn removing_an_unused_segment_never_takes_records_of_the_journal_with_it() {
-    let (disk, dir) = (MemoryDisk::new(), "/journal");
+    let disk = MemoryDisk::new();
+    let dir = "/journal";
     let open = || {
         let options = JournalOptions { segment_bytes: SEGMENT_BYTES, batch_delay: Duration::ZERO, ..JournalOptions::default() };
         Journal::open(Arc::new(SlowToRemove(disk.boot())), Path::new(dir), key(), OWNER, options).unwrap().0

@@ -107,7 +107,8 @@ fn a_snapshot_is_read_back_whole() {
 fn a_snapshot_of_a_newer_release_is_not_taken_for_damaged() {
     for format in [FORMAT_MIN, FORMAT, FORMAT + 1] {
         let disk = MemoryDisk::new();
-        let (shared, header) = (Arc::new(disk.clone()), SnapshotHeader { format, ..header() });
+        let shared = Arc::new(disk.clone());
+        let header = SnapshotHeader { format, ..header() };
         let writer = SnapshotWriter::create(shared, Path::new(PATH), &header, &key(), Arc::new(SeededEntropy::new(1)));
         writer.unwrap().finish(&signer()).unwrap();
         match read_header(&disk, Path::new(PATH)) {

@@ -43,7 +43,8 @@ impl LoopFs {
     /// Nothing, with the reason printed, where file systems cannot be mounted.
     pub(crate) fn create(mebibytes: u64) -> Option<LoopFs> {
         let dir = tempfile::tempdir().unwrap();
-        let (image, mount) = (dir.path().join("image"), dir.path().join("mount"));
+        let image = dir.path().join("image");
+        let mount = dir.path().join("mount");
         std::fs::create_dir(&mount).unwrap();
         std::fs::File::create(&image).unwrap().set_len(mebibytes << 20).unwrap();
         let made = run("mkfs.ext4", &["-q", "-F", image.to_str().unwrap()]);

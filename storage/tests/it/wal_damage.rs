@@ -95,7 +95,8 @@ fn last_segment_in_use(whole: &[(PathBuf, Vec<u8>)]) -> usize {
 fn every_flipped_byte_before_the_last_frame_is_refused_or_harmless() {
     let whole = written(false);
     let tail = last_segment_in_use(&whole);
-    let (mut refused, mut harmless) = (0, 0);
+    let mut refused = 0;
+    let mut harmless = 0;
     for (file, (_, bytes)) in whole.iter().enumerate() {
         let (starts, end) = frames(bytes);
         // One damaged frame at the very end cannot be told from a torn one: see the test below for what closes that.

@@ -216,7 +216,8 @@ fn reading_goes_on_while_others_append_and_purge() {
 #[test]
 fn a_full_disk_refuses_and_loses_nothing_and_the_log_goes_on_when_there_is_room_again() {
     let Some(fs) = LoopFs::create(24) else { return };
-    let (dir, ballast) = (fs.mount.join("wal"), fs.mount.join("ballast"));
+    let dir = fs.mount.join("wal");
+    let ballast = fs.mount.join("ballast");
     let options = || WalOptions { segment_bytes: 1 << 20, cache_bytes: 4096, ..WalOptions::default() };
     let open = || Wal::open(Arc::new(RealDisk), &dir, key(), OWNER, options());
     std::fs::write(&ballast, vec![1; 12 << 20]).unwrap();

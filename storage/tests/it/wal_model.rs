@@ -98,7 +98,8 @@ impl World {
 
     fn request(&mut self, model: Model) -> Completion {
         self.history.push(model);
-        let (number, acknowledged) = (self.history.len() - 1, Arc::clone(&self.acknowledged));
+        let number = self.history.len() - 1;
+        let acknowledged = Arc::clone(&self.acknowledged);
         Completion::new(move |result| {
             if result.is_ok() {
                 *acknowledged.lock().unwrap() = number;
@@ -174,7 +175,8 @@ impl World {
     }
 
     fn check(&self) {
-        let (model, recovered) = (self.model(), self.model().recovered());
+        let model = self.model();
+        let recovered = self.model().recovered();
         assert_eq!(self.wal.vote(), model.vote);
         assert_eq!(self.wal.committed(), model.committed);
         assert_eq!(self.wal.purged(), model.purged);
@@ -212,7 +214,9 @@ impl World {
             // Several states may look like this one; where numbering goes on is what the log says it is.
             model.next = wal.next_index();
         }
-        (self.wal, self.driver, self.history) = (wal, driver, vec![model]);
+        self.wal = wal;
+        self.driver = driver;
+        self.history = vec![model];
         self.stepped = 0;
         self.acknowledged = Arc::default();
     }

@@ -251,7 +251,8 @@ pub(super) fn prepare() {
 
 pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let (which, whose) = (usize::from(u16::from_be_bytes(input.array())), input.byte());
+    let which = usize::from(u16::from_be_bytes(input.array()));
+    let whose = input.byte();
     let call = CALLS[which % CALLS.len()];
     STAGE.with_borrow_mut(|stage| {
         let worn = stage.as_ref().is_some_and(|stage| stage.calls >= CALLS_MAX);

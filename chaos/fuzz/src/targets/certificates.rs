@@ -35,7 +35,9 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
 /// Keys, a claim with its value, and a token: as it is, and with its claims under a sound header.
 pub(super) fn tokens(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let (keys, claim, wanted) = (input.part(), text(input.part()), text(input.part()));
+    let keys = input.part();
+    let claim = text(input.part());
+    let wanted = text(input.part());
     let now = Stamp(1_790_000_000_000_000);
     drop(node::fuzzing::verify_jwt(text(input.0), keys, claim, wanted, now));
     drop(node::fuzzing::verify_jwt(text(input.0), JWKS.as_bytes(), claim, wanted, now));

@@ -29,7 +29,8 @@ pub(super) fn prepare() {
 /// The file's text, then flags, one a line, and variables, one a line.
 pub(super) fn settings(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let (flags, variables) = (text(input.part()), text(input.part()));
+    let flags = text(input.part());
+    let variables = text(input.part());
     let flags: Vec<String> = flags.lines().map(str::to_owned).collect();
     let variables =
         variables.lines().filter_map(|line| line.split_once('=')).map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -69,7 +70,8 @@ pub(super) fn plans() -> Vec<Vec<u8>> {
 
 /// `identity.json`, or `members.json`.
 pub(super) fn identity(bytes: &[u8]) {
-    let (disk, dir) = (MemoryDisk::new(), Path::new("/data"));
+    let disk = MemoryDisk::new();
+    let dir = Path::new("/data");
     for name in ["identity.json", "members.json"] {
         let file = disk.create_new(&dir.join(name)).expect("a disk in memory takes a file");
         file.write_all_at(bytes, 0).expect("a disk in memory takes bytes");
@@ -81,7 +83,8 @@ pub(super) fn identity(bytes: &[u8]) {
 }
 
 pub(super) fn identities() -> Vec<Vec<u8>> {
-    let (disk, dir) = (MemoryDisk::new(), Path::new("/data"));
+    let disk = MemoryDisk::new();
+    let dir = Path::new("/data");
     let owner = Owner { cluster: [1; 16], node: 3 };
     Identity::create(&disk, dir, owner, "a", &Key::from_bytes([7; 32]), &SeededEntropy::new(1))
         .expect("a disk in memory takes it");

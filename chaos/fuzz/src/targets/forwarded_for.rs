@@ -9,7 +9,8 @@ const HEADER: &str = "x-forwarded-for";
 /// No header lets a client choose its address, whether it connects directly or through a trusted proxy.
 pub(super) fn run(bytes: &[u8]) {
     let resolver = ReverseProxy::new(&HttpConfig { trusted_proxies: vec!["192.0.2.0/24".to_owned()], ..HttpConfig::default() });
-    let (proxy, client) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([203, 0, 113, 7]));
+    let proxy = IpAddr::from([192, 0, 2, 1]);
+    let client = IpAddr::from([203, 0, 113, 7]);
     let mut headers = HeaderMap::new();
     for value in bytes.split(|byte| *byte == b'\n').flat_map(HeaderValue::from_bytes) {
         headers.append(HEADER, value);

@@ -11,7 +11,8 @@ use storage_crypto::SeededEntropy;
 
 pub(super) fn body(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let (first, count) = (input.number(), input.number());
+    let first = input.number();
+    let count = input.number();
     let Some(block) = decode_block(first, count as u32, input.0) else { return };
     assert_eq!(block.leaves.len() as u64, u64::from(count as u32), "leaves were lost");
     assert_eq!(

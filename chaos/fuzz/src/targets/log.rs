@@ -51,7 +51,8 @@ pub(super) fn laid_out(bytes: &[u8], dir: &Path, is_log: bool) -> MemoryDisk {
         if input.0.is_empty() {
             break;
         }
-        let (form, id) = (input.byte(), input.number());
+        let form = input.byte();
+        let id = input.number();
         let contents = if form % 2 == 0 { sealed(&mut input, id, is_log) } else { input.part().to_vec() };
         let path = dir.join(format!("{id:016x}.seg"));
         if disk.exists(&path).unwrap_or(true) {
@@ -68,7 +69,9 @@ fn sealed(input: &mut Input<'_>, id: u64, is_log: bool) -> Vec<u8> {
     let carried = input.part();
     let mut frames = Vec::new();
     for _ in 0..input.byte() % 8 {
-        let (count, first, watermark) = (input.number(), input.number(), input.number());
+        let count = input.number();
+        let first = input.number();
+        let watermark = input.number();
         frames.push(SealedFrame { count: count as u32, first, watermark, body: input.part() });
     }
     segment(is_log, (&key(), OWNER), (id, number.min(1 << 40)), carried, &frames, &SeededEntropy::new(id))

@@ -20,7 +20,9 @@ pub(super) fn run(bytes: &[u8]) {
     }
     for pattern in lines.iter().filter_map(|line| PathPattern::parse(line).ok()) {
         for line in &lines {
-            let (whole, all, some) = (pattern.matches(line), pattern.matches_all_under(line), pattern.matches_some_under(line));
+            let whole = pattern.matches(line);
+            let all = pattern.matches_all_under(line);
+            let some = pattern.matches_some_under(line);
             assert!(!all || some, "a pattern matches everything under {line:?} and nothing");
             let _ = (whole, pattern.to_string());
         }

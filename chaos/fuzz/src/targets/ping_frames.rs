@@ -11,7 +11,8 @@ pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
     let read_bytes = usize::from(input.byte()) + 1;
     for new_finder in [PingFinder::for_pings, PingFinder::for_acks] {
-        let (mut whole, mut bytewise) = (new_finder(), new_finder());
+        let mut whole = new_finder();
+        let mut bytewise = new_finder();
         for read in input.0.chunks(read_bytes) {
             let found = read.chunks(1).filter(|byte| bytewise.scan(byte)).count();
             assert_eq!(whole.scan(read), found > 0, "the size of the reads changes the result");

@@ -28,7 +28,8 @@ pub(super) fn run(bytes: &[u8]) {
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let key = NodePublicKey { cluster: [7; 16], node: 1, public: [9; 32] };
     let head = TreeHead { origin: Origin { cluster: key.cluster, epoch: 1, first: 1 }, size: 2, root: leaf_hash(b"root") };
-    let (checkpoint, path) = (Checkpoint { head, signatures: vec![key.signature(&[5; 64])] }, vec![leaf_hash(b"sibling")]);
+    let checkpoint = Checkpoint { head, signatures: vec![key.signature(&[5; 64])] };
+    let path = vec![leaf_hash(b"sibling")];
     let quorums = vec![Quorum { needed: 1, epoch: 1, from: 1, to: Some(9), nodes: vec![1] }];
     let texts = [
         KeyFile { cluster: key.cluster, keys: vec![key], quorums }.to_string(),

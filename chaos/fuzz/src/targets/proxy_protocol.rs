@@ -4,7 +4,8 @@ use node::fuzzing::proxy_protocol::{Header, parse};
 
 /// Reading only what the parser requests is bounded, and gives the same result as parsing everything at once.
 pub(super) fn run(bytes: &[u8]) {
-    let (whole, mut length) = (parse(bytes), 0);
+    let whole = parse(bytes);
+    let mut length = 0;
     while let Some(start) = bytes.get(..length) {
         let header = parse(start);
         let Header::Partial(missing) = header else {

@@ -61,7 +61,9 @@ pub(super) fn policies() -> Vec<Vec<u8>> {
 /// A rule for values and a value, then a sink.
 pub(super) fn values(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let (rule, is_structured, plaintext) = (input.part(), input.byte() % 2 == 1, input.part());
+    let rule = input.part();
+    let is_structured = input.byte() % 2 == 1;
+    let plaintext = input.part();
     if let Ok(asked) = v1::ValueRule::decode(rule)
         && let Ok((rule, shown)) = node::fuzzing::value_rule(&asked)
     {

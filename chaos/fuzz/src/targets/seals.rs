@@ -77,10 +77,12 @@ pub(super) fn share_texts() -> Vec<Vec<u8>> {
 /// A blob as it is, and one that is sealed here and changed in one place.
 pub(super) fn blobs(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let (key, binding) = (Key::from_bytes([5; 32]), Binding::new(Purpose::Row).bytes(input.part()));
+    let key = Key::from_bytes([5; 32]);
+    let binding = Binding::new(Purpose::Row).bytes(input.part());
     let _ = storage_crypto::key_version(input.0);
     drop(storage_crypto::open(&key, &binding, input.0));
-    let (at, mask) = (input.number(), input.byte());
+    let at = input.number();
+    let mask = input.byte();
     let mut blob = storage_crypto::seal(&key, 1, &binding, input.0, &SeededEntropy::new(at));
     let at = at as usize % blob.len();
     blob[at] ^= mask;

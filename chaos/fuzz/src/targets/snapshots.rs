@@ -35,7 +35,8 @@ fn header(position: &[u8], contents: Contents) -> SnapshotHeader {
 
 fn written(header: &SnapshotHeader, records: &[&[u8]]) -> MemoryDisk {
     let disk = MemoryDisk::new();
-    let (shared, entropy) = (Arc::new(disk.clone()), Arc::new(SeededEntropy::new(3)));
+    let shared = Arc::new(disk.clone());
+    let entropy = Arc::new(SeededEntropy::new(3));
     let mut writer =
         SnapshotWriter::create(shared, Path::new(PLACE), header, &key(), entropy).expect("a disk in memory takes it");
     for record in records {

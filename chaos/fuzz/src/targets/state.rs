@@ -40,7 +40,8 @@ pub(super) fn run(bytes: &[u8]) {
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let (mut pieces, mut batches) = (Vec::new(), Vec::new());
+    let mut pieces = Vec::new();
+    let mut batches = Vec::new();
     for bytes in golden() {
         match bytes.first() {
             Some(kind) if *kind == Kind::StateRow as u8 => pieces.push(part(&bytes)),

@@ -25,7 +25,8 @@ fn assert_lost(text: &str, secrets: &[FinalRegister], words: &str) {
 
 #[test]
 fn an_acknowledged_write_that_is_not_there_at_the_end() {
-    let (one, two) = ("0 10 put k a -> v1", "0 10 put k b -> v2");
+    let one = "0 10 put k a -> v1";
+    let two = "0 10 put k b -> v2";
     assert_lost(one, &[], "is not there");
     assert_lost(two, &[secret("k", 1, &[(1, value("a"))])], "v1 is the newest");
     assert_lost(one, &[secret("k", 1, &[(1, value("other"))])], "holds other");

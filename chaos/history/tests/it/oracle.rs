@@ -42,7 +42,8 @@ fn bend(history: &mut [Operation], chance: &mut ChaCha8Rng) {
 #[test]
 fn the_search_agrees_with_one_that_tries_every_order() {
     let mut chance = ChaCha8Rng::seed_from_u64(7);
-    let (mut kept, mut violated) = (0, 0);
+    let mut kept = 0;
+    let mut violated = 0;
     for seed in 0..6_000 {
         let shape = Shape { operations: 7, keys: 1, clients: 4, unknown_percent: 20 };
         let mut history = honest(seed, shape);

@@ -40,7 +40,9 @@ fn read(line: &str, wanted: &Wanted) -> Result<(u64, Wanted), String> {
         let word = words.next().ok_or_else(|| format!("the number of the {what} is missing"))?;
         word.parse::<u64>().map_err(|_| format!("{what}: {word:?} is not a whole number"))
     };
-    let (seed, steps, nodes) = (number("seed")?, number("steps")?, number("nodes")?);
+    let seed = number("seed")?;
+    let steps = number("steps")?;
+    let nodes = number("nodes")?;
     let without = without(words.next().unwrap_or_default())?;
     Ok((seed, Wanted { steps, nodes, without, ..wanted.clone() }))
 }

@@ -45,7 +45,8 @@ impl Smallest {
         let report = process::of(self.seed, &wanted, Bug::None);
         let fails = !report.findings.is_empty();
         if fails {
-            (self.wanted, self.report) = (as_far_as(&wanted, &report), report);
+            self.wanted = as_far_as(&wanted, &report);
+            self.report = report;
         }
         fails
     }

@@ -46,7 +46,8 @@ impl Api {
                 .body(call.body.to_string());
         }
         let response = request.send().await.ok()?;
-        let (status, text) = (response.status().as_u16(), response.text().await.ok()?);
+        let status = response.status().as_u16();
+        let text = response.text().await.ok()?;
         (status < 500).then(|| (status, serde_json::from_str(&text).unwrap_or(Value::Null)))
     }
 

@@ -26,7 +26,8 @@ async fn holder<'a>(
 ) -> Client<'a> {
     let rules = json!({ "rules": [{ "environment": environment, "path": path, "capabilities": capabilities }] });
     assert_eq!(rest(root, "PUT", &format!("policies/{name}"), &rules.to_string()).await.code, 200);
-    (terms["principal"], terms["policies"]) = (name.into(), json!([name]));
+    terms["principal"] = name.into();
+    terms["policies"] = json!([name]);
     let made = rest(root, "POST", "tokens", &terms.to_string()).await.json();
     Client { cluster: root.cluster, token: made["token"].as_str().unwrap().to_owned() }
 }
@@ -271,10 +272,8 @@ async fn a_query_shows_the_address_and_the_detail(root: &Client<'_>) {
 
 async fn a_failed_decryption_is_recorded_as_refused(root: &Client<'_>) {
     let encrypted = root.gets("POST", "staging/transit/encrypt/cards", json!({ "plaintext": "YQ==" }), &[]).await;
-    let (good, bad) = (
-        json!({ "ciphertext": encrypted["data"]["ciphertext"] }),
-        json!({ "ciphertext": format!("vault:v1:{}", "A".repeat(40)) }),
-    );
+    let good = json!({ "ciphertext": encrypted["data"]["ciphertext"] });
+    let bad = json!({ "ciphertext": format!("vault:v1:{}", "A".repeat(40)) });
     let outcomes = async || {
         records(root.cluster, "transit.decrypt").await.into_iter().rev().map(|record| record.outcome).collect::<Vec<_>>()
     };

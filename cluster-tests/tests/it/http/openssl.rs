@@ -16,9 +16,10 @@ fn openssl(directory: &Path, arguments: &str) -> String {
 async fn every_curve_and_hash_is_verified_and_a_cross_signed_root_keeps_its_certificates_valid() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, folder) = (Client::new(&cluster, &header), directory.path());
-    let (run, read) =
-        (|arguments: &str| openssl(folder, arguments), |name: &str| std::fs::read_to_string(folder.join(name)).unwrap());
+    let root = Client::new(&cluster, &header);
+    let folder = directory.path();
+    let run = |arguments: &str| openssl(folder, arguments);
+    let read = |name: &str| std::fs::read_to_string(folder.join(name)).unwrap();
     let key = |curve: &str, file: &str| format!("-newkey ec -pkeyopt ec_paramgen_curve:{curve} -nodes -keyout {file}");
 
     run(&format!("req -x509 {} -sha512 -subj /CN=New -days 30 -out new.pem", key("P-521", "new.key")));

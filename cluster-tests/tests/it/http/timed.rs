@@ -21,7 +21,8 @@ async fn says(cluster: &ProcessCluster, node: usize, grpc: Code, http: [(&str, u
     let client = cluster.client(Some(node)).await;
     let mut told = Vec::new();
     for _ in 0..TRIES {
-        let (began, asked) = (Instant::now(), v1::GetRequest { environment: "production".into(), path: "a".into(), version: 0 });
+        let began = Instant::now();
+        let asked = v1::GetRequest { environment: "production".into(), path: "a".into(), version: 0 };
         let code = SecretsClient::new(client.service()).get(asked).await.map_or_else(|status| status.code(), |_| Code::Ok);
         told.push((code, began.elapsed()));
         if code == grpc && began.elapsed() < SOON {

@@ -137,7 +137,8 @@ async fn clients_of_vault_write_read_and_are_refused_as_they_know_it() {
         assert_eq!(reader.is_refused("POST", path, json!({ "data": {} })).await, 403, "{path}");
     }
     let crowd: Value = (0..64).map(|number| (number.to_string(), json!(""))).collect();
-    let (crowd, versions) = (json!({ "custom_metadata": crowd }), json!({ "versions": (1..=101).collect::<Vec<u64>>() }));
+    let crowd = json!({ "custom_metadata": crowd });
+    let versions = json!({ "versions": (1..=101).collect::<Vec<u64>>() });
     let patch = ["--header", "content-type: application/merge-patch+json"];
     for (method, part, body) in [("POST", "metadata", &crowd), ("PATCH", "metadata", &crowd), ("PUT", "destroy", &versions)] {
         let told = async |name: &str| {

@@ -131,7 +131,8 @@ impl Signer {
 
     fn jwk(&self) -> serde_json::Value {
         let point = self.key.public_key_raw();
-        let (x, y) = (URL_SAFE_NO_PAD.encode(&point[1..33]), URL_SAFE_NO_PAD.encode(&point[33..65]));
+        let x = URL_SAFE_NO_PAD.encode(&point[1..33]);
+        let y = URL_SAFE_NO_PAD.encode(&point[33..65]);
         json!({ "kty": "EC", "crv": "P-256", "use": "sig", "alg": "ES256", "kid": self.id, "x": x, "y": y })
     }
 
@@ -175,8 +176,10 @@ fn claims(change: &[(&str, serde_json::Value)]) -> serde_json::Value {
 async fn a_signed_token_logs_in_when_everything_about_it_is_right() {
     let world = world(&[]).await;
     let [a, b, c] = [&world.clients[0], &world.clients[1], &world.clients[2]];
-    let (signer, next) = (Signer::new("one"), Signer::new("two"));
-    let (keys, asked) = (Arc::new(Mutex::new(json!({ "keys": [signer.jwk()] }))), Arc::new(AtomicUsize::new(0)));
+    let signer = Signer::new("one");
+    let next = Signer::new("two");
+    let keys = Arc::new(Mutex::new(json!({ "keys": [signer.jwk()] })));
+    let asked = Arc::new(AtomicUsize::new(0));
     let url = key_server(keys.clone(), asked.clone()).await;
     let issuer = |name: &str, keys| v1::Issuer {
         name: name.into(),

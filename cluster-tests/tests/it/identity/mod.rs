@@ -138,7 +138,8 @@ async fn a_token_revoked_on_one_node_answers_nowhere_after_that_nor_do_those_tha
     let stop = Arc::new(AtomicBool::new(false));
     let mut readers = Vec::new();
     for (client, text) in world.clients.iter().flat_map(|client| [(client, &parent.token), (client, &child.token)]) {
-        let (client, stop) = (as_token(client, text), stop.clone());
+        let client = as_token(client, text);
+        let stop = stop.clone();
         client.secrets().get(get("app/one")).await.expect("it reads while it may");
         readers.push(tokio::spawn(async move {
             let mut begun = Vec::new();
@@ -219,7 +220,8 @@ async fn a_machine_is_handed_its_secret_id_once_and_logs_in_as_often_as_it_says(
     b.login().machine(login()).await.unwrap();
     assert_eq!(code(c.login().machine(login()).await), Code::Unauthenticated, "used up");
 
-    let (environment, path) = ("development".to_owned(), "app/ci".to_owned());
+    let environment = "development".to_owned();
+    let path = "app/ci".to_owned();
     let wrap = v1::WrapSecretRequest { environment, path, version: 0, ttl_ms: 60_000 };
     let wrapped = a.wrapping().wrap_secret(wrap).await.unwrap();
     let opened = stranger.wrapping().unwrap(v1::UnwrapRequest { token: wrapped.token }).await.unwrap();

@@ -34,7 +34,9 @@ async fn with_clocks(directory: &Path) -> (Vec<Node>, Vec<Shifted>, Vec<Client>)
     let plans = cluster_tests::ports::plans(3);
     let kit = directory.join("kit");
     kit::create(&kit, &plans).unwrap();
-    let (mut nodes, mut clocks, mut clients) = (Vec::new(), Vec::new(), Vec::new());
+    let mut nodes = Vec::new();
+    let mut clocks = Vec::new();
+    let mut clients = Vec::new();
     for plan in &plans {
         let file = kit::node_directory(&kit, plan.id).join("holdfast.toml");
         let config = Config::load(&file, std::iter::empty(), &PATIENT.map(str::to_owned)).unwrap();

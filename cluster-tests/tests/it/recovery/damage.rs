@@ -20,8 +20,10 @@ async fn set_of_two() -> Desk {
 }
 
 fn verified(desk: &Desk, with_keys: bool) -> (Option<i32>, String) {
-    let (set, home) = (desk.set(), desk.cluster.home(1));
-    let (seal, key) = (home.join("seal.json"), home.join("seal.key"));
+    let set = desk.set();
+    let home = desk.cluster.home(1);
+    let seal = home.join("seal.json");
+    let key = home.join("seal.key");
     let mut arguments = vec!["snapshot", "verify", set.to_str().unwrap()];
     if with_keys {
         arguments.extend(["--seal-file", seal.to_str().unwrap(), "--seal-key-file", key.to_str().unwrap()]);

@@ -15,7 +15,8 @@ async fn a_drill_passes_with_good_snapshots_and_fails_with_a_wrong_canary() {
     desk.save(&[]);
     write(&client, "more", 5).await;
     desk.save(&["--incremental"]);
-    let (set, seal) = (desk.set(), desk.cluster.home(0));
+    let set = desk.set();
+    let seal = desk.cluster.home(0);
     let canaries = desk.directory.path().join("canaries");
     let digest = blake3::hash(b"sings").to_hex();
     let uppercase = digest.to_ascii_uppercase();
@@ -34,7 +35,8 @@ async fn a_drill_passes_with_good_snapshots_and_fails_with_a_wrong_canary() {
     // The second line of the report is its signature.
     let signed = std::fs::read_to_string(&report).unwrap();
     let reported: serde_json::Value = serde_json::from_str(signed.lines().next().unwrap()).unwrap();
-    let (recovered_ms, total_ms) = (reported["recovered_ms"].as_u64().unwrap(), reported["total_ms"].as_u64().unwrap());
+    let recovered_ms = reported["recovered_ms"].as_u64().unwrap();
+    let total_ms = reported["total_ms"].as_u64().unwrap();
     assert!((1..=total_ms).contains(&recovered_ms), "{reported}");
     assert!(total_ms <= elapsed_ms, "the command took {elapsed_ms} ms: {reported}");
     let listed: serde_json::Value = serde_json::from_str(&desk.says("holdfast", &["snapshot", "list", "-o", "json"])).unwrap();

@@ -146,7 +146,8 @@ async fn snapshots_are_saved_by_themselves_and_old_ones_go() {
     let set = desk.set();
     let client = desk.cluster.client(None).await;
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(120);
-    let (mut fulls, mut increments) = (std::collections::BTreeSet::new(), std::collections::BTreeSet::new());
+    let mut fulls = std::collections::BTreeSet::new();
+    let mut increments = std::collections::BTreeSet::new();
     while fulls.len() < 5 || increments.len() < 3 {
         assert!(std::time::Instant::now() < deadline, "{fulls:?} {increments:?}");
         put(&client, "app/busy", "again").await;

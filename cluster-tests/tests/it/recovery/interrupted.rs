@@ -8,7 +8,9 @@ use std::os::unix::process::CommandExt;
 async fn an_interrupted_drill_removes_the_seal_key_and_reports_nothing() {
     let desk = Desk::start(1).await;
     desk.save(&[]);
-    let (set, seal, report) = (desk.set(), desk.cluster.home(0), desk.directory.path().join("drill.json"));
+    let set = desk.set();
+    let seal = desk.cluster.home(0);
+    let report = desk.directory.path().join("drill.json");
     let scratch = tempfile::tempdir().unwrap();
     let entries = || std::fs::read_dir(scratch.path()).unwrap().map(|entry| entry.unwrap().path());
     // During the restore, and while the node starts. A terminal sends its signals to the whole process group.

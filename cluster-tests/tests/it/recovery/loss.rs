@@ -120,7 +120,9 @@ async fn the_command_line_says_which_survivor_is_furthest_and_only_that_one_goes
         std::fs::write(&file, desk.says("holdfastd", &["inspect", "--config", &config(node)])).unwrap();
         file.display().to_string()
     };
-    let (of_ahead, of_behind, another) = (inspected(ahead), inspected(behind), inspected(2));
+    let of_ahead = inspected(ahead);
+    let of_behind = inspected(behind);
+    let another = inspected(2);
     let at = |node: usize, survivor: &str| {
         vec![
             "operator".to_owned(),

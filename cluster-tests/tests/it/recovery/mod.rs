@@ -118,7 +118,8 @@ async fn read(client: &Client, path: &str) -> String {
 async fn write(client: &Client, folder: &str, count: usize) -> BTreeMap<String, String> {
     let mut written = BTreeMap::new();
     for number in 0..count {
-        let (path, value) = (format!("{folder}/{number}"), format!("{folder} value {number}"));
+        let path = format!("{folder}/{number}");
+        let value = format!("{folder} value {number}");
         put(client, &path, &value).await;
         written.insert(path, value);
     }

@@ -26,7 +26,8 @@ async fn a_cluster_saves_into_an_object_store_and_comes_back_from_it() {
     if !crate::has_server("HOLDFAST_TEST_S3") {
         return;
     }
-    let (directory, place) = (tempfile::tempdir().unwrap(), bucket());
+    let directory = tempfile::tempdir().unwrap();
+    let place = bucket();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.set(&format!("backup.to={place}"));
     cluster.set("backup.incremental_every_ms=0");
@@ -97,7 +98,8 @@ async fn told_of_checksums() -> String {
     tokio::spawn(async move {
         while let Ok((near, _)) = listener.accept().await {
             let far = TcpStream::connect(&server).await.unwrap();
-            let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (near.into_split(), far.into_split());
+            let (mut from_near, mut to_near) = near.into_split();
+            let (mut from_far, mut to_far) = far.into_split();
             tokio::spawn(async move { tokio::io::copy(&mut from_far, &mut to_near).await });
             tokio::spawn(async move {
                 let mut part = vec![0; 64 << 10];
@@ -146,7 +148,8 @@ async fn a_bucket_under_lock_takes_snapshots_and_one_that_was_archived_hides_no_
         let saved: serde_json::Value = serde_json::from_str(&desk.says("holdfast", &["snapshot", "save", "-o", "json"])).unwrap();
         saved["snapshot"]["file"].as_str().unwrap().to_owned()
     };
-    let (first, second) = (file(), file());
+    let first = file();
+    let second = file();
     archive(&format!("{place}/{first}.entry")).await;
     let (code, said) = desk.exits("holdfast", &["snapshot", "list"]);
     assert!(code == Some(0) && said.contains(&second), "{said}");

@@ -177,7 +177,8 @@ async fn records_from_before_a_restore_are_not_taken_for_lost_while_a_new_node_i
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clusters_that_save_to_one_place_come_back_each_by_itself() {
-    let (mut desk, other) = (Desk::start(1).await, Desk::start(1).await);
+    let mut desk = Desk::start(1).await;
+    let other = Desk::start(1).await;
     write(&desk.cluster.client(None).await, "app", 3).await;
     write(&other.cluster.client(None).await, "app", 7).await;
     desk.save(&[]);

@@ -26,7 +26,8 @@ async fn happen(client: &Client, chance: &mut ChaCha8Rng) {
         }
         2 => drop(status(client).await),
         3 => {
-            let (from, to) = (path, format!("walk/{}", chance.random_range(12..16)));
+            let from = path;
+            let to = format!("walk/{}", chance.random_range(12..16));
             let request = v1::CopyRequest { environment: ENVIRONMENT.into(), from, to, ..v1::CopyRequest::default() };
             let _ = client.secrets().copy(request).await;
         }
@@ -37,7 +38,8 @@ async fn happen(client: &Client, chance: &mut ChaCha8Rng) {
 /// Chain and digest of the state at a record, as a restore from this set would bring them back.
 fn looked_back(desk: &Desk, set: &Path, revision: u64) -> (u64, String, String) {
     let config = desk.cluster.home(1).join("holdfast.toml").display().to_string();
-    let (set, revision) = (set.display().to_string(), revision.to_string());
+    let set = set.display().to_string();
+    let revision = revision.to_string();
     let fixed = ["restore", "--json", "--dry-run", "--config", &config, "--from", &set, "--at-revision", &revision];
     let report: serde_json::Value = serde_json::from_str(&desk.says("holdfastd", &fixed)).unwrap();
     let text = |name: &str| report[name].as_str().unwrap().to_owned();
@@ -47,7 +49,8 @@ fn looked_back(desk: &Desk, set: &Path, revision: u64) -> (u64, String, String) 
 /// Whether files of this set lead to a record.
 fn reaches(desk: &Desk, set: &Path, revision: u64) -> bool {
     let config = desk.cluster.home(1).join("holdfast.toml").display().to_string();
-    let (set, revision) = (set.display().to_string(), revision.to_string());
+    let set = set.display().to_string();
+    let revision = revision.to_string();
     let (code, said) =
         desk.exits("holdfastd", &["restore", "--dry-run", "--config", &config, "--from", &set, "--at-revision", &revision]);
     assert!(code == Some(0) || said.contains("the snapshots reach to record"), "{said}");

@@ -73,7 +73,9 @@ async fn bits_flipped_in_every_file_of_one_node_never_make_a_wrong_answer() {
     let victim = (cluster.ready().await + 1) % 3;
     cluster.signal(victim, libc::SIGTERM);
     cluster.wait_ended(victim, PATIENCE);
-    let (mut up, mut refused, mut number) = (0, 0, 180);
+    let mut up = 0;
+    let mut refused = 0;
+    let mut number = 180;
     for file in chosen(files_of(&cluster, victim), &mut chance) {
         let Ok(whole) = std::fs::read(&file) else { continue };
         let name = file.strip_prefix(cluster.home(victim)).unwrap().display().to_string();

@@ -82,7 +82,8 @@ async fn a_database_that_opens_well_and_cannot_be_used_is_built_anew_while_the_p
     cluster.start(victim);
     cluster.ready().await;
     put_values(&client).await;
-    let (log, again) = (cluster.log(victim), "this node is restarting to repair its copy of the state");
+    let log = cluster.log(victim);
+    let again = "this node is restarting to repair its copy of the state";
     until("the node starts again", || async { std::fs::read_to_string(&log).unwrap().contains(again) }).await;
     cluster.ready().await;
     every_value_is_right(&cluster.client(Some(victim)).await, 0..VALUES).await;

@@ -100,7 +100,8 @@ async fn a_node_with_a_damaged_or_lost_log_stays_out_and_the_others_go_on() {
     cluster.kill(victim);
     let log = files(&cluster, victim, "wal", "seg");
     let whole: Vec<Vec<u8>> = log.iter().map(|file| std::fs::read(file).unwrap()).collect();
-    let (first, end) = (&log[0], used(&log[0]));
+    let first = &log[0];
+    let end = used(&log[0]);
     flip(first, [end / 3]);
     cluster.start(victim);
     assert_ne!(cluster.wait_ended(victim, PATIENCE), Some(0));

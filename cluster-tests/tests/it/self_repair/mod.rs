@@ -113,7 +113,8 @@ async fn repairs(client: &Client) -> Vec<String> {
 
 /// Waits until a node has said that it began a repair, and that it is done.
 async fn until_repaired(client: &Client, node: usize) {
-    let (began, done) = (format!("repair.began node-{}", node + 1), format!("repair.done node-{}", node + 1));
+    let began = format!("repair.began node-{}", node + 1);
+    let done = format!("repair.done node-{}", node + 1);
     until("the repair is done, and the journal says so", || async {
         let found = repairs(client).await;
         found.contains(&began) && found.contains(&done)

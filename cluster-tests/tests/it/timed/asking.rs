@@ -79,7 +79,9 @@ async fn a_request_that_repeats_itself_without_end_is_refused_before_any_work() 
     let world = world_of(1, &[]).await;
     let eve = world.reader().await;
     let plan = |count| {
-        let (from, to, items) = ("development".into(), "staging".into(), Vec::new());
+        let from = "development".into();
+        let to = "staging".into();
+        let items = Vec::new();
         v1::PlanPromotionRequest { from, to, items, prefixes: vec![String::new(); count] }
     };
     let search =

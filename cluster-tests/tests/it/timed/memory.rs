@@ -44,7 +44,9 @@ struct Secrets {
 /// Writes and reads through the first node, and is refused by it.
 async fn use_it(cluster: &ProcessCluster) -> Secrets {
     let client = cluster.client(Some(0)).await;
-    let (value, second, field) = (random_text("value"), random_text("second"), random_text("field"));
+    let value = random_text("value");
+    let second = random_text("second");
+    let field = random_text("field");
     let text = |value: &str| Some(v1::Value { kind: Some(v1::value::Kind::Bytes(value.as_bytes().to_vec().into())) });
     let put =
         |path: &str, value| v1::PutRequest { environment: HOME.into(), path: path.into(), value, expect: None, metadata: None };

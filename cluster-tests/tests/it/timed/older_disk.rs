@@ -42,7 +42,9 @@ async fn an_older_disk_under_a_running_leader_ends_that_node_for_good_and_nobody
     let node = (leader + 1) % cluster.len();
     let client = cluster.client(None).await;
     put_some(&client, 0, 20).await;
-    let (data, older, newer) = (cluster.home(node).join("data"), directory.path().join("older"), directory.path().join("newer"));
+    let data = cluster.home(node).join("data");
+    let older = directory.path().join("older");
+    let newer = directory.path().join("newer");
     cluster.kill(node);
     copy_directory(&data, &older);
     cluster.start(node);

@@ -151,7 +151,8 @@ async fn a_flood_of_passwords_is_hashed_at_low_priority_and_a_single_one_is_not(
     let (cluster, client) = world(directory.path()).await;
     let is_hashed_at_low_priority = async |attempt: u32| {
         let before = cluster.processor_time_of(0, "strangers");
-        let (user, password) = (format!("nobody-{attempt}"), "whatever it is".into());
+        let user = format!("nobody-{attempt}");
+        let password = "whatever it is".into();
         let login = v1::LoginPasswordRequest { user, password, code: String::new() };
         let refused = with_made_up_token(&client, 0).login().password(login).await.unwrap_err();
         assert_eq!(refused.code, Code::Unauthenticated, "{}", refused.message);

@@ -29,7 +29,8 @@ pub(super) fn parse_filter(text: &str, variables: Variables<'_>) -> Result<LdapF
 
 /// Replaces the template variables in `text` with their values.
 fn substitute(text: &str, variables: Variables<'_>) -> Result<String, String> {
-    let (mut output, mut rest) = (String::new(), text);
+    let mut output = String::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once("{{") {
         let (name, after) = after.split_once("}}").ok_or("{{ is not closed by }}")?;
         let found = name.trim().strip_prefix('.').and_then(|name| variables.iter().find(|(known, _)| *known == name));

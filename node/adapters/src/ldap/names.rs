@@ -29,7 +29,8 @@ pub(super) fn rdn_value(name: &str) -> Option<String> {
 /// Splits a DN into attribute types and values. Returns `None` if it is not a valid DN.
 fn parse_dn(name: &str) -> Option<Vec<(&str, String)>> {
     let mut parts = Vec::new();
-    let (mut begin, mut is_escaped) = (0, false);
+    let mut begin = 0;
+    let mut is_escaped = false;
     for (at, character) in name.char_indices().chain([(name.len(), ',')]) {
         if is_escaped {
             is_escaped = false;

@@ -71,7 +71,8 @@ pub(super) struct Session<S = Box<dyn Duplex>> {
 impl Session {
     /// Opens an anonymous session, with TLS if `endpoint` uses it.
     pub(super) async fn open(endpoint: &Server, request_timeout: Duration) -> Result<Session, TargetError> {
-        let (mut stream, server) = (endpoint.dialer.dial().await?, endpoint.dialer.to_string());
+        let mut stream = endpoint.dialer.dial().await?;
+        let server = endpoint.dialer.to_string();
         if endpoint.starttls {
             stream = Session::new(stream, request_timeout, server.clone()).start_tls().await?;
         }
@@ -117,7 +118,8 @@ impl Session {
     /// Returns the matching entries. A subtree search fails if its base is missing: some servers report that when access is
     /// denied, and an empty group list would bypass the groups' deny rules.
     pub(super) async fn search(&mut self, search: Search<'_>) -> Result<Vec<LdapSearchResultEntry>, TargetError> {
-        let (mut found, mut cookie) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut cookie = Vec::new();
         loop {
             let size = i64::from(search.page_size);
             let pages = (size > 0).then_some(LdapControl::SimplePagedResults { size, cookie });
@@ -282,7 +284,9 @@ mod tests {
             let _ = server.write_all(&answer).await;
         });
         let filter = LdapFilter::Present("cn".to_owned());
-        let (aliases, most, page) = (LdapDerefAliases::Never, 0, 0);
+        let aliases = LdapDerefAliases::Never;
+        let most = 0;
+        let page = 0;
         let stream: Box<dyn Duplex> = Box::new(own);
         let mut session = Session::new(stream, Duration::from_secs(1), "dc1".to_owned());
         session
@@ -324,7 +328,8 @@ mod tests {
     #[tokio::test]
     async fn a_group_of_another_domain_is_named_by_its_sid() {
         let referral = || {
-            let (code, referral) = (LdapResultCode::Referral, vec!["ldap://other.example.org/".to_owned()]);
+            let code = LdapResultCode::Referral;
+            let referral = vec!["ldap://other.example.org/".to_owned()];
             bytes([LdapOp::SearchResultDone(LdapResult { code, matcheddn: String::new(), message: String::new(), referral })])
         };
         let found = searched_at("<SID=S-1-5-21-7-513>", true, referral()).await.unwrap();

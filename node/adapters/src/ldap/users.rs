@@ -266,7 +266,8 @@ mod tests {
         let url = format!("ldap://{}", listener.local_addr().unwrap());
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                let (mut codec, mut unread) = (LdapCodec::default(), BytesMut::new());
+                let mut codec = LdapCodec::default();
+                let mut unread = BytesMut::new();
                 while stream.read_buf(&mut unread).await.is_ok_and(|read| read > 0) {
                     while let Ok(Some(asked)) = codec.decode(&mut unread) {
                         asked_for.fetch_add(1, Ordering::Relaxed);

@@ -67,7 +67,8 @@ impl Mysql {
             return session.change_own_password(login, &self.administrator).await;
         }
         let accounts = accounts.ok_or_else(|| session.list_denied())?;
-        let (user, dialer) = (&login.user, &self.dialer);
+        let user = &login.user;
+        let dialer = &self.dialer;
         let remaining = match (template, accounts.first()) {
             (Some(template), _) => second_user::copy(&mut session, login, &accounts, template).await?,
             (None, None) => {
@@ -103,7 +104,8 @@ impl Mysql {
             session.change_password(self, &existing, login).await?;
             session.execute(&format!("ALTER USER {}{}", account.name(), account.options_from(None)), "set an expiry").await?;
         }
-        let (name, role) = (account.name(), quoting::identifier(&privileges.role));
+        let name = account.name();
+        let role = quoting::identifier(&privileges.role);
         let grant = async {
             if let Some(statements) = privileges.statements(&login.user) {
                 for statement in statements {

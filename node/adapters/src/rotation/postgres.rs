@@ -119,7 +119,8 @@ impl Postgres {
 ///
 /// The failing cast quotes the role's name. It aborts the transaction without needing a procedural language.
 fn login_role_guard(user: &str) -> String {
-    let (user, mark) = (text(user), text(LOGIN_ROLE_MARK));
+    let user = text(user);
+    let mark = text(LOGIN_ROLE_MARK);
     format!(
         "SET LOCAL search_path = pg_catalog; SELECT ({mark} || rolname || {mark})::int FROM pg_roles \
          WHERE rolcanlogin AND rolname <> {user} AND pg_has_role({user}, oid, 'MEMBER');"

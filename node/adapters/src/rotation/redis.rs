@@ -39,10 +39,15 @@ impl Redis {
 
     /// Applies a change to every server. A refusal is reported as `Unavailable` if another server was changed.
     async fn apply_to_all(&self, change: &Change<'_>) -> Result<u32, TargetError> {
-        let (mut sessions, mut changed, mut failed) = (0, 0, None);
+        let mut sessions = 0;
+        let mut changed = 0;
+        let mut failed = None;
         for dialer in &self.servers {
             match self.with_timeout(dialer, self.apply(dialer, change)).await {
-                Ok(count) => (sessions, changed) = (sessions + count, changed + 1),
+                Ok(count) => {
+                    sessions += count;
+                    changed += 1;
+                }
                 Err(error) => {
                     failed.get_or_insert(error);
                     // Revocations continue on the remaining servers, but a password change stops.

@@ -95,7 +95,9 @@ pub(crate) async fn problems<M: ReplicaSetMember>(primary: &M, replicas: &[M]) -
         Err(TargetError::Refused(why)) => return Ok(vec![why]),
         result => result?,
     };
-    let (mut calls, mut listed, mut problems) = (Vec::new(), Vec::new(), Vec::new());
+    let mut calls = Vec::new();
+    let mut listed = Vec::new();
+    let mut problems = Vec::new();
     for replica in replicas {
         calls.push(with_timeout(replica.dialer(), replica.replication()));
     }
@@ -109,7 +111,8 @@ pub(crate) async fn problems<M: ReplicaSetMember>(primary: &M, replicas: &[M]) -
     // A listed replica that does not answer may be one of the followers.
     let count = unlisted(primary_status, &listed).saturating_sub(problems.len());
     if count > 0 {
-        let (primary, plural) = (primary.dialer(), if count == 1 { "" } else { "s" });
+        let primary = primary.dialer();
+        let plural = if count == 1 { "" } else { "s" };
         problems.push(format!(
             "{primary} has {count} replica{plural} that the connection does not list, where sessions outlast an emergency rotation or a lease. \
              Unless it is a standby or log reader without clients, list it: `--address {primary},REPLICA:PORT`"

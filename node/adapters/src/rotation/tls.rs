@@ -70,7 +70,8 @@ pub fn issue_certificate(
 fn check_issuer_name(issued_der: &[u8], authority_pem: &str) -> Result<(), String> {
     let is_equal = || {
         let (_, pem) = parse_x509_pem(authority_pem.as_bytes()).ok()?;
-        let (authority, (_, issued)) = (pem.parse_x509().ok()?, parse_x509_certificate(issued_der).ok()?);
+        let authority = pem.parse_x509().ok()?;
+        let (_, issued) = parse_x509_certificate(issued_der).ok()?;
         Some(issued.issuer().as_raw() == authority.subject().as_raw())
     };
     if is_equal() == Some(true) {
@@ -132,7 +133,8 @@ mod tests {
             issue_certificate(&authority, &["db.example.com".to_owned(), "10.0.0.1".to_owned()], 30, (NOW, NOW)).unwrap();
         let (_, pem) = parse_x509_pem(issued.certificate.as_bytes()).unwrap();
         let (_, ca) = parse_x509_pem(issued.ca.as_bytes()).unwrap();
-        let (read, ca) = (pem.parse_x509().unwrap(), ca.parse_x509().unwrap());
+        let read = pem.parse_x509().unwrap();
+        let ca = ca.parse_x509().unwrap();
         read.verify_signature(Some(ca.public_key())).unwrap();
         assert_eq!(read.validity().not_after.timestamp(), i64::try_from(NOW + 30 * DAY_SECONDS).unwrap());
         assert_eq!(read.subject_alternative_name().unwrap().unwrap().value.general_names.len(), 2);
@@ -142,7 +144,8 @@ mod tests {
     #[test]
     fn no_certificate_is_issued_under_a_wrong_issuer_name() {
         let folder = tempfile::tempdir().unwrap();
-        let (key, pem) = (folder.path().join("key"), folder.path().join("pem"));
+        let key = folder.path().join("key");
+        let pem = folder.path().join("pem");
         for (subject, is_issued) in [("/DC=example/CN=Example CA", true), ("/DC=org/DC=example/CN=Example CA", false)] {
             let mut openssl = std::process::Command::new("openssl");
             openssl.args(["req", "-x509", "-newkey", "ed25519", "-nodes", "-days", "30", "-subj", subject]);

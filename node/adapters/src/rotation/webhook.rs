@@ -100,7 +100,8 @@ impl Webhook {
         request["schema"] = schema.into();
         request["step"] = step.into();
         request["user"] = user.into();
-        let (body, now) = (request.to_string(), (self.now_ms)());
+        let body = request.to_string();
+        let now = (self.now_ms)();
         let unavailable = |error: reqwest::Error| {
             let cause = chain(&error.without_url());
             TargetError::Unavailable(format!(
@@ -116,7 +117,8 @@ impl Webhook {
             .header(TIMESTAMP, now)
             .header(SIGNATURE, format!("v1={}", self.sign(&format!("{now}.{body}"))));
         let mut response = request.body(body).send().await.map_err(unavailable)?;
-        let (status, mut bytes) = (response.status(), Zeroizing::new(Vec::new()));
+        let status = response.status();
+        let mut bytes = Zeroizing::new(Vec::new());
         while let Some(part) = response.chunk().await.map_err(unavailable)? {
             bytes.extend_from_slice(&part);
             if bytes.len() > REPLY_BYTES_MAX {

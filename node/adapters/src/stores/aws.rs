@@ -154,7 +154,8 @@ impl SecretsManager {
 impl SecretStore for SecretsManager {
     fn check<'a>(&'a self, access: Access, prefix: &'a str) -> Reply<'a, Permissions> {
         Box::pin(async move {
-            let (name, mut permissions) = (version_id::probe_name(prefix), Permissions::default());
+            let name = version_id::probe_name(prefix);
+            let mut permissions = Permissions::default();
             // `CreateSecret` is last, so that no other probe can meet a secret that an emulator has created.
             let mut actions = [vec!["ListSecrets"], actions(access)].concat();
             actions.sort_by_key(|action| *action == "CreateSecret");
@@ -193,7 +194,8 @@ impl SecretStore for SecretsManager {
             let body = into_body(self.session.send("ListSecrets", &request, Effect::Reads).await?)?;
             let mut entries = Vec::new();
             for secret in items(&body["SecretList"]).iter().filter(|secret| secret["DeletedDate"].is_null()) {
-                let (name, version) = (required(secret, "Name")?, current_in(&secret["SecretVersionsToStages"]));
+                let name = required(secret, "Name")?;
+                let version = current_in(&secret["SecretVersionsToStages"]);
                 entries.extend(
                     name.starts_with(prefix).then(|| Entry { name: name.to_owned(), version: version.map(str::to_owned) }),
                 );

@@ -117,7 +117,8 @@ impl SecretStore for KeyVault {
     fn check<'a>(&'a self, access: Access, prefix: &'a str) -> Reply<'a, Permissions> {
         Box::pin(async move {
             let name = version_id::probe_name(&prefix[..prefix.len().min(80)]);
-            let (secret, empty) = (format!("secrets/{name}"), || Some(json!({})));
+            let secret = format!("secrets/{name}");
+            let empty = || Some(json!({}));
             let mut probes = vec![
                 Probe::new(READ_METADATA, Method::GET, format!("{}&maxresults=1", self.url("secrets")), None),
                 Probe::new(GET, Method::GET, self.url(&secret), None),
@@ -135,7 +136,8 @@ impl SecretStore for KeyVault {
 
     fn list<'a>(&'a self, prefix: &'a str, page: Option<&'a str>) -> Reply<'a, Page> {
         Box::pin(async move {
-            let (body, prefix) = (self.page("secrets", page).await?, prefix.to_ascii_lowercase());
+            let body = self.page("secrets", page).await?;
+            let prefix = prefix.to_ascii_lowercase();
             let mut entries = Vec::new();
             for secret in items(&body["value"]) {
                 let name = required(secret, "id")?.trim_end_matches('/').rsplit('/').next().unwrap_or_default();

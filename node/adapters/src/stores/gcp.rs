@@ -178,7 +178,8 @@ impl SecretStore for SecretManager {
 
     fn versions<'a>(&'a self, name: &'a str) -> Reply<'a, Vec<Version>> {
         Box::pin(async move {
-            let (mut all, mut token) = (Vec::new(), None);
+            let mut all = Vec::new();
+            let mut token = None;
             for _ in 0..VERSION_PAGES_MAX {
                 let body = self.fetch(&format!("{name}/versions{}", page_query(token.as_deref()))).await?.unwrap_or_default();
                 for item in items(&body["versions"]) {

@@ -84,7 +84,8 @@ impl StoreKind {
             StoreKind::Gcp => 255,
         };
         if name.is_empty() || name.len() > bytes_max {
-            let (start, length): (String, _) = (name.chars().take(130).collect(), name.len());
+            let start: String = name.chars().take(130).collect();
+            let length = name.len();
             return Err(StoreError::invalid(format!("the name {start:?} has {length} bytes; {product} allows 1 to {bytes_max}")));
         }
         // AWS services name their own secrets like `rds!db-…`.

@@ -86,7 +86,8 @@ async fn nothing_is_missing_with_the_rights_of_the_manual(world: &World) {
 
 async fn a_password_changes_at_once_and_may_be_set_again(world: &World) {
     let World { outside, client, .. } = world;
-    let (first, second) = (login("app", "first-password"), login("app", "second-password"));
+    let first = login("app", "first-password");
+    let second = login("app", "second-password");
     outside.set_password(&first, None).await.unwrap();
     assert!(client.may_use("app", "first-password", "orders"));
     for _ in 0..2 {

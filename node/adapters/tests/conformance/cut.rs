@@ -55,7 +55,8 @@ impl Way {
 
 /// Passes on what both say, until an answer too many comes.
 async fn pass(mut client: TcpStream, mut server: TcpStream, troubles: Arc<Troubles>) {
-    let (mut asked, mut answered) = (vec![0; 64 << 10], vec![0; 64 << 10]);
+    let mut asked = vec![0; 64 << 10];
+    let mut answered = vec![0; 64 << 10];
     loop {
         tokio::select! {
             length = client.read(&mut asked) => {

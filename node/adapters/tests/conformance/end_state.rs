@@ -79,7 +79,8 @@ async fn no_earlier_or_secondary_password_works(outside: &dyn RotationTarget, ow
 /// A failed rotation is undone, also where the server refuses passwords that were used before.
 async fn the_current_password_can_be_put_back(outside: &dyn RotationTarget, owner: &dyn Owner) {
     let before = owner.profile("app");
-    let (current, abandoned) = (rotate(outside, "app", None).await, rotate(outside, "app", None).await);
+    let current = rotate(outside, "app", None).await;
+    let abandoned = rotate(outside, "app", None).await;
     for _ in 0..2 {
         outside.set_password(&login("app", &current), None).await.unwrap();
         assert!(!owner.may_use("app", &abandoned, "orders") && owner.may_use("app", &current, "orders"));

@@ -58,7 +58,8 @@ async fn the_twin_fails_as_it_is_told() {
     let twin = twin();
     let outside = twin.connect(login("holdfast", "of-the-administrator"));
     twin.inject_faults([InjectedFault::RequestLost, InjectedFault::ResponseLost, InjectedFault::Refused("no".to_owned())]);
-    let (old, new) = (login("app", "of-the-app"), login("app", "the-next"));
+    let old = login("app", "of-the-app");
+    let new = login("app", "the-next");
     assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
     assert!(twin.active_logins().contains(&("app".to_owned(), "of-the-app".to_owned())));
     assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));

@@ -13,7 +13,8 @@ use crate::unreachable::webhooks;
 #[tokio::test]
 async fn all_accounts_of_a_user_change_and_other_ways_to_log_in_stay() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
-    let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
+    let shell = server.shell();
+    let outside = server.outside("holdfast", PASSWORD);
     shell.owner(
         "CREATE USER app@'127.0.0.%' IDENTIFIED VIA ed25519 USING PASSWORD('old') OR unix_socket REQUIRE SSL; \
          CREATE USER app@localhost IDENTIFIED VIA unix_socket; CREATE USER batch@localhost IDENTIFIED VIA unix_socket",
@@ -40,7 +41,8 @@ async fn all_accounts_of_a_user_change_and_other_ways_to_log_in_stay() {
 #[tokio::test]
 async fn rights_without_a_role_follow_the_first_user() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
-    let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
+    let shell = server.shell();
+    let outside = server.outside("holdfast", PASSWORD);
     shell.owner("GRANT SELECT, INSERT ON shop.* TO app; GRANT UPDATE (id) ON shop.orders TO app");
     let why = refused(outside.set_password(&login("app_next", "of-the-second"), Some("app")).await);
     assert!(why.contains("WITH ADMIN OPTION"), "{why}");
@@ -57,7 +59,8 @@ async fn rights_without_a_role_follow_the_first_user() {
 #[tokio::test]
 async fn what_would_stop_working_without_its_maker_is_named() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
-    let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
+    let shell = server.shell();
+    let outside = server.outside("holdfast", PASSWORD);
     let rights = Privileges { role: "readers".to_owned() };
     outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
     assert!(shell.owner("SHOW CREATE USER guest@'%'").contains("PASSWORD EXPIRE INTERVAL"));
@@ -99,7 +102,8 @@ async fn the_commands_that_mariadb_is_said_to_need_are_enough() {
 #[tokio::test]
 async fn a_server_that_judges_passwords_is_shown_them() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
-    let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
+    let shell = server.shell();
+    let outside = server.outside("holdfast", PASSWORD);
     shell.owner("INSTALL SONAME 'simple_password_check'; GRANT SUPER ON *.* TO holdfast");
     outside.set_password(&login("app", "Good-enough-1"), None).await.unwrap();
     assert_eq!(outside.test(&login("app", "Good-enough-1")).await, Ok(true));

@@ -88,7 +88,8 @@ async fn privileges_of_roles_count_and_super_shows_no_sessions(server: &Database
          GRANT SELECT ON mysql.* TO dba; CREATE USER managed IDENTIFIED BY 'by-a-role'; GRANT dba TO managed; SET DEFAULT ROLE dba FOR managed;
          FLUSH PRIVILEGES",
     ));
-    let (outside, mut session) = (server.outside("managed", "by-a-role"), shell.stay("app", "set by hand").unwrap());
+    let outside = server.outside("managed", "by-a-role");
+    let mut session = shell.stay("app", "set by hand").unwrap();
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
     outside.end_sessions("app").await.unwrap();
     until("the session ends", || session.has_ended());
@@ -98,7 +99,8 @@ async fn privileges_of_roles_count_and_super_shows_no_sessions(server: &Database
 }
 
 async fn a_leased_user_stays_while_its_view_needs_it(server: &Database) {
-    let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
+    let shell = server.shell();
+    let outside = server.outside("holdfast", PASSWORD);
     shell.owner("CREATE ROLE migrations; GRANT SELECT, CREATE VIEW, TRIGGER ON shop.* TO migrations; GRANT migrations TO holdfast WITH ADMIN OPTION");
     outside.create(&login("guest", "of-the-guest"), &Privileges { role: "migrations".to_owned() }, 4_000_000_000).await.unwrap();
     assert!(shell.runs("guest", "of-the-guest", "CREATE VIEW shop.seen AS SELECT 7 AS id"));
@@ -109,7 +111,8 @@ async fn a_leased_user_stays_while_its_view_needs_it(server: &Database) {
 }
 
 async fn a_user_without_privileges_changes_its_own_password(server: &Database, flavor: Flavor) {
-    let (shell, current) = (server.shell(), flavor.choose("", "PASSWORD REQUIRE CURRENT"));
+    let shell = server.shell();
+    let current = flavor.choose("", "PASSWORD REQUIRE CURRENT");
     shell.owner(&format!("CREATE USER alone IDENTIFIED BY 'own-first' {current}"));
     server.outside("alone", "own-first").set_password(&login("alone", "own-second"), None).await.unwrap();
     // Being allowed to look at users does not mean being allowed to change them.
@@ -120,7 +123,9 @@ async fn a_user_without_privileges_changes_its_own_password(server: &Database, f
 }
 
 async fn replicas_are_refused(server: &Database, flavor: Flavor) {
-    let (shell, outside, port) = (server.shell(), server.outside("holdfast", PASSWORD), free_port());
+    let shell = server.shell();
+    let outside = server.outside("holdfast", PASSWORD);
+    let port = free_port();
     let follow = flavor.choose(
         format!("CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {port}, MASTER_USER = 'replica'; START REPLICA"),
         format!(

@@ -45,8 +45,10 @@ struct Psql {
 impl Postgres {
     /// A server with the administrator of the manual and a user `app`.
     fn start() -> Option<Postgres> {
-        let (initdb, postgres) = (installed("initdb", "postgresql")?, installed("postgres", "postgresql")?);
-        let (folder, port) = (folder(), free_port());
+        let initdb = installed("initdb", "postgresql")?;
+        let postgres = installed("postgres", "postgresql")?;
+        let folder = folder();
+        let port = free_port();
         let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
         install_cached(&initdb, &folder, || make(&initdb, &folder));
         std::fs::write(folder.join("entrances"), ENTRANCES).unwrap();
@@ -203,7 +205,9 @@ async fn postgresql_conforms_with_hardened_settings() {
 #[tokio::test]
 async fn what_postgresql_cannot_do_safely_is_refused() {
     let Some(mut server) = Postgres::start() else { return };
-    let (psql, outside, second) = (server.psql(), server.outside("holdfast", PASSWORD), login("app_next", "of-the-second"));
+    let psql = server.psql();
+    let outside = server.outside("holdfast", PASSWORD);
+    let second = login("app_next", "of-the-second");
     // A member may change the password of its role, directly or through another one.
     psql.owner("postgres", "CREATE ROLE support IN ROLE app; GRANT support TO holdfast WITH ADMIN OPTION");
     for role in ["app", "support", "GRANT app TO \"{{name}}\""] {
@@ -255,7 +259,8 @@ async fn conforms(server: &Postgres) {
 #[tokio::test]
 async fn a_second_user_of_postgresql_works_as_the_first() {
     let Some(server) = Postgres::start() else { return };
-    let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));
+    let psql = server.psql();
+    let outside = server.outside("holdfast", PASSWORD);
     // What a user sets for itself is its own choice, and must not become a command of the administrator.
     let setting = r#"ALTER ROLE app SET search_path = shop, "$user", "x; ALTER ROLE app SUPERUSER; --""#;
     psql.owner(
@@ -284,14 +289,16 @@ async fn a_second_user_of_postgresql_works_as_the_first() {
 #[tokio::test]
 async fn an_open_transaction_of_a_user_keeps_neither_its_password_nor_its_login() {
     let Some(server) = Postgres::start() else { return };
-    let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));
+    let psql = server.psql();
+    let outside = server.outside("holdfast", PASSWORD);
     let hold = |user: &str, password: &str| {
         let change = format!("BEGIN; SET ROLE NONE; ALTER ROLE {user} PASSWORD 'its own'");
         stay(psql.application(user, password).args(["-c", &change, "-c", "SELECT 'here'", "-c", "SELECT pg_sleep(600)"]), "here")
     };
     let sessions =
         || psql.owner("postgres", "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND query LIKE '%pg_sleep%'");
-    let (_ordinary, _holding) = (psql.stay("app", "set by hand"), hold("app", "set by hand"));
+    let _ordinary = psql.stay("app", "set by hand");
+    let _holding = hold("app", "set by hand");
     until("both sessions wait", || sessions() == "2");
     outside.set_password(&login("app", "first-password"), None).await.unwrap();
     until("only the session that held the role has ended", || sessions() == "1");
@@ -309,7 +316,8 @@ async fn an_open_transaction_of_a_user_keeps_neither_its_password_nor_its_login(
 #[tokio::test]
 async fn nothing_that_users_leave_in_postgresql_runs_as_its_administrator() {
     let Some(server) = Postgres::start() else { return };
-    let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));
+    let psql = server.psql();
+    let outside = server.outside("holdfast", PASSWORD);
     psql.owner("postgres", TRAPS);
     outside.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
     assert_eq!(psql.owner("postgres", "SELECT caller FROM called"), "");
@@ -329,7 +337,8 @@ async fn nothing_that_users_leave_in_postgresql_runs_as_its_administrator() {
 #[tokio::test]
 async fn a_user_for_a_while_leaves_its_tables_to_its_role_and_ends_by_itself() {
     let Some(server) = Postgres::start() else { return };
-    let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));
+    let psql = server.psql();
+    let outside = server.outside("holdfast", PASSWORD);
     let rights = Privileges { role: "readers".to_owned() };
     outside.create(&login("guest", "of-the-guest"), &rights, 1_000_000_000).await.unwrap();
     assert_eq!(outside.test(&login("guest", "of-the-guest")).await, Ok(false), "its time is over");
@@ -422,7 +431,8 @@ async fn wherever_postgresql_breaks_off_one_password_works() {
 async fn a_pooler_in_between_changes_nothing() {
     let Some(server) = Postgres::start() else { return };
     let Some(pgbouncer) = installed("pgbouncer", "pgbouncer") else { return };
-    let (folder, port) = (folder(), free_port());
+    let folder = folder();
+    let port = free_port();
     server.psql().owner("postgres", "CREATE ROLE pooler SUPERUSER LOGIN PASSWORD 'of-the-pooler'");
     let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
     std::fs::write(folder.join("users"), "\"pooler\" \"of-the-pooler\"\n").unwrap();
@@ -443,7 +453,8 @@ async fn a_pooler_in_between_changes_nothing() {
     let outside = connect(place(port, "postgres"), login("holdfast", PASSWORD), webhooks());
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
     for (user, like) in [("app", None), ("app_next", Some("app"))] {
-        let (old, new) = (login(user, "by the pooler"), login(user, "by the pooler again"));
+        let old = login(user, "by the pooler");
+        let new = login(user, "by the pooler again");
         outside.set_password(&old, like).await.unwrap();
         assert_eq!(outside.test(&old).await, Ok(true), "{user}");
         outside.set_password(&new, like).await.unwrap();

@@ -33,7 +33,8 @@ impl Redis {
     /// A server with the administrator of the manual, whose users are kept as `setting` says.
     fn start(setting: &[&str]) -> Option<Redis> {
         let program = installed("redis-server", "redis-server")?;
-        let (folder, port) = (folder(), free_port());
+        let folder = folder();
+        let port = free_port();
         let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
         std::fs::write(folder.join("users"), USERS).unwrap();
         std::fs::write(folder.join("settings"), USERS).unwrap();
@@ -142,7 +143,8 @@ async fn redis_conforms_with_hardened_settings() {
 #[tokio::test]
 async fn a_connection_has_to_name_the_primary_and_every_replica() {
     let Some(primary) = Redis::start(&["--aclfile", "users"]) else { return };
-    let (port, owner) = (primary.server.port.to_string(), ["--masteruser", "owner", "--masterauth", "of-the-owner"]);
+    let port = primary.server.port.to_string();
+    let owner = ["--masteruser", "owner", "--masterauth", "of-the-owner"];
     let follows = ["--aclfile", "users", "--tls-replication", "yes", "--replicaof", "127.0.0.1", &port];
     let replica = Redis::start(&[follows.as_slice(), &owner].concat()).unwrap();
     until("the replica is attached", || primary.shell().owner("INFO replication").contains("connected_slaves:1"));
@@ -221,7 +223,8 @@ async fn wherever_redis_breaks_off_one_password_works_and_a_restart_remembers_it
 async fn a_password_that_was_not_saved_survives_a_restart_once_it_is_persisted() {
     for (setting, user) in [(["--aclfile", "users"].as_slice(), "app"), (["settings"].as_slice(), "holdfast")] {
         let Some(mut server) = Redis::start(setting) else { return };
-        let (target, new) = (server.outside(), login(user, "only-in-memory"));
+        let target = server.outside();
+        let new = login(user, "only-in-memory");
         assert!(target.persist(&new).await.is_err(), "the server does not have it");
         server.shell().owner(&format!("ACL SETUSER {user} resetpass >only-in-memory"));
         server.shell().owner("ACL SETUSER holdfast -acl|save");
@@ -286,7 +289,8 @@ async fn all_servers_of_a_set_change_and_what_is_missing_is_named() {
 async fn a_server_that_is_away_lets_nobody_stay_at_the_others() {
     let Some(server) = Redis::start(&["--aclfile", "users"]) else { return };
     let both = connect(place(&[free_port(), server.server.port]), login("holdfast", PASSWORD), webhooks());
-    let (old, new) = (login("app", "of-the-app"), login("app", "on one server"));
+    let old = login("app", "of-the-app");
+    let new = login("app", "on one server");
     server.outside().set_password(&old, None).await.unwrap();
     assert!(matches!(both.set_password(&new, None).await, Err(node_adapters::TargetError::Unavailable(_))));
     assert_eq!(server.outside().test(&old).await, Ok(true), "the first server did not get the new password");

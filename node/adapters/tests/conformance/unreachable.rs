@@ -133,7 +133,8 @@ async fn a_login_by_parsec_is_refused_and_takes_nothing_down() {
             let _ = tokio::io::AsyncReadExt::read(&mut stream, &mut [0; 1024]).await;
         }
     };
-    let (outside, app) = (at(Kind::Mysql, port, Tls::Off), login("app", "of-the-app"));
+    let outside = at(Kind::Mysql, port, Tls::Off);
+    let app = login("app", "of-the-app");
     let (answer, ()) = tokio::join!(outside.test(&app), serving);
     assert!(refused(answer).contains("plugin parsec"));
 }

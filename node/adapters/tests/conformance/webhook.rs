@@ -49,7 +49,8 @@ impl Client for Application {
 
 fn start() -> Option<Server> {
     let python = installed("python3", "python3")?;
-    let (folder, port) = (folder(), free_port());
+    let folder = folder();
+    let port = free_port();
     let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
     std::fs::write(folder.join("users"), USERS).unwrap();
     let program = examples().join("webhook.py");

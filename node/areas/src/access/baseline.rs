@@ -58,7 +58,8 @@ impl PastState {
         baseline: Option<&Baseline>,
         mut is_wanted: impl FnMut(&EnvironmentName, &Secret) -> bool,
     ) -> Result<PastState, BaselineError> {
-        let (mut state, mut errors) = (State::empty(cluster), BTreeMap::new());
+        let mut state = State::empty(cluster);
+        let mut errors = BTreeMap::new();
         for row in baseline.into_iter().flat_map(Baseline::rows) {
             match decode(&row?)? {
                 Row::Misfit { secret, text } => drop(errors.insert(secret, text)),

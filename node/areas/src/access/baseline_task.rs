@@ -47,8 +47,9 @@ struct BaselineTask {
 }
 
 pub(super) async fn run(context: FeatureContext) {
-    let (mut task, mut backoff, mut pause) =
-        (BaselineTask { context, newest: NewestBaseline::default(), archived: None }, RETRY, PERIOD);
+    let mut task = BaselineTask { context, newest: NewestBaseline::default(), archived: None };
+    let mut backoff = RETRY;
+    let mut pause = PERIOD;
     loop {
         tokio::time::sleep(pause).await;
         let added = task.add_next().await;
@@ -82,7 +83,8 @@ impl BaselineTask {
         let Some(mut end) = next_end(&services, self.newest).await? else { return Ok(false) };
         let mut selected =
             SelectedRecords::new(&services, Arc::new(Selection::for_baseline()), self.newest.record + 1..end + 1).await?;
-        let (mut leaves, mut bytes) = (Vec::new(), 0);
+        let mut leaves = Vec::new();
+        let mut bytes = 0;
         while let Some(page) = selected.next().await? {
             bytes += page.iter().map(Bytes::len).sum::<usize>();
             // Copy each record, because a `Bytes` slice would keep its whole block in memory.
@@ -101,7 +103,8 @@ impl BaselineTask {
     }
 
     async fn archive(&mut self) -> Reply<()> {
-        let (services, is_leader) = (&self.context.services, self.context.replica.is_leader());
+        let services = &self.context.services;
+        let is_leader = self.context.replica.is_leader();
         let now = Some((self.newest.record, services.journal.first_seq(), is_leader));
         if self.archived != now && services.view().state.areas().archive.count() > 0 {
             services.archive.archive_baselines(is_leader).await.map_err(unavailable)?;
@@ -114,7 +117,8 @@ impl BaselineTask {
 /// The last record of the next baseline, if one is due.
 async fn next_end(services: &ServiceContext, newest: NewestBaseline) -> Reply<Option<u64>> {
     let view = services.view();
-    let (archive, day_later) = (&view.state.areas().archive, Stamp(newest.stamp_us).plus_ms(DAY_MS));
+    let archive = &view.state.areas().archive;
+    let day_later = Stamp(newest.stamp_us).plus_ms(DAY_MS);
     let earliest = newest.record + RECORDS_MIN.max(newest.bytes / BYTES_PER_RECORD);
     // Place a baseline at the last archived record even if a day has not passed, so that queries about the recent past need not
     // read the archive.
@@ -132,7 +136,8 @@ async fn next_end(services: &ServiceContext, newest: NewestBaseline) -> Reply<Op
     }
     let first =
         services.archive.record(services.journal.first_seq().max(newest.record + 1)).await.map_err(|why| archive_error(&why))?;
-    let (index, day_end) = (services.index.clone(), Stamp(records::decode_leaf(&first.leaf)?.stamp_us).plus_ms(DAY_MS));
+    let index = services.index.clone();
+    let day_end = Stamp(records::decode_leaf(&first.leaf)?.stamp_us).plus_ms(DAY_MS);
     if view.state.stamp() < day_end {
         return Ok(None);
     }

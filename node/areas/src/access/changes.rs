@@ -20,15 +20,16 @@ pub(super) type Holders<'a> = BTreeMap<String, Holder<'a>>;
 
 pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
     let has_all_tokens = transition.before().tokens().filter(|token| !token.login.is_auth_method()).nth(TOKENS_MAX).is_none();
-    let (before, after) =
-        (active_holders(transition.before(), has_all_tokens), active_holders(transition.after(), has_all_tokens));
+    let before = active_holders(transition.before(), has_all_tokens);
+    let after = active_holders(transition.after(), has_all_tokens);
     if !has_all_tokens {
         transition.warn(format!("there are more than {TOKENS_MAX} issued tokens, so only those of administrators are compared"));
     }
     // Holders with the same policies and bindings are compared once.
     let mut groups = BTreeMap::<_, Vec<&String>>::new();
     for key in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
-        let (old, new) = (before.get(key).map(fingerprint), after.get(key).map(fingerprint));
+        let old = before.get(key).map(fingerprint);
+        let new = after.get(key).map(fingerprint);
         if old != new {
             groups.entry((old, new)).or_default().push(key);
         }
@@ -36,7 +37,8 @@ pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
     let may_read =
         |policy: &str| transition.caller_may(Capability::Policies, policy) || transition.caller_may(Capability::Audit, "");
     let describe = |some: &[Permission]| permissions::describe(some, transition.after().environments().count(), &may_read);
-    let (mut changes, mut all_lost) = (BTreeMap::<_, Vec<&Holder<'_>>>::new(), BTreeSet::new());
+    let mut changes = BTreeMap::<_, Vec<&Holder<'_>>>::new();
+    let mut all_lost = BTreeSet::new();
     let mut denied_before = BTreeMap::<String, Vec<&Holder<'_>>>::new();
     for keys in groups.values() {
         let [old, new] = [&before, &after].map(|holders| holders.get(keys[0]).map(Permissions::from_holder).unwrap_or_default());

@@ -41,7 +41,8 @@ pub(crate) struct Holder<'a> {
 
 /// Returns a holder for every way to obtain a token without already having one.
 pub(crate) fn logins(state: &State) -> impl Iterator<Item = Holder<'_>> {
-    let (identity, areas) = (state.identity(), state.areas());
+    let identity = state.identity();
+    let areas = state.areas();
     let sources = (identity.users().map(Source::User))
         .chain(identity.machines().map(Source::Machine))
         .chain(identity.cert_roles().map(Source::CertRole))
@@ -84,7 +85,8 @@ impl<'a> Holder<'a> {
             Source::Issuer(issuer) => anyone(issuer.name.as_str(), &issuer.grants),
             Source::Pipeline(pipeline) => {
                 let policies = std::iter::once(pipeline.policy_name()).chain(pipeline.policies.iter().cloned()).collect();
-                let (networks, environments) = (pipeline.networks.clone(), vec![pipeline.environment.clone()]);
+                let networks = pipeline.networks.clone();
+                let environments = vec![pipeline.environment.clone()];
                 named(&pipeline.principal(), &Grants { networks, environments, ..grants_with(policies) })
             }
             Source::BreakGlass(profile) => anyone(profile.name.as_str(), &grants_with(profile.policies.clone())),
@@ -123,7 +125,8 @@ impl<'a> Holder<'a> {
 
     /// Why the identity cannot be used, if it is blocked.
     pub(crate) fn blocked_reason(&self) -> Option<&'static str> {
-        let (state, areas) = (self.state, self.state.areas());
+        let state = self.state;
+        let areas = self.state.areas();
         match self.source {
             Source::User(user) if user.disabled => Some("disabled"),
             Source::Alias(alias) if areas.entities.entity(alias.of).is_some_and(|(_, entity)| entity.disabled) => {
@@ -168,7 +171,8 @@ impl<'a> Holder<'a> {
 
     /// Returns its policies, each with how it is attached, such as directly or through a role or group.
     pub(super) fn policies(&self) -> BTreeMap<PolicyName, Vec<String>> {
-        let (state, mut all) = (self.state, BTreeMap::<PolicyName, Vec<String>>::new());
+        let state = self.state;
+        let mut all = BTreeMap::<PolicyName, Vec<String>>::new();
         let mut add = |names: &[PolicyName], via: String| {
             names.iter().for_each(|name| all.entry(name.clone()).or_default().push(via.clone()))
         };
@@ -231,7 +235,8 @@ impl<'a> Holder<'a> {
                 (machine.created, &machine.created_by)
             }
             Source::Token(token) if !token.login.is_auth_method() => {
-                (entry.accessor, entry.expires_at_ms) = (token.accessor.to_string(), token.expires.map_or(0, Stamp::as_ms));
+                entry.accessor = token.accessor.to_string();
+                entry.expires_at_ms = token.expires.map_or(0, Stamp::as_ms);
                 (token.created, &token.created_by)
             }
             _ => return entry,

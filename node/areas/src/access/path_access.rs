@@ -35,7 +35,9 @@ struct CapabilityCheck<'a> {
 
 /// The holder's entry, if it has any of the capabilities.
 pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEntry> {
-    let (mut capabilities, mut all_rules, mut conditions) = (Vec::new(), Vec::new(), Vec::new());
+    let mut capabilities = Vec::new();
+    let mut all_rules = Vec::new();
+    let mut conditions = Vec::new();
     for &capability in &target.capabilities {
         let Some(found) = (CapabilityCheck { holder, target, capability }).run() else { continue };
         capabilities.push(capability.word());
@@ -65,7 +67,9 @@ struct Access {
 impl CapabilityCheck<'_> {
     fn run(&self) -> Option<Access> {
         let CapabilityCheck { holder, target, capability } = *self;
-        let (mut found, mut is_possible, mut is_certain) = (Vec::new(), false, false);
+        let mut found = Vec::new();
+        let mut is_possible = false;
+        let mut is_certain = false;
         for request in self.vault_requests().iter().map(Some).chain([None]) {
             let Verdict::Allowed(matched) = self.evaluate(request, true) else { continue };
             let is_vault_policy = holder.state.areas().acl.get(matched.policy.name.as_str()).is_some();
@@ -127,7 +131,9 @@ impl CapabilityCheck<'_> {
     /// Builds the Vault API requests that would use this capability on the path, one per operation and mount, assuming that their
     /// constraints are satisfied. Empty if the holder has no Vault policies.
     fn vault_requests(&self) -> Vec<AclRequest> {
-        let (state, token, mut requests) = (self.holder.state, &self.holder.token, Vec::new());
+        let state = self.holder.state;
+        let token = &self.holder.token;
+        let mut requests = Vec::new();
         let wanted = VAULT_REQUESTS.into_iter().filter(|(capability, ..)| *capability == self.capability && state.has_acl(token));
         for (_, part, operation, is_in_all_mounts) in wanted {
             let found = state.vault_paths_of(&self.target.environment, self.target.path.as_str(), part);

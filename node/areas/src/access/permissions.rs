@@ -84,7 +84,8 @@ impl Permissions {
 
 /// Joins permissions into lines such as "list, read on staging:app/*". A policy that the caller may not read is only named.
 pub(super) fn describe(permissions: &[Permission], environment_count: usize, may_read: &dyn Fn(&str) -> bool) -> Vec<String> {
-    let (mut lines, mut capabilities) = (BTreeSet::new(), BTreeMap::<_, BTreeSet<&str>>::new());
+    let mut lines = BTreeSet::new();
+    let mut capabilities = BTreeMap::<_, BTreeSet<&str>>::new();
     for Permission { deny, policy, environment, path, capability, condition, networks } in permissions {
         if may_read(policy) {
             capabilities.entry(((*deny, path, condition, networks), environment.as_str())).or_default().insert(capability);

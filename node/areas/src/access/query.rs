@@ -92,7 +92,8 @@ impl Query {
 
     /// Whether the name is that of something in the inventory, such as a group or a route, whatever its kind and access.
     pub(super) fn is_name_listed(&self, state: &State) -> bool {
-        let (all, mut is_listed) = (Query { target: None, kinds: strings(KINDS.iter()), ..self.clone() }, false);
+        let all = Query { target: None, kinds: strings(KINDS.iter()), ..self.clone() };
+        let mut is_listed = false;
         for part in [InventoryPart::Logins, InventoryPart::Routes] {
             all.visit(state, part, |_| is_listed = true);
         }
@@ -152,7 +153,8 @@ impl Query {
         }
         if self.is_period() {
             // These change often, and access does not change with them.
-            (entry.expires_at_ms, entry.secret_ids) = (0, 0);
+            entry.expires_at_ms = 0;
+            entry.secret_ids = 0;
         }
         Some(entry)
     }

@@ -26,7 +26,9 @@ pub(super) struct SelectedRecords {
 
 impl SelectedRecords {
     pub(super) async fn new(services: &ServiceContext, selection: Arc<Selection>, range: Range<u64>) -> Reply<SelectedRecords> {
-        let (index, wanted, searched) = (services.index.clone(), selection.0.clone(), range.clone());
+        let index = services.index.clone();
+        let wanted = selection.0.clone();
+        let searched = range.clone();
         let search = offload_read(move || Ok(Search::any_of(index, wanted, searched, true))).await?;
         let archived = range.start..range.end.min(search.retained_from());
         Ok(SelectedRecords { selection, archive: Reader::new(services.archive.clone()), archived, search: Some(search) })
@@ -47,7 +49,10 @@ impl SelectedRecords {
             self.search = Some(search);
             match page {
                 Some(Page::Found(found)) => leaves = found.into_iter().map(|(_, leaf)| leaf).collect(),
-                Some(Page::Removed(records)) => (leaves, self.archived) = (Vec::new(), records),
+                Some(Page::Removed(records)) => {
+                    leaves = Vec::new();
+                    self.archived = records;
+                }
                 None => return Ok(None),
             }
         } else {

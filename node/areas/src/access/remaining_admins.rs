@@ -69,7 +69,8 @@ pub(super) fn report(
 
 /// Whether the holder can grant any access, and does not expire.
 fn is_administrator(holder: &Holder<'_>) -> bool {
-    let (state, token) = (holder.state, &holder.token);
+    let state = holder.state;
+    let token = &holder.token;
     let mfa = match holder.source {
         Source::User(_) | Source::Alias(_) if !is_group(holder) => state.has_second_factor(&token.principal),
         _ => holder.has_mfa(),
@@ -144,12 +145,14 @@ fn path_approvers(
     after: &Holders<'_>,
     lost: &BTreeSet<Permission>,
 ) -> BTreeMap<(bool, String), Vec<String>> {
-    let (mut found, word) = (BTreeMap::<_, Vec<String>>::new(), Capability::Approve.word());
+    let mut found = BTreeMap::<_, Vec<String>>::new();
+    let word = Capability::Approve.word();
     for environment in new.state.environments().map(|environment| &environment.metadata.name) {
         let required = |state: &State| {
             state.guard().settings.get(environment).approvals.max(state.rotation().environment(environment).approvals)
         };
-        let (was_required, required) = (required(old.state) as usize, required(new.state) as usize);
+        let was_required = required(old.state) as usize;
+        let required = required(new.state) as usize;
         let affected =
             lost.iter().filter(|lost| lost.environment == environment.as_str() && (lost.allows(word) || lost.capability == word));
         let mut patterns: BTreeSet<&str> = affected.filter(|_| required > 0).map(|lost| lost.path.as_str()).collect();
@@ -183,12 +186,14 @@ fn approver_names(transition: &Transition, holders: &Holders<'_>, approvers: &[&
 
 /// Reports new warnings for break-glass profiles that the edit affects indirectly, for example by removing an approver.
 fn report_break_glass(transition: &Transition, report: &mut v1::EditReport) {
-    let (before, after) = (transition.before(), transition.after());
+    let before = transition.before();
+    let after = transition.after();
     for profile in after.areas().break_glass.profiles() {
         if before.areas().break_glass.profile(&profile.name).is_none_or(|old| old.version != profile.version) {
             continue;
         }
-        let (old_warnings, name) = (before.break_glass_warnings(profile), &profile.name);
+        let old_warnings = before.break_glass_warnings(profile);
+        let name = &profile.name;
         let new: Vec<_> =
             after.break_glass_warnings(profile).into_iter().filter(|warning| !old_warnings.contains(warning)).collect();
         if transition.caller_may(Capability::Governance, &profile_path(name.as_str())) {

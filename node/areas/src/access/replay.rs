@@ -50,7 +50,8 @@ impl Replay {
     /// Applies the next selected record, unless its decision starts after the queried period. The inventory is evaluated only
     /// between decisions, because no request ever saw a partially applied one.
     pub(super) fn fold(&mut self, leaf: &Leaf<'_>, event: Event) {
-        let (stamp, decision) = (Stamp(leaf.stamp_us), Some((leaf.request, leaf.stamp_us.wrapping_sub(leaf.seq))));
+        let stamp = Stamp(leaf.stamp_us);
+        let decision = Some((leaf.request, leaf.stamp_us.wrapping_sub(leaf.seq)));
         if !is_replayed(&event) || (decision != self.decision && stamp > *self.span.end()) {
             return;
         }

@@ -22,7 +22,8 @@ pub(crate) fn for_request(state: &State, request: &AccessRequest) -> Vec<v1::Acc
 }
 
 pub(super) fn for_holder(holder: &Holder<'_>) -> Vec<v1::AccessRule> {
-    let (state, grants) = (holder.state, holder.state.grants_of(&holder.token));
+    let state = holder.state;
+    let grants = holder.state.grants_of(&holder.token);
     let mut all: Vec<_> =
         grants.policies().flat_map(|policy| policy.rules.iter().map(|rule| native(&policy.name, rule))).collect();
     let vault_policies = if state.has_acl(&holder.token) { state.acl_policies(&holder.token, &grants) } else { Vec::new() };
@@ -30,8 +31,8 @@ pub(super) fn for_holder(holder: &Holder<'_>) -> Vec<v1::AccessRule> {
     for policy in vault_policies.into_iter().filter(|policy| state.areas().acl.get(policy.name.as_str()) == Some(*policy)) {
         let prefix = policy.namespace.as_ref().map(|name| state.namespace_prefix(name.as_str())).unwrap_or_default();
         all.extend(policy.rules.iter().map(|rule| {
-            let (pattern, words) =
-                (format!("{prefix}{}", rule.pattern), strings(rule.capabilities.iter().map(AclCapability::word)));
+            let pattern = format!("{prefix}{}", rule.pattern);
+            let words = strings(rule.capabilities.iter().map(AclCapability::word));
             vault(&policy.name, pattern, words, !rule.constraints.is_empty())
         }));
     }
@@ -73,7 +74,8 @@ pub(super) fn vault(policy: &PolicyName, path: String, capabilities: Vec<String>
 }
 
 pub(super) fn with_text(rule: v1::AccessRule) -> v1::AccessRule {
-    let (is_vault, effect) = (rule.environment.is_empty(), if rule.deny { "deny" } else { "allow" });
+    let is_vault = rule.environment.is_empty();
+    let effect = if rule.deny { "deny" } else { "allow" };
     let what = match rule.capabilities.as_slice() {
         _ if rule.policy == ROOT || (is_vault && rule.deny) => "everything".to_owned(),
         [] => "nothing".to_owned(),

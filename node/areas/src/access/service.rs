@@ -74,7 +74,8 @@ impl AccessService {
         {
             committed.view.state.environment(&target.environment)?;
         }
-        let (mut duplicates, mut unresolved) = (Vec::new(), None);
+        let mut duplicates = Vec::new();
+        let mut unresolved = None;
         if !message.name.is_empty() {
             match people::resolve_logins(&self.services, &caller, &committed.view.state, &message.name, SearchDepth::Disk).await {
                 Ok(logins) => {
@@ -126,7 +127,9 @@ struct QueryTask {
 
 impl QueryTask {
     async fn run(&mut self) -> Reply<()> {
-        let (from_ms, to_ms, first) = (self.span.start().as_ms(), self.span.end().as_ms(), self.services.archive.first_seq());
+        let from_ms = self.span.start().as_ms();
+        let to_ms = self.span.end().as_ms();
+        let first = self.services.archive.first_seq();
         let (replay, mut covered) = if self.query.when == When::Now {
             (
                 self.new_replay(self.committed.view.state.clone()),
@@ -145,7 +148,8 @@ impl QueryTask {
         let (entries, covered) = offload_read(move || Ok((replay.finish(&mut covered), covered))).await?;
         let count = entries.len() as u64;
         if let Some(why) = self.unresolved.take().filter(|_| count == 0) {
-            let (query, view) = (self.query.clone(), self.committed.view.clone());
+            let query = self.query.clone();
+            let view = self.committed.view.clone();
             if !offload_read(move || Ok(query.is_name_listed(&view.state))).await? {
                 return Err(why.into());
             }
@@ -166,8 +170,10 @@ impl QueryTask {
         let before = Stamp(self.span.start().0.saturating_sub(DECISION_MS * 1000));
         let baseline = if self.query.is_full_replay { None } else { self.services.archive.baseline_before(before).await };
         self.baseline_seq = baseline.as_ref().map_or(0, |baseline| baseline.id.record);
-        let (baseline, range) = (baseline.map(Arc::new), self.baseline_seq + 1..self.end_seq().await?);
-        let (mut secrets, mut total) = (SecretsAtPath::new(self.query.target.clone(), &self.committed.view.state), 0);
+        let baseline = baseline.map(Arc::new);
+        let range = self.baseline_seq + 1..self.end_seq().await?;
+        let mut secrets = SecretsAtPath::new(self.query.target.clone(), &self.committed.view.state);
+        let mut total = 0;
         // The first pass finds every secret that has had the path. If it finds a new one, a second pass replays its records too.
         loop {
             let mut pass = self.load(baseline.clone(), secrets).await?;
@@ -218,7 +224,8 @@ impl QueryTask {
 
     /// Returns the exclusive end of the range of records to replay.
     async fn end_seq(&mut self) -> Reply<u64> {
-        let (index, until) = (self.services.index.clone(), self.until());
+        let index = self.services.index.clone();
+        let until = self.until();
         let on_disk = offload_read(move || index.first_since(until.0)).await?;
         let view = self.services.view();
         let archive = &view.state.areas().archive;

@@ -37,11 +37,13 @@ const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs one task for each version of a stream, while this node leads.
 pub(super) async fn supervise(FeatureContext { services, replica, .. }: FeatureContext) {
-    let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<Revision, AbortHandle>::new());
+    let mut tasks = JoinSet::new();
+    let mut running = BTreeMap::<Revision, AbortHandle>::new();
     let mut changes = ChangeWatcher::new(&services, &replica);
     loop {
         sleep(SUPERVISE_PERIOD).await;
-        let (view, is_leader) = (services.view(), replica.is_leader());
+        let view = services.view();
+        let is_leader = replica.is_leader();
         let wanted: Vec<&Stream> = view.state.areas().audit_streams.all().filter(|_| is_leader).collect();
         running.retain(|version, task| {
             let is_wanted = wanted.iter().any(|stream| stream.version == *version);
@@ -100,7 +102,8 @@ impl Delivery {
     }
 
     async fn round(&mut self, feed: &mut Feed, receiver: &mut Receiver) -> Result<(), String> {
-        let (began, mut sent) = (Instant::now(), self.confirmed);
+        let began = Instant::now();
+        let mut sent = self.confirmed;
         while began.elapsed() < ROUND {
             let newest = self.newest();
             if sent < newest {
@@ -132,7 +135,9 @@ impl Delivery {
     }
 
     fn confirm(&mut self, through: u64) {
-        (self.confirmed, self.failures, self.errors_recorded) = (through, 0, 0);
+        self.confirmed = through;
+        self.failures = 0;
+        self.errors_recorded = 0;
     }
 
     /// Fails if record `next` precedes this node's journal. Skipping records is left to the operator.
@@ -148,7 +153,8 @@ impl Delivery {
     }
 
     async fn save_cursor(&self) {
-        let (view, through) = (self.services.view(), Revision(self.confirmed));
+        let view = self.services.view();
+        let through = Revision(self.confirmed);
         let streams = &view.state.areas().audit_streams;
         let current = streams.get(self.stream.name.as_str()).filter(|current| current.version == self.stream.version);
         if current.is_some_and(|current| streams.pending(current, through) > 0) {

@@ -51,7 +51,8 @@ fn append_to(directory: &Path, path: &Path, lines: &str) -> io::Result<()> {
         return Err(io::Error::other("it is not a regular file"));
     }
     let mut file = OpenOptions::new().read(true).append(true).create(true).mode(0o640).open(path)?;
-    let (length, mut last) = (file.metadata()?.len(), [b'\n']);
+    let length = file.metadata()?.len();
+    let mut last = [b'\n'];
     match length.checked_sub(1) {
         Some(offset) => file.read_exact_at(&mut last, offset)?,
         None => File::open(directory)?.sync_all()?,

@@ -30,7 +30,8 @@ pub(super) struct Http {
 
 impl Http {
     pub(super) fn new(services: &ServiceContext, kind: StreamKind, target: &Target) -> Result<Http, String> {
-        let (is_splunk, mut url) = (kind == StreamKind::Splunk, parse_url(&target.address)?);
+        let is_splunk = kind == StreamKind::Splunk;
+        let mut url = parse_url(&target.address)?;
         if is_splunk && url.path() == "/" {
             url.set_path(HEC_PATH);
         }

@@ -37,7 +37,8 @@ pub(super) struct Lag {
 impl Monitor {
     pub(super) async fn run(self: Arc<Self>, FeatureContext { services, clock, .. }: FeatureContext) {
         loop {
-            let (view, mut lags) = (services.view(), Vec::new());
+            let view = services.view();
+            let mut lags = Vec::new();
             for stream in view.state.areas().audit_streams.all() {
                 let Lag { records, oldest } = lag(&services, &view.state, stream).await;
                 // If the oldest pending record is no longer on this node, use the oldest local record as a lower bound of the
@@ -70,7 +71,8 @@ impl Monitor {
     /// need a token.
     pub(super) fn indicator(&self, state: &State) -> Option<Indicator> {
         const NAME: &str = "audit-streams";
-        let (streams, behind) = (&state.areas().audit_streams, self.0.lock());
+        let streams = &state.areas().audit_streams;
+        let behind = self.0.lock();
         let lag = streams.all().map(|stream| streams.pending(stream, state.revision())).max()?;
         let problem = |stream: &Stream| match &stream.failure {
             Some(failure) => Some(format!("{}: {}", stream.name, failure.error)),

@@ -34,7 +34,9 @@ impl Receiver {
     pub(super) async fn send(&mut self, records: &[FeedRecord]) -> Result<bool, String> {
         match self {
             Receiver::File { directory, name } => {
-                let (directory, name, lines) = (directory.clone(), name.clone(), json_lines(records));
+                let directory = directory.clone();
+                let name = name.clone();
+                let lines = json_lines(records);
                 raft::offload(move || file::append(&directory, &name, &lines)).await.map_err(|error| error.to_string())??;
                 Ok(true)
             }

@@ -58,7 +58,8 @@ impl StreamsService {
         // Authorize first: validating the target loads certificates, and its errors reveal details of this node.
         self.0.authorize(caller, Capability::Cluster, (None, &stream_path(name.as_str()))).await?;
         let destination = Target::seal(&self.0, &name, message)?;
-        let (from, first) = ((message.from_seq > 0).then_some(Revision(message.from_seq)), self.0.archive.first_seq());
+        let from = (message.from_seq > 0).then_some(Revision(message.from_seq));
+        let first = self.0.archive.first_seq();
         if from.is_some_and(|from| from.0 < first) {
             return Err(Rejection::invalid(format!("the journal starts at record {first}: start the stream there or later")));
         }

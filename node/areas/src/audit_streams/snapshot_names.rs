@@ -45,7 +45,8 @@ impl NamesService {
                 return Err(Rejection::Limit(why).into());
             }
             store.put_name(&new).await.map_err(unavailable)?;
-            let (used, max) = (names.len() + 1, limits::SNAPSHOT_NAMES_MAX);
+            let used = names.len() + 1;
+            let max = limits::SNAPSHOT_NAMES_MAX;
             if node_domain::capacity::is_near(used, max) {
                 caller.warn(format!("{used} of {max} snapshot names are in use: remove some with `holdfast snapshot unpin`"));
             }
@@ -83,7 +84,8 @@ impl NamesService {
             return Err(Refused::failed_precondition("snapshot names are stored in the backup location: set backup.to"));
         }
         let store = self.0.archive.location().store().await.map_err(unavailable)?;
-        let (mut names, cluster) = (store.names().await.map_err(unavailable)?, self.cluster());
+        let mut names = store.names().await.map_err(unavailable)?;
+        let cluster = self.cluster();
         names.retain(|name| name.cluster == cluster);
         Ok((store, names))
     }

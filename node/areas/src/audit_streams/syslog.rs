@@ -27,7 +27,9 @@ pub(super) fn sender(target: &Target) -> Result<Syslog, String> {
 pub(super) fn message(record: &FeedRecord, node_id: u64) -> String {
     let field = |name: &str| record.document[name].as_str().unwrap_or("-");
     let severity = if matches!(field("outcome"), "denied" | "violation") { WARNING } else { INFORMATIONAL };
-    let (priority, time, operation) = (FACILITY * 8 + severity, field("time"), field("operation"));
+    let priority = FACILITY * 8 + severity;
+    let time = field("time");
+    let operation = field("operation");
     let mut text = ascii_json(record);
     if text.len() > TEXT_BYTES_MAX {
         text = ascii_json(&record.without_detail());

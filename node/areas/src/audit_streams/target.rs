@@ -76,7 +76,8 @@ impl Target {
 
 /// Rebuilds the request that would recreate a stream, with its credentials. It has no address if the target cannot be decrypted.
 pub(crate) fn to_request(services: &ServiceContext, stream: &Stream) -> v1::PutAuditStreamRequest {
-    let (kind, description) = (stream.destination.kind.word().to_owned(), stream.description.clone());
+    let kind = stream.destination.kind.word().to_owned();
+    let description = stream.description.clone();
     let request = v1::PutAuditStreamRequest { name: stream.name.to_string(), kind, description, ..Default::default() };
     let Ok(Target { address, credential, ca_pem, client_certificate, private_key }) = Target::open(services, stream) else {
         return request;

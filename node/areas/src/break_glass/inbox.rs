@@ -33,7 +33,8 @@ impl ApprovalsService {
     async fn list(&self, call: Call<v1::ListApprovalsRequest>) -> Reply<v1::ListApprovalsResponse> {
         let (caller, message) = self.0.receive(call, Operation::ApprovalList);
         let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListApprovals))).await?;
-        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+        let state = &committed.view.state;
+        let access = caller.access(&committed.view, caller.token_for_reply(&committed.view)?);
         // Dry-run the approval command, so that the inbox always agrees with the domain about who can approve.
         let would_succeed = |command: Command| self.0.predict_rejection(&caller, &command).is_none();
         let incidents = state.areas().break_glass.incidents().filter(|incident| state.may_see_incident(&access, incident));
@@ -51,7 +52,8 @@ impl ApprovalsService {
 }
 
 fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident) -> Option<v1::ApprovalItem> {
-    let (request, now) = (&incident.request, access.now);
+    let request = &incident.request;
+    let now = access.now;
     let (kind, step, deadline) = match state.break_glass_status(incident, now) {
         Status::Pending => ("break-glass", "approve", incident.expires()),
         Status::Active | Status::Ended => ("break-glass-review", "review", state.break_glass_review_due(incident, now)?),

@@ -15,7 +15,8 @@ const SHOWN_FOR_MS: u64 = 2 * limits::CHANGE_AGE_MS;
 
 /// Returns the outcomes of the caller's recent requests, newest first. Omits requests that the caller closed.
 pub(super) fn for_caller(state: &State, access: &AccessContext<'_>) -> Vec<v1::RequestOutcome> {
-    let (caller, now) = (&access.token.principal, access.now);
+    let caller = &access.token.principal;
+    let now = access.now;
     let is_own = |requester: &PrincipalName, created: Stamp| requester == caller && now < created.plus_ms(SHOWN_FOR_MS);
     let changes = state.areas().changes.requests().filter(|request| is_own(&request.requested_by, request.created));
     let changes =

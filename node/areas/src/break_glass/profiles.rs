@@ -39,7 +39,8 @@ impl BreakGlassService {
     ) -> Reply<v1::ListBreakGlassProfilesResponse> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassProfileList);
         let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListProfiles))).await?;
-        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+        let state = &committed.view.state;
+        let access = caller.access(&committed.view, caller.token_for_reply(&committed.view)?);
         let visible = state.areas().break_glass.profiles().filter(|profile| state.may_see_profile(&access, profile));
         Ok(v1::ListBreakGlassProfilesResponse {
             profiles: visible.map(|profile| to_proto(state, profile)).collect(),
@@ -115,7 +116,8 @@ fn parse_requester(state: &State, text: &str) -> Result<Vec<Requester>, Rejectio
 }
 
 fn parse_approver(state: &State, approver: &v1::BreakGlassApprover) -> Result<Vec<Approver>, Rejection> {
-    let (name, names) = (&approver.name, resolve_logins(state, &approver.name, Issuer::is_interactive)?);
+    let name = &approver.name;
+    let names = resolve_logins(state, &approver.name, Issuer::is_interactive)?;
     // An SSH key must identify exactly one approver, so it cannot be attached to several logins.
     if names.len() > 1 && !approver.ssh_keys.is_empty() {
         return Err(people::ambiguous_name(name, &names));

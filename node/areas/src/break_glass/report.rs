@@ -17,7 +17,8 @@ impl BreakGlassService {
     pub(super) async fn report(&self, call: Call<v1::GetBreakGlassRequest>) -> Reply<v1::BreakGlassReport> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassReport);
         let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Report { id: message.id }))).await?;
-        let (state, incident) = (&committed.view.state, views::incident(&committed, message.id)?);
+        let state = &committed.view.state;
+        let incident = views::incident(&committed, message.id)?;
         let activity = state.areas().break_glass.activity(message.id).cloned().unwrap_or_default();
         let mut exposures: Vec<_> =
             activity.exposures.iter().map(|(key, entry)| exposure_to_proto(state, incident, key, entry)).collect();

@@ -22,7 +22,8 @@ const LISTED_DEFAULT: usize = 100;
 impl BreakGlassService {
     pub(super) async fn request(&self, call: Call<v1::CreateBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassRequest);
-        let (reason, nonce) = (message.reason.clone(), random(self.0.barrier.entropy()));
+        let reason = message.reason.clone();
+        let nonce = random(self.0.barrier.entropy());
         let command = parse_name(&message.profile).map(|profile| {
             break_glass(BreakGlassCommand::Request { profile, reason, ttl_ms: message.ttl_ms, is_drill: message.drill, nonce })
         });
@@ -42,7 +43,8 @@ impl BreakGlassService {
     pub(super) async fn list(&self, call: Call<v1::ListBreakGlassRequest>) -> Reply<v1::ListBreakGlassResponse> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassList);
         let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::List))).await?;
-        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+        let state = &committed.view.state;
+        let access = caller.access(&committed.view, caller.token_for_reply(&committed.view)?);
         let area = &state.areas().break_glass;
         let profiles = area.profiles().filter(|profile| state.may_see_profile(&access, profile));
         let requested = area.incidents().filter(|incident| state.may_see_incident(&access, incident));
@@ -67,7 +69,8 @@ impl BreakGlassService {
 
     pub(super) async fn approve(&self, call: Call<v1::ApproveBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassApprove);
-        let (id, comment) = (message.id, message.comment.clone());
+        let id = message.id;
+        let comment = message.comment.clone();
         let signature = self.verify_signature(&caller, &message).await;
         let command = signature.map(|signature| break_glass(BreakGlassCommand::Approve { id, comment, signature }));
         Ok(views::response(&caller, &self.0.submit(&caller, &message, command).await?, id)?)
@@ -88,9 +91,11 @@ impl BreakGlassService {
     pub(super) async fn activate(&self, call: Call<v1::ActivateBreakGlassRequest>) -> Reply<v1::ActivateBreakGlassResponse> {
         let text = self.grant_token(&call);
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassActivate);
-        let (id, token) = (message.id, self.0.barrier.token_hash(&text));
+        let id = message.id;
+        let token = self.0.barrier.token_hash(&text);
         let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Activate { id, token }))).await?;
-        let (incident, request) = (views::incident(&committed, id)?, views::response(&caller, &committed, id)?);
+        let incident = views::incident(&committed, id)?;
+        let request = views::response(&caller, &committed, id)?;
         if incident.request.kind == RequestKind::Drill {
             return Ok(v1::ActivateBreakGlassResponse { token: String::new(), request: Some(request), warnings: Vec::new() });
         }
@@ -101,7 +106,8 @@ impl BreakGlassService {
         }
         let lasts_ms = request.ends_at_ms.saturating_sub(request.activated_at_ms);
         let shortened = (lasts_ms < request.ttl_ms).then(|| {
-            let (lasts, requested) = (duration::rounded(lasts_ms), duration::rounded(request.ttl_ms));
+            let lasts = duration::rounded(lasts_ms);
+            let requested = duration::rounded(request.ttl_ms);
             format!(
                 "the grant lasts {lasts} instead of {requested}, because your login or the TTL limit of tokens ends it earlier"
             )
@@ -144,7 +150,8 @@ impl BreakGlassService {
         if caller.token(&view).is_err() || view.state.areas().break_glass.incident(message.id).is_none() {
             view = self.0.catch_up(caller).await;
         }
-        let (state, access) = (&view.state, caller.access(&view, caller.token(&view)?));
+        let state = &view.state;
+        let access = caller.access(&view, caller.token(&view)?);
         let incident =
             state.areas().break_glass.incident(message.id).filter(|incident| state.may_see_incident(&access, incident));
         let incident = incident.ok_or_else(|| Rejection::not_found("break-glass request", message.id))?;

@@ -21,7 +21,8 @@ pub(super) fn incident(committed: &Committed, id: u64) -> Result<&Incident, Reje
 /// that grant.
 pub(super) fn response(caller: &Caller, committed: &Committed, id: u64) -> Result<v1::BreakGlassRequest, Rejection> {
     let access = caller.token_for_reply(&committed.view).ok().map(|token| caller.access(&committed.view, token));
-    let (state, incident) = (&committed.view.state, incident(committed, id)?);
+    let state = &committed.view.state;
+    let incident = incident(committed, id)?;
     Ok(v1::BreakGlassRequest {
         rules: rules::for_request(state, &incident.request),
         ..to_proto(state, access.as_ref(), incident, committed.index)
@@ -34,9 +35,13 @@ pub(super) fn to_proto(
     incident: &Incident,
     index: u64,
 ) -> v1::BreakGlassRequest {
-    let (request, now) = (&incident.request, state.stamp());
-    let (profile, grant, review) = (&request.profile, incident.grant.as_ref(), incident.review.as_ref());
-    let (closure, valid) = (state.break_glass_closure(incident, now), state.valid_approvals(incident, now));
+    let request = &incident.request;
+    let now = state.stamp();
+    let profile = &request.profile;
+    let grant = incident.grant.as_ref();
+    let review = incident.review.as_ref();
+    let closure = state.break_glass_closure(incident, now);
+    let valid = state.valid_approvals(incident, now);
     let approvers = match (&closure, grant) {
         (None, None) => state.eligible_approvers(incident, now),
         _ => profile.approvers.iter().map(|approver| &approver.name).filter(|name| **name != request.requester).collect(),

@@ -79,7 +79,8 @@ impl EntitiesService {
         let (caller, message) = self.0.receive_change(call, Operation::EntityDelete);
         let name = self.names(&caller).entity(&message.name, Effect::Other).await;
         let action = name.clone().map(|_| Action::DeleteEntity);
-        let (name, before) = (name.unwrap_or_default(), self.0.view());
+        let name = name.unwrap_or_default();
+        let before = self.0.view();
         let committed = submit(&self.0, &caller, &message, &name, action).await?;
         warn_of_enabled_logins(&caller, (&before.state, &committed.view.state), &name);
         Ok(v1::DeleteEntityResponse { index: committed.index })
@@ -105,7 +106,8 @@ impl EntitiesService {
             };
             Ok::<_, Rejection>((name, Action::Unlink(alias)))
         };
-        let (parsed, before) = (parse.await, self.0.view());
+        let parsed = parse.await;
+        let before = self.0.view();
         let entity = self.submit_and_respond(&caller, &message, parsed).await?;
         warn_of_enabled_logins(&caller, (&before.state, &self.0.view().state), &entity.name);
         Ok(entity)

@@ -45,7 +45,8 @@ pub(super) async fn list<T>(
     let folder = if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER };
     let command = EntitiesCommand::Look { operation: caller.operation, subject: format!("{folder}{}", page.prefix), entry: None };
     let committed = services.submit(caller, message, Ok(area(command))).await?;
-    let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+    let state = &committed.view.state;
+    let access = caller.access(&committed.view, caller.token_for_reply(&committed.view)?);
     let may_see =
         |entry: &&Entry| state.authorize(&access, Capability::Identities, None, format!("{folder}{}", entry.name())).is_ok();
     let after = cursor::decode(page.after);

@@ -53,7 +53,8 @@ async fn parse_all(services: &Arc<ServiceContext>) -> Reply<()> {
 }
 
 fn next_batch(services: &ServiceContext, rest: &mut Vec<(Arc<EnvironmentMetadata>, Arc<Secret>)>) -> Vec<ParsedSecret> {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     while let Some((env, secret)) = rest.pop_if(|_| bytes < RECORD_BYTES) {
         let parse = |version: &Version| {
             let payload = services.values.find_uncached(&env.name, (secret.id, version.number)).ok()??;

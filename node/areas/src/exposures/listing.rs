@@ -55,7 +55,8 @@ fn unrecorded_entries(
 ) -> Vec<v1::ExposedValue> {
     let mut entries = Vec::new();
     for (login, values) in known {
-        let (cause, who) = (ExposureCause::Leaver(login.clone()), state.label(login));
+        let cause = ExposureCause::Leaver(login.clone());
+        let who = state.label(login);
         for (value, access) in values.iter().filter(|(value, _)| !state.is_exposed_by(**value, &cause)) {
             let locations = view.uses_of(*value).into_iter();
             entries
@@ -78,7 +79,8 @@ fn recorded_entry(
     state: &State,
     ExposedCredential { location, status, cause, exposure, sign_off }: ExposedCredential<'_>,
 ) -> v1::ExposedValue {
-    let (rotation, id) = (state.rotation().environment(location.environment), &location.secret.id);
+    let rotation = state.rotation().environment(location.environment);
+    let id = &location.secret.id;
     let is_unrevoked = status == CredentialStatus::Unrevoked;
     let is_running = rotation.runs.get(id).is_some_and(|run| (is_unrevoked || !run.is_published()) && !run.is_given_up);
     let stage = match sign_off {

@@ -45,14 +45,17 @@ impl ExposuresService {
             (covered, None)
         } else {
             let logins = people::resolve_logins(&self.0, &caller, &view.state, &message.person, SearchDepth::Archive).await?;
-            let (covered, mut known) = (known_values::coverage_for(&self.0, &logins, 0).await?, BTreeMap::new());
+            let covered = known_values::coverage_for(&self.0, &logins, 0).await?;
+            let mut known = BTreeMap::new();
             for login in &logins {
                 known.insert(login.clone(), known_values::for_principal(&self.0, login, Stamp(0)).await?);
             }
             (covered, Some(known))
         };
         // Take a fresh view, because the search above may have seen a newer state than the previous view.
-        let (token, viewer, view) = (caller.token_for_reply(&committed.view)?.clone(), caller.clone(), self.0.view());
+        let token = caller.token_for_reply(&committed.view)?.clone();
+        let viewer = caller.clone();
+        let view = self.0.view();
         let listed = offload_read(move || Ok(listing::entries(&view.state, &viewer.access(&view, &token), known.as_ref())));
         let (mut exposures, gap) = listed.await?;
         match gap {

@@ -28,8 +28,10 @@ const COPY_OPERATIONS: [Operation; 3] = [Operation::SecretCopy, Operation::Secre
 
 /// Summarizes the next records. Returns whether any were due.
 pub(super) async fn advance(services: &ServiceContext) -> Reply<bool> {
-    let (view, first_local) = (services.view(), services.journal.first_seq());
-    let (archive, Progress { through, upgraded, .. }) = (&view.state.areas().archive, view.state.areas().exposures.progress());
+    let view = services.view();
+    let first_local = services.journal.first_seq();
+    let archive = &view.state.areas().archive;
+    let Progress { through, upgraded, .. } = view.state.areas().exposures.progress();
     if through >= upgraded.max(archive.newest()) {
         return Ok(false);
     }
@@ -53,7 +55,8 @@ pub(super) async fn advance(services: &ServiceContext) -> Reply<bool> {
 /// Retries the segments that could not be read, until several have failed.
 pub(super) async fn retry_unread(services: &ServiceContext) -> Reply<()> {
     const FAILURES: usize = 8;
-    let (view, mut failures) = (services.view(), 0);
+    let view = services.view();
+    let mut failures = 0;
     let areas = view.state.areas();
     let unread: Vec<ArchivedSegment> =
         areas.exposures.unread().filter_map(|last| areas.archive.segment_of(last).copied()).collect();
@@ -98,9 +101,11 @@ async fn record_facts(services: &ServiceContext, facts: BTreeSet<Fact>, archived
 }
 
 async fn facts_on_disk(services: &ServiceContext, records: Range<u64>, upgraded: Revision) -> Reply<BTreeSet<Fact>> {
-    let (index, view) = (services.index.clone(), services.view());
+    let index = services.index.clone();
+    let view = services.view();
     offload_read(move || {
-        let (mut facts, earlier) = (BTreeSet::new(), records.start..records.end.min(upgraded.0));
+        let mut facts = BTreeSet::new();
+        let earlier = records.start..records.end.min(upgraded.0);
         index.count_within(&successful(None), records, |record, _| {
             facts.extend(fact(record.operation, (record.actor, record.subject), record.secret, record.version));
         })?;
@@ -117,7 +122,9 @@ async fn facts_on_disk(services: &ServiceContext, records: Range<u64>, upgraded:
 }
 
 async fn facts_in_archive(services: &ServiceContext, segment: ArchivedSegment) -> Result<BTreeSet<Fact>, ArchiveError> {
-    let (view, records, mut facts) = (services.view(), segment.first.0..segment.last.0 + 1, BTreeSet::new());
+    let view = services.view();
+    let records = segment.first.0..segment.last.0 + 1;
+    let mut facts = BTreeSet::new();
     let mut search = ArchiveSearch::new(services.archive.clone(), vec![successful(None)], (records, 0..u64::MAX), true);
     while let Some(found) = search.next(usize::MAX).await? {
         facts.extend(found.iter().filter_map(|(_, leaf)| fact_of_leaf(&view.state, leaf)));

@@ -31,7 +31,9 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(4);
 const SETTLE_POLL: Duration = Duration::from_millis(25);
 
 pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext) {
-    let (mut pause, mut backoff, mut next_maintenance) = (PERIOD, RETRY, Instant::now());
+    let mut pause = PERIOD;
+    let mut backoff = RETRY;
+    let mut next_maintenance = Instant::now();
     loop {
         sleep(std::mem::replace(&mut pause, PERIOD)).await;
         if !replica.is_leader() || services.view().state.members().level() < MAINTENANCE_LEVEL {
@@ -43,7 +45,10 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
             outcome = outcome.and(prune(&services).await).and(summary::retry_unread(&services).await);
         }
         match outcome.and(summary::advance(&services).await) {
-            Ok(true) => (pause, backoff) = (Duration::ZERO, RETRY),
+            Ok(true) => {
+                pause = Duration::ZERO;
+                backoff = RETRY;
+            }
             Ok(false) => backoff = RETRY,
             // Only a failback can bring lost records back, and `audit verify` reports their loss.
             Err(why) if services.missing_records().is_some_and(|missing| missing.is_lost()) => {

@@ -27,7 +27,8 @@ pub(super) async fn add_reads(services: &ServiceContext, names: &BTreeSet<Princi
 }
 
 async fn search(services: &ServiceContext, names: &BTreeSet<PrincipalName>, known: &mut KnownValues) -> Result<(), ArchiveError> {
-    let (view, actors) = (services.view(), names.iter().map(ToString::to_string).collect::<BTreeSet<_>>());
+    let view = services.view();
+    let actors = names.iter().map(ToString::to_string).collect::<BTreeSet<_>>();
     let mut search =
         UnrestoredSearch::new(services.archive.clone(), Box::new(move |leaf| actors.contains(leaf.actor)), false).await?;
     while let Some(found) = search.next(BATCH_SIZE).await? {

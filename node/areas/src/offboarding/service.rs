@@ -29,18 +29,21 @@ impl OffboardingService {
         let names = self.resolve_names(&caller, &message.name).await;
         let read = names.clone().map(|names| command(OffboardingCommand::Read { name: names.main }));
         let committed = self.0.submit(&caller, &message, read).await?;
-        let (state, LeaverNames { main, literal, is_known }) = (&committed.view.state, names?);
+        let state = &committed.view.state;
+        let LeaverNames { main, literal, is_known } = names?;
         if !is_known && !self.has_traces(state, &main, SearchDepth::Archive).await {
             return Err(FoundPerson::unknown(&message.name).into());
         }
-        let (mut person, mut name) = (state.leaver(&main), main);
+        let mut person = state.leaver(&main);
+        let mut name = main;
         if let Some(literal) = literal
             && self.has_traces(state, &literal, SearchDepth::Disk).await
         {
             person.principals.insert(literal.clone());
             name = literal;
         }
-        let (all, is_visible) = (state.inventory(&person), |item: &Item| is_visible_to(&caller, &committed, item));
+        let all = state.inventory(&person);
+        let is_visible = |item: &Item| is_visible_to(&caller, &committed, item);
         let items: Vec<_> = all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(to_proto).collect();
         let unknown = state.owned_objects().filter(|item| state.owner_of(&item.id).1 == OwnerState::Unknown && is_visible(item));
         let unknown_owner = unknown.take(LISTED_ITEMS_MAX).map(|item| item.id.to_string()).collect();
@@ -64,8 +67,8 @@ impl OffboardingService {
     }
 
     async fn parse(&self, caller: &Caller, message: &v1::ApplyOffboardingRequest) -> Result<OffboardingCommand, Rejection> {
-        let (LeaverNames { main, literal, .. }, item) =
-            (self.resolve_names(caller, &message.name).await?, ItemId::parse(&message.item)?);
+        let LeaverNames { main, literal, .. } = self.resolve_names(caller, &message.name).await?;
+        let item = ItemId::parse(&message.item)?;
         let has_item = |name: &PrincipalName| {
             let view = self.0.view();
             view.state.items_of_kind(&view.state.leaver(name), item.kind).iter().any(|listed| listed.id == item)
@@ -130,7 +133,8 @@ struct LeaverNames {
 
 impl LeaverNames {
     fn resolve(state: &State, name: &str) -> Result<LeaverNames, Rejection> {
-        let (found, literal) = (state.person_named(name)?, PrincipalName::parse(name.trim()).ok());
+        let found = state.person_named(name)?;
+        let literal = PrincipalName::parse(name.trim()).ok();
         let is_enough = |literal: &PrincipalName| {
             let leaver = state.leaver(literal);
             leaver.entity == found.entity && leaver.principals.is_superset(&found.principals)

@@ -86,7 +86,8 @@ fn parse(message: &v1::PutPipelineRequest) -> Result<Pipeline, Rejection> {
 fn keys(message: &v1::PutPipelineRequest, provider: Provider, url: &str) -> Result<IssuerKeys, Rejection> {
     let unusable = |why: String| Rejection::invalid(format!("the issuer's keys cannot be used: {why}"));
     if message.jwks.len() > limits::KEY_SET_BYTES_MAX || message.jwks_url.len() > limits::TEXT_BYTES_MAX {
-        let (set, address) = (limits::KEY_SET_BYTES_MAX, limits::TEXT_BYTES_MAX);
+        let set = limits::KEY_SET_BYTES_MAX;
+        let address = limits::TEXT_BYTES_MAX;
         return Err(unusable(format!("a key set has at most {set} bytes, and its URL at most {address}")));
     }
     let address = match (message.jwks.as_str(), message.jwks_url.as_str()) {

@@ -15,7 +15,8 @@ const LISTED_MAX: usize = 1_000;
 impl PipelinesService {
     pub(super) async fn end(&self, call: Call<v1::EndPipelineRunRequest>) -> Reply<v1::PipelineRun> {
         let (caller, message) = self.0.receive_change(call, Operation::PipelineEnd);
-        let (id, may_hold) = (message.id, !message.no_hold);
+        let id = message.id;
+        let may_hold = !message.no_hold;
         let command = Outcome::parse(&message.outcome).map(|outcome| pipelines(PipelinesCommand::End { id, outcome, may_hold }));
         find(&self.0.submit(&caller, &message, command).await?.view.state, id)
     }
@@ -28,7 +29,8 @@ impl PipelinesService {
 
     pub(super) async fn record_deployment(&self, call: Call<v1::RecordPipelineDeploymentRequest>) -> Reply<v1::PipelineRun> {
         let (caller, message) = self.0.receive_change(call, Operation::PipelineDeploy);
-        let (id, record) = (message.id, message.record);
+        let id = message.id;
+        let record = message.record;
         let command = DeploymentResult::parse(&message.result)
             .map(|result| pipelines(PipelinesCommand::RecordDeployment { id, deployment: Deployment { record, result } }));
         find(&self.0.submit(&caller, &message, command).await?.view.state, id)
@@ -45,7 +47,8 @@ impl PipelinesService {
         let limit = if message.limit == 0 { LISTED_DEFAULT } else { message.limit as usize };
         let command = convert::check_count("runs", limit, LISTED_MAX).map(|()| pipelines(PipelinesCommand::ListRuns));
         let committed = self.0.submit(&caller, &message, command).await?;
-        let (stored, name) = (&committed.view.state.areas().pipelines, message.pipeline.as_str());
+        let stored = &committed.view.state.areas().pipelines;
+        let name = message.pipeline.as_str();
         let mut names = stored.all().map(|pipeline| &pipeline.name).chain(stored.runs().map(|run| &run.pipeline));
         if !name.is_empty() && !names.any(|stored| stored.as_str() == name) {
             return Err(Rejection::not_found("pipeline", name).into());
@@ -65,7 +68,8 @@ fn find(state: &State, id: u64) -> Reply<v1::PipelineRun> {
 }
 
 pub(super) fn to_proto(run: &Run) -> v1::PipelineRun {
-    let (job, ms) = (run.job.clone(), |stamp: Option<Stamp>| stamp.map_or(0, Stamp::as_ms));
+    let job = run.job.clone();
+    let ms = |stamp: Option<Stamp>| stamp.map_or(0, Stamp::as_ms);
     let deployment = |entry: &Deployment| v1::PipelineDeployment { record: entry.record, result: entry.result.word().to_owned() };
     v1::PipelineRun {
         id: run.id,

@@ -38,7 +38,9 @@ impl PostureService {
         let selection = parse(&message);
         let command = selection.clone().map(|selection| posture(PostureCommand::ReviewAccess { policy: selection.policy }));
         let committed = self.0.services().submit(&caller, &message, command).await?;
-        let (services, view, mut selection) = (self.0.context.services.clone(), committed.view, selection?);
+        let services = self.0.context.services.clone();
+        let view = committed.view;
+        let mut selection = selection?;
         if !message.principal.is_empty() {
             let logins = people::resolve_logins(&services, &caller, &view.state, &message.principal, SearchDepth::Disk).await?;
             selection.person = Some((message.principal.clone(), logins));
@@ -63,7 +65,8 @@ fn parse(request: &v1::ReviewAccessRequest) -> Result<Selection, Rejection> {
 }
 
 fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Reply<v1::AccessReview> {
-    let (mut review, since) = (AccessReview::new(state), Stamp(state.stamp().0.saturating_sub(selection.within_ms * 1000)));
+    let mut review = AccessReview::new(state);
+    let since = Stamp(state.stamp().0.saturating_sub(selection.within_ms * 1000));
     let counted_from =
         count_requests(services, since, &mut review).map_err(|error| Refused::fault("read the journal", &error))?;
     let has_policy = |holder: &PrincipalUsage, name: &PolicyName| holder.policies().any(|held| held == name);
@@ -83,7 +86,8 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
             && (selection.person.is_none() || holders.iter().any(|(_, holder)| has_policy(holder, &policy.name)))
     });
     let proposal = |policy: &Policy| {
-        let (rules, holders) = (review.proposal(policy)?, holder_counts.get(&policy.name).copied().unwrap_or(0));
+        let rules = review.proposal(policy)?;
+        let holders = holder_counts.get(&policy.name).copied().unwrap_or(0);
         Some(v1::PolicyProposal {
             policy: policy.name.to_string(),
             version: policy.version,
@@ -98,7 +102,8 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
     proposals.truncate(LISTED_MAX);
     let principals: Vec<v1::PrincipalAccess> =
         holders.into_iter().take(LISTED_MAX).map(|(name, holder)| to_proto(name, holder, selection)).collect();
-    let (counted_from_ms, unattributed) = (counted_from.as_ms(), review.unattributed());
+    let counted_from_ms = counted_from.as_ms();
+    let unattributed = review.unattributed();
     let display_names = people::display_names(state, principals.iter().map(|access| &access.principal));
     Ok(v1::AccessReview {
         principals,
@@ -115,12 +120,16 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
 /// Adds the authorized requests since `since` to `review`. Returns the start of the period covered, which is later if this node's
 /// journal starts later.
 fn count_requests(services: &ServiceContext, since: Stamp, review: &mut AccessReview<'_>) -> Result<Stamp, JournalError> {
-    let (first, from) = (services.journal.first_seq(), services.index.first_since(since.0)?);
+    let first = services.journal.first_seq();
+    let from = services.index.first_since(since.0)?;
     // A request that was refused for a conflict or a missing secret has passed its permission check, and so needs the permission.
     services.index.count(&RecordFilter::default(), from, |record, times| {
         let is_allowed = matches!(record.outcome, Outcome::Done | Outcome::Refused);
         let Some(operation) = Operation::from_number(record.operation).filter(|_| is_allowed) else { return };
-        let (actor, environment, subject, version) = (record.actor, record.environment, record.subject, record.version);
+        let actor = record.actor;
+        let environment = record.environment;
+        let subject = record.subject;
+        let version = record.version;
         review.record(&RequestGroup { actor, operation, environment, subject, version, count: times.count });
     })?;
     if from > first {

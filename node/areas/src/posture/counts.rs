@@ -26,12 +26,16 @@ pub(super) struct Counts {
 impl Counts {
     /// Counts what the viewer may list, in one environment or in all.
     pub(super) fn compute(viewer: &Viewer, only: Option<&EnvironmentName>) -> Counts {
-        let (state, now, mut counts) = (viewer.state(), viewer.now, Counts::default());
+        let state = viewer.state();
+        let now = viewer.now;
+        let mut counts = Counts::default();
         for env in state.environments().filter(|env| only.is_none_or(|only| *only == env.metadata.name)) {
             let name = &env.metadata.name;
-            let (rotation, mut timings) = (state.rotation().environment(name), Timings::new(state, &viewer.dates, name, now));
+            let rotation = state.rotation().environment(name);
+            let mut timings = Timings::new(state, &viewer.dates, name, now);
             for secret in viewer.secrets(env) {
-                let (timing, run) = (timings.for_secret(secret), rotation.runs.get(&secret.id));
+                let timing = timings.for_secret(secret);
+                let run = rotation.runs.get(&secret.id);
                 let is_expiring =
                     matches!(timing, Timing::Dated(_, Some(Stage::Expiring)) | Timing::Expires(_, Some(Stage::Expiring)))
                         || matches!(timing, Timing::Embedded(deadline) if !deadline.has_passed());

@@ -18,16 +18,19 @@ impl ExpiryService {
         let only = convert::optional(&message.environment, EnvironmentName::parse);
         let command = only.clone().map(|environment| posture(PostureCommand::ExpiryStatus { environment }));
         let committed = self.0.services().submit(&caller, &message, command).await?;
-        let (viewer, only) = (Viewer::caller(&self.0, &caller, &committed.view)?, only?);
+        let viewer = Viewer::caller(&self.0, &caller, &committed.view)?;
+        let only = only?;
         let counts = self.0.scan(move || Counts::compute(&viewer, only.as_ref())).await?;
         let Counts { secrets, scheduled, expiring, overdue, pending_rotations, failing_rotations, .. } = counts;
-        let (settings, index) = (Some(settings(&committed.view.state)), committed.index);
+        let settings = Some(settings(&committed.view.state));
+        let index = committed.index;
         Ok(v1::ExpiryStatus { secrets, scheduled, expiring, overdue, pending_rotations, failing_rotations, settings, index })
     }
 
     pub(super) async fn set(&self, call: Call<v1::SetExpiryRequest>) -> Reply<v1::ExpirySettings> {
         let (caller, message) = self.0.services().receive_change(call, Operation::ExpirySet);
-        let (automatic, periods) = (message.automatic, TypePeriods { period_ms: message.period_ms, lead_ms: message.lead_ms });
+        let automatic = message.automatic;
+        let periods = TypePeriods { period_ms: message.period_ms, lead_ms: message.lead_ms };
         let command = convert::optional(&message.r#type, SecretType::parse)
             .map(|kind| posture(PostureCommand::SetExpiry(ExpiryChange { automatic, kind, periods })));
         let settings = settings(&self.0.services().submit(&caller, &message, command).await?.view.state);

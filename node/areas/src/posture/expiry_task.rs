@@ -22,7 +22,8 @@ const TICK: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 pub(super) async fn run(shared: Arc<PostureContext>) {
-    let (mut next_scan, mut scanned_with) = (Instant::now(), ExpirySettings::default());
+    let mut next_scan = Instant::now();
+    let mut scanned_with = ExpirySettings::default();
     loop {
         tokio::time::sleep(TICK).await;
         let view = shared.services().view();
@@ -55,9 +56,12 @@ pub(super) async fn run(shared: Arc<PostureContext>) {
 
 /// Plans an environment's commands: one that rotates expiring secrets, and one notice per owner and expiry stage.
 fn steps(viewer: &Viewer, env: &Environment) -> Vec<PostureSystemCommand> {
-    let (state, environment, now) = (viewer.state(), &env.metadata.name, viewer.now);
+    let state = viewer.state();
+    let environment = &env.metadata.name;
+    let now = viewer.now;
     let capacity = EXPIRY_ROTATIONS_MAX.saturating_sub(state.rotation().environment(environment).queued.len());
-    let (mut rotations, mut notices) = (BTreeSet::new(), BTreeMap::<(&str, Stage), BTreeSet<SecretId>>::new());
+    let mut rotations = BTreeSet::new();
+    let mut notices = BTreeMap::<(&str, Stage), BTreeSet<SecretId>>::new();
     for secret in env.secrets.values() {
         let (secrets, limit) = match state.expiry_step(environment, secret, now) {
             None => continue,

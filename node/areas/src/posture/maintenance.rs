@@ -19,7 +19,8 @@ impl MaintenanceService {
         } else {
             Stamp(0).plus_ms(message.starts_at_ms)
         };
-        let (text, duration_ms) = (message.text.clone(), message.duration_ms);
+        let text = message.text.clone();
+        let duration_ms = message.duration_ms;
         let when = format!("from {} to {} UTC", format_minute(starts), format_minute(starts.plus_ms(duration_ms)));
         let command = posture(PostureCommand::Announce { text, starts, duration_ms, when });
         let committed = services.submit(&caller, &message, Ok(command)).await?;
@@ -29,7 +30,8 @@ impl MaintenanceService {
     pub(super) async fn list(&self, call: Call<v1::ListMaintenanceRequest>) -> Reply<v1::ListMaintenanceResponse> {
         let (caller, message) = self.0.services().receive(call, Operation::MaintenanceList);
         let committed = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ListMaintenance))).await?;
-        let (state, now) = (&committed.view.state, self.0.services().authn.clock.now());
+        let state = &committed.view.state;
+        let now = self.0.services().authn.clock.now();
         let planned = state.areas().posture.windows().filter(|window| !window.is_cancelled && window.ends.as_clock_time() > now);
         let mut windows: Vec<_> = planned.map(maintenance_to_proto).collect();
         windows.sort_by_key(|window| window.starts_at_ms);

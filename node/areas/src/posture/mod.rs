@@ -50,7 +50,8 @@ impl Feature for Posture {
     }
 
     fn grpc_routes(&self, routes: Routes) -> Routes {
-        let (shared, services) = (&self.0, &self.0.context.services);
+        let shared = &self.0;
+        let services = &self.0.context.services;
         routes
             .add_service(gated!(services.gate, PostureServer::new(PostureService(shared.clone()))))
             .add_service(gated!(services.gate, ExpiryServer::new(ExpiryService(shared.clone()))))

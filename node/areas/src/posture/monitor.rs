@@ -17,7 +17,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 pub(super) async fn run(shared: Arc<PostureContext>) {
     let scope = Scope { kinds: Kind::all().filter(|kind| kind.is_monitored()).collect(), ..Scope::everything() };
-    let (mut notices, mut pause) = (Notices::default(), PAUSE_MIN);
+    let mut notices = Notices::default();
+    let mut pause = PAUSE_MIN;
     let mut gap_since: Option<Instant> = None;
     loop {
         tokio::time::sleep(pause).await;

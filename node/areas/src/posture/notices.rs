@@ -32,13 +32,15 @@ impl Notices {
         // The first scan after a restart cannot tell when a finding opened, so accept any alert within the default lead time.
         let new_since =
             if self.open.is_some() { self.scanned } else { Stamp(state.stamp().0.saturating_sub(LEAD_MS_DEFAULT * 1000)) };
-        let (before, mut open) = (self.open.take().unwrap_or_default(), BTreeMap::new());
+        let before = self.open.take().unwrap_or_default();
+        let mut open = BTreeMap::new();
         let mut missing = BTreeMap::<_, Vec<&Finding>>::new();
         for found in findings.iter().filter(|found| found.severity > Severity::Note) {
             let Some(kind) = found.alert else { continue };
             let key = (subject(found), found.severity);
             let was_raised = |since: Stamp| {
-                let (shared, mut alerts) = (shared_subject(found.kind), state.guard().outbox.alerts());
+                let shared = shared_subject(found.kind);
+                let mut alerts = state.guard().outbox.alerts();
                 alerts.any(|alert| {
                     alert.last > since
                         && alert.kind == kind
@@ -52,7 +54,8 @@ impl Notices {
                 missing.entry((kind, found.kind, found.severity)).or_default().push(found);
             }
         }
-        (self.open, self.scanned) = (Some(open), state.stamp());
+        self.open = Some(open);
+        self.scanned = state.stamp();
         missing.into_iter().flat_map(|(group, findings)| build_alerts(group, &findings)).collect()
     }
 }

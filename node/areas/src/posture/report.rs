@@ -52,7 +52,9 @@ impl PostureService {
                 survey.skip_in(&environment, "values against changed rules, because this token may not inspect them");
                 continue;
             }
-            let (services, viewer, name) = (self.0.context.services.clone(), viewer.clone(), environment.clone());
+            let services = self.0.context.services.clone();
+            let viewer = viewer.clone();
+            let name = environment.clone();
             let (found, unreadable) = self.0.scan(move || findings::inspect(&services, viewer.state(), &name, &secrets)).await?;
             survey.findings.extend(found);
             if unreadable > 0 {

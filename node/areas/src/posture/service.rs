@@ -40,8 +40,8 @@ pub(super) struct MaintenanceService(pub(super) Arc<PostureContext>);
 impl PostureContext {
     pub(super) fn new(context: FeatureContext) -> PostureContext {
         let scans = Arc::new(Semaphore::new(SCANS_MAX));
-        let (indicators, dates) =
-            (Mutex::new(super::indicators::from_findings(&[], None)), Arc::new(ValueDates::new(&context.services)));
+        let indicators = Mutex::new(super::indicators::from_findings(&[], None));
+        let dates = Arc::new(ValueDates::new(&context.services));
         PostureContext {
             context,
             parts: OnceLock::new(),

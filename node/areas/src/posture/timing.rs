@@ -60,7 +60,8 @@ impl<'a> Timings<'a> {
     }
 
     pub(super) fn for_secret(&mut self, secret: &Secret) -> Timing {
-        let (planned, kind) = (self.by_metadata(secret), secret.about.kind);
+        let planned = self.by_metadata(secret);
+        let kind = secret.about.kind;
         if !matches!(kind, SecretType::Tls | SecretType::Token) && !self.internal.contains(&secret.path) {
             return planned;
         }
@@ -77,7 +78,9 @@ impl<'a> Timings<'a> {
 
     fn by_metadata(&mut self, secret: &Secret) -> Timing {
         let Some(version) = secret.live() else { return Timing::Undated };
-        let (expiry, rotation, now) = (self.state.areas().posture.expiry(), self.rotation, self.now);
+        let expiry = self.state.areas().posture.expiry();
+        let rotation = self.rotation;
+        let now = self.now;
         let scheduled = self.state.active_schedule(&self.environment, secret).and_then(|schedule| {
             let calendar = self.calendars.entry(&schedule.target).or_insert_with(|| Calendar::new(schedule).ok()).as_ref()?;
             let due = calendar.earliest_start(calendar.next_due(rotation, expiry, secret)?);
@@ -106,7 +109,8 @@ pub(crate) struct RotationCounts {
 /// Counts an environment's overdue and undated secrets. Skips canaries, which are never rotated, and Vault API settings that are
 /// stored as secrets.
 pub(crate) fn rotation_counts(state: &State, dates: &ValueDates, env: &Environment, now: Stamp) -> RotationCounts {
-    let (mut timings, mut counts) = (Timings::new(state, dates, &env.metadata.name, now), RotationCounts::default());
+    let mut timings = Timings::new(state, dates, &env.metadata.name, now);
+    let mut counts = RotationCounts::default();
     let secrets = env
         .secrets
         .values()

@@ -52,7 +52,8 @@ impl ValueDates {
             entry.is_used = true;
             return Some(self.deadline(entry.validity_ms.clone()?));
         }
-        let (env, clearance) = (state.environment(environment).ok()?, Purpose::Comparison.clearance(&version.seal));
+        let env = state.environment(environment).ok()?;
+        let clearance = Purpose::Comparison.clearance(&version.seal);
         let payload = self.engine.values.find_uncached(environment, (secret.id, version.number)).ok()??;
         let opened = self.engine.barrier.open(&env.metadata, clearance, &payload).ok()?;
         let mut texts = texts(opened.expose(), version.seal.structured);

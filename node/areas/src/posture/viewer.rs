@@ -74,14 +74,17 @@ impl Viewer {
     /// The secrets with a current value that the viewer may list or audit, excluding the Vault API settings that are stored as
     /// secrets.
     pub(super) fn secrets<'a>(&'a self, env: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
-        let (name, is_listed, is_visible) = (&env.metadata.name, self.may_list(&env.metadata.name), self.secret_filter(env));
+        let name = &env.metadata.name;
+        let is_listed = self.may_list(&env.metadata.name);
+        let is_visible = self.secret_filter(env);
         let all = env.secrets.values().take_while(move |_| is_listed);
         all.filter(move |secret| secret.live().is_some() && !is_setting(name, &secret.path) && is_visible(secret))
     }
 
     /// Returns a predicate for whether the viewer may list or audit a secret.
     pub(super) fn secret_filter<'a>(&'a self, env: &'a Environment) -> impl Fn(&Secret) -> bool {
-        let (state, name) = (self.state(), &env.metadata.name);
+        let state = self.state();
+        let name = &env.metadata.name;
         let is_listed = self.may_list(name) && state.keys().sealed(name).is_none();
         let visibility =
             self.access_context().map(|access| state.list_filter(&access, name)).filter(|visibility| !visibility.allows_all(""));

@@ -42,7 +42,8 @@ impl BranchTree {
         head: &TreeHead,
     ) -> Result<Option<BranchTree>, Refused> {
         let Some((failover, branch)) = branch_of(state, head) else { return Ok(None) };
-        let (first, fork_end) = (head.origin.first, branch.after.0 + 1);
+        let first = head.origin.first;
+        let fork_end = branch.after.0 + 1;
         let live = state.areas().proofs.tree(first).into_iter().flat_map(|tree| tree.tiles.iter().copied());
         let mut tiles: Vec<Hash> = live.take(((fork_end - first) / TILE_RECORDS) as usize).collect();
         let shared = tiles.len() as u64 * TILE_RECORDS;

@@ -141,7 +141,8 @@ impl Checkpoints {
 
     /// Refuses while this node lacks old records that the cluster has.
     pub(super) fn check_complete(&self) -> Result<(), Refused> {
-        let (view, oldest) = (self.context.services.view(), self.context.services.archive.first_seq());
+        let view = self.context.services.view();
+        let oldest = self.context.services.archive.first_seq();
         let state = &view.state;
         let is_restore = state.recovery().timelines().iter().any(|timeline| timeline.anew && timeline.after.0 + 1 == oldest);
         if oldest == 1 || is_restore || state.areas().archive.segment_of(Revision(oldest)).is_some() {
@@ -158,7 +159,8 @@ impl Checkpoints {
         loop {
             sleep(SCHEDULE_PERIOD).await;
             let view = self.context.services.view();
-            let (state, now) = (&view.state, self.now(&view.state));
+            let state = &view.state;
+            let now = self.now(&view.state);
             metrics::update_gauges(state, &self.context.witnesses, now);
             let is_due = every_ms > 0 && state.areas().proofs.latest().is_none_or(|latest| latest.at.plus_ms(every_ms) <= now);
             if !is_due || !self.context.replica.is_leader() || state.check_level(Operation::CheckpointRequested).is_err() {
@@ -215,14 +217,16 @@ pub(super) fn signed_note(state: &State, checkpoint: &SignedCheckpoint) -> Check
 }
 
 pub(super) fn key_file(state: &State) -> KeyFile {
-    let (cluster, proofs) = (*state.cluster(), &state.areas().proofs);
+    let cluster = *state.cluster();
+    let proofs = &state.areas().proofs;
     let mut quorums: Vec<Quorum> = Vec::new();
     let mut history = proofs.voters().peekable();
     while let Some(voters) = history.next() {
         // Leave the range of each epoch's last voter set open-ended. Checkpoints signed after a restore point are missing from
         // this state, but must still verify.
         let to = history.peek().filter(|next| next.epoch == voters.epoch).map(|_| voters.to);
-        let (needed, nodes) = (voters.nodes.len() as u64 / 2 + 1, voters.nodes.clone());
+        let needed = voters.nodes.len() as u64 / 2 + 1;
+        let nodes = voters.nodes.clone();
         quorums.push(Quorum { needed, epoch: voters.epoch.into(), from: voters.from, to, nodes });
     }
     KeyFile { cluster, keys: proofs.keys().map(|(node, public)| NodePublicKey { cluster, node, public }).collect(), quorums }

@@ -149,9 +149,11 @@ impl Scope<'_> {
     }
 
     fn rotation(&self, dates: &ValueDates) -> v1::ControlCheck {
-        let (mut results, mut undated) = (Vec::new(), Vec::new());
+        let mut results = Vec::new();
+        let mut undated = Vec::new();
         for env in self.state.environments() {
-            let (name, counts) = (&env.metadata.name, rotation_counts(self.state, dates, env, self.now));
+            let name = &env.metadata.name;
+            let counts = rotation_counts(self.state, dates, env, self.now);
             results
                 .push((counts.overdue > 0).then(|| format!("Secrets in {name} are overdue for rotation: {}.", counts.overdue)));
             undated.extend((counts.undated > 0).then(|| format!("{} in {name}", counts.undated)));

@@ -12,7 +12,8 @@ const NAME: &str = "checkpoints";
 
 /// `None` in a cluster that does not use checkpoints.
 pub(super) fn indicator(checkpoints: &Checkpoints, state: &State, now: Stamp) -> Option<Indicator> {
-    let (proofs, config) = (&state.areas().proofs, &checkpoints.context.checkpoints);
+    let proofs = &state.areas().proofs;
+    let config = &checkpoints.context.checkpoints;
     if proofs.round().is_none() && config.every_ms == 0 {
         return None;
     }

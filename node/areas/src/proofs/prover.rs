@@ -48,7 +48,8 @@ impl<'a> Prover<'a> {
         let (checkpoint, keys) = self.verify_signers(checkpoint)?;
         let head = checkpoint.head;
         if !head.covers(record) {
-            let (first, last) = (head.origin.first, head.last());
+            let first = head.origin.first;
+            let last = head.last();
             return Err(Refused::out_of_range(format!("the checkpoint covers records {first} to {last}, not record {record}")));
         }
         let index = record - head.origin.first;
@@ -63,8 +64,10 @@ impl<'a> Prover<'a> {
     }
 
     pub(super) async fn consistency(&mut self, old: &Checkpoint, new: &Checkpoint) -> Result<Consistency, Refused> {
-        let ((old, old_keys), (new, new_keys)) = (self.verify_signers(old)?, self.verify_signers(new)?);
-        let (before, after) = (old.head, new.head);
+        let (old, old_keys) = self.verify_signers(old)?;
+        let (new, new_keys) = self.verify_signers(new)?;
+        let before = old.head;
+        let after = new.head;
         if before.origin.first != after.origin.first {
             return Err(Refused::failed_precondition(format!(
                 "the checkpoints are of different trees, which begin at records {} and {}: a restore lost the records that link them",
@@ -102,7 +105,8 @@ impl<'a> Prover<'a> {
     /// The state learns keys and voters only when they sign. After a restore or promotion it may therefore lack the signers of a
     /// genuine later checkpoint.
     fn signature_error(&self, head: &TreeHead, why: &Invalid) -> Refused {
-        let (epoch, last) = (head.origin.epoch, head.last());
+        let epoch = head.origin.epoch;
+        let last = head.last();
         let knows_signers =
             self.state.areas().proofs.voters().any(|voters| u64::from(voters.epoch) == epoch && last <= voters.to);
         match self.state.recovery().timelines().iter().find(|timeline| u64::from(timeline.epoch) > epoch) {
@@ -150,16 +154,19 @@ impl<'a> Prover<'a> {
         if !range.end.is_multiple_of(TILE_RECORDS) {
             tail.push(self.inside_tile(tree, size, whole.end * TILE_RECORDS..range.end).await?);
         }
-        let (groups, tree) = (self.groups.clone(), tree.clone());
+        let groups = self.groups.clone();
+        let tree = tree.clone();
         offload(move || groups.root(&tree, whole, &tail)).await
     }
 
     async fn inside_tile(&mut self, tree: &Tree, size: u64, range: Range<u64>) -> Result<Hash, Refused> {
-        let (newest, start) = (&tree.checkpoint, range.start / TILE_RECORDS * TILE_RECORDS);
+        let newest = &tree.checkpoint;
+        let start = range.start / TILE_RECORDS * TILE_RECORDS;
         if let Some(tail) = newest.tail.filter(|_| range == (start..newest.size)) {
             return Ok(tail);
         }
-        let (first, count) = (newest.first + start, (size - start).min(TILE_RECORDS));
+        let first = newest.first + start;
+        let count = (size - start).min(TILE_RECORDS);
         if !self.leaves.contains_key(&(first, count)) {
             let hashes = self.records.hashes(first..first + count).await?;
             self.leaves.insert((first, count), hashes);

@@ -28,7 +28,8 @@ pub(super) async fn publish_checkpoints(checkpoints: Arc<Checkpoints>) {
 }
 
 async fn publish_to(checkpoints: &Checkpoints, destination: Destination) {
-    let (context, mut backoff) = (&checkpoints.context, POLL);
+    let context = &checkpoints.context;
+    let mut backoff = POLL;
     let location = BackupLocation::new(context.checkpoints.to.clone());
     loop {
         tokio::time::sleep(backoff.next_delay()).await;
@@ -63,7 +64,8 @@ async fn publish_to(checkpoints: &Checkpoints, destination: Destination) {
 fn unpublished(checkpoints: &Checkpoints, destination: Destination) -> Option<(u64, Checkpoint)> {
     checkpoints.context.services.check_live().ok()?;
     let view = checkpoints.context.services.view();
-    let (state, proofs) = (&view.state, &view.state.areas().proofs);
+    let state = &view.state;
+    let proofs = &view.state.areas().proofs;
     // A checkpoint from before a restore may be older than what the destination has.
     let latest = proofs.latest().filter(|latest| latest.epoch == state.epoch() && !proofs.is_published(latest, destination))?;
     checkpoints.context.replica.is_leader().then(|| (latest.round, signed_note(state, latest)))

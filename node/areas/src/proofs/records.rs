@@ -26,7 +26,8 @@ impl Records {
     /// Reads the first records of a non-empty range: at least one.
     pub(super) async fn read(&mut self, range: Range<u64>) -> Result<Vec<Bytes>, Refused> {
         let range = range.start..range.end.min(range.start + READ_RECORDS);
-        let (journal, wanted) = (self.services.journal.clone(), range.clone());
+        let journal = self.services.journal.clone();
+        let wanted = range.clone();
         match offload(move || read_blocks(&journal, wanted)).await? {
             Ok(leaves) if leaves.is_empty() => {
                 Err(Refused::unavailable(format!("this node does not have record {} yet", range.start)))
@@ -51,7 +52,8 @@ impl Records {
 
     /// The leaf hash of each record in a range.
     pub(super) async fn hashes(&mut self, range: Range<u64>) -> Result<Vec<Hash>, Refused> {
-        let (mut hashes, mut next) = (Vec::new(), range.start);
+        let mut hashes = Vec::new();
+        let mut next = range.start;
         while next < range.end {
             let leaves = self.read(next..range.end).await?;
             next += leaves.len() as u64;
@@ -83,7 +85,9 @@ pub(super) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send +
 
 /// Blocks are authenticated when they are decrypted, so the hash chain is not recomputed.
 fn read_blocks(journal: &Journal, range: Range<u64>) -> Result<Vec<Bytes>, JournalError> {
-    let (mut leaves, mut bytes, mut next) = (Vec::new(), 0, range.start);
+    let mut leaves = Vec::new();
+    let mut bytes = 0;
+    let mut next = range.start;
     while next < range.end
         && bytes < READ_BYTES
         && let Some(block) = journal.block(next)?

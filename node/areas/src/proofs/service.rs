@@ -83,7 +83,8 @@ impl ProofsService {
             _ => Err(Rejection::invalid(format!("give 1 to {PROOFS_MAX} record numbers"))),
         };
         let committed = self.services.submit(&caller, &message, command).await?;
-        let (given, mut view) = (parse_optional(&message.checkpoint)?, committed.view);
+        let given = parse_optional(&message.checkpoint)?;
+        let mut view = committed.view;
         // The branch of an old primary can be longer than the journal.
         let last = given.as_ref().map_or(0, |given| given.head.last()).max(committed.index);
         if let Some(record) = message.records.iter().find(|record| !(1..=last).contains(record)) {
@@ -96,7 +97,8 @@ impl ProofsService {
             view = self.checkpoints.cover(*record).await?;
         }
         let _reader = self.readers.acquire().await;
-        let (state, mut proofs) = (&view.state, Vec::new());
+        let state = &view.state;
+        let mut proofs = Vec::new();
         let mut prover = Prover::new(&self.checkpoints, state);
         for &record in &message.records {
             let checkpoint = given.clone().or_else(|| covering(state, record).map(|newest| signed_note(state, newest)));
@@ -110,7 +112,8 @@ impl ProofsService {
         let (caller, message) = self.services.receive(call, Operation::AuditProve);
         let committed = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ProveConsistency))).await?;
         let old = Checkpoint::parse(&message.old_checkpoint).map_err(|why| unusable(&why))?;
-        let (given, mut view) = (parse_optional(&message.new_checkpoint)?, committed.view);
+        let given = parse_optional(&message.new_checkpoint)?;
+        let mut view = committed.view;
         // Sign a fresh checkpoint: the proof should reach the current journal, and the latest existing checkpoint may be the one
         // that the caller sent.
         if given.is_none() {

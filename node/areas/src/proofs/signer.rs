@@ -22,7 +22,8 @@ const FOLLOW_TILES: u64 = 16;
 
 pub(super) async fn sign_rounds(checkpoints: Arc<Checkpoints>) {
     let services = &checkpoints.context.services;
-    let (mut revision, mut tiles) = (services.forwarder.published().follow_control(), Tiles::default());
+    let mut revision = services.forwarder.published().follow_control();
+    let mut tiles = Tiles::default();
     loop {
         tokio::time::sleep(PAUSE).await;
         revision.mark_seen();
@@ -53,11 +54,13 @@ impl Tiles {
     async fn advance(&mut self, checkpoints: &Checkpoints) -> Result<Progress, Refused> {
         let services = &checkpoints.context.services;
         let view = services.view();
-        let (state, proofs) = (&view.state, &view.state.areas().proofs);
+        let state = &view.state;
+        let proofs = &view.state.areas().proofs;
         let Some(round) = proofs.round().filter(|round| round.epoch == state.epoch()).cloned() else { return Ok(Progress::Idle) };
         let mut records = Records::new(services);
         if round.awaits(services.node_id) {
-            let (cluster, signed) = (*state.cluster(), proofs.tree(round.first).cloned());
+            let cluster = *state.cluster();
+            let signed = proofs.tree(round.first).cloned();
             // Hashing can take minutes, and a view keeps old state alive.
             drop(view);
             let system_command = self.sign(checkpoints, &mut records, (cluster, &round), signed).await?;
@@ -108,11 +111,13 @@ impl Tiles {
         let rest = records.hashes(start(round.size / TILE_RECORDS)..round.first + round.size).await?;
         let tail = (!rest.is_empty()).then(|| root(&rest));
         let added: Vec<Hash> = tiles.iter().copied().chain(tail).collect();
-        let (groups, base) = (checkpoints.groups.clone(), round.base);
+        let groups = checkpoints.groups.clone();
+        let base = round.base;
         let root = offload(move || extended_root(&groups, signed.as_ref(), base, &added)).await??;
         let head = TreeHead { origin: Origin { cluster, epoch: round.epoch.into(), first: round.first }, size: round.size, root };
         let signer = &checkpoints.context.checkpoint_signer;
-        let (node, bytes) = (checkpoints.context.services.node_id, signer.sign(head.to_string().as_bytes()).to_vec());
+        let node = checkpoints.context.services.node_id;
+        let bytes = signer.sign(head.to_string().as_bytes()).to_vec();
         let signature = NodeSignature { node, key: signer.public().0, root, bytes };
         Ok(ProofsSystemCommand::Sign { round: round.id, signature, tiles, tail })
     }

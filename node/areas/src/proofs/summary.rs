@@ -36,7 +36,8 @@ pub(super) async fn page(
     let to_us = if request.to_ms == 0 { u64::MAX } else { request.to_ms.saturating_mul(1000) };
     let mut counts = Counts { period_us: request.from_ms.saturating_mul(1000)..to_us, groups: BTreeMap::new(), is_past: false };
     let end = if request.to_seq == 0 { head } else { request.to_seq.min(head) } + 1;
-    let (mut records, oldest_seq) = (Records::new(services), services.archive.first_seq());
+    let mut records = Records::new(services);
+    let oldest_seq = services.archive.first_seq();
     let mut next = match request.from_seq {
         0 => start_of(services, counts.period_us.start).await?.max(oldest_seq),
         from_seq => from_seq,

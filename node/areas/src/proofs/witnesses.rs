@@ -37,8 +37,12 @@ fn has_cosigned(state: &State, witness: &Witness, checkpoint: &SignedCheckpoint)
 }
 
 async fn follow(checkpoints: &Checkpoints, witness: &Witness) {
-    let (context, task) = (&checkpoints.context, format!("witness {}", witness.name));
-    let (mut backoff, mut tried_round, mut retry_at, mut is_linked) = (RETRY, 0, Instant::now(), false);
+    let context = &checkpoints.context;
+    let task = format!("witness {}", witness.name);
+    let mut backoff = RETRY;
+    let mut tried_round = 0;
+    let mut retry_at = Instant::now();
+    let mut is_linked = false;
     loop {
         sleep(POLL).await;
         let view = context.services.view();
@@ -66,7 +70,8 @@ async fn follow(checkpoints: &Checkpoints, witness: &Witness) {
         let result = if sent == Ok(true) { "ok" } else { "failed" };
         metrics::counter!("holdfast_checkpoint_publications_total", "destination" => "witness", "result" => result).increment(1);
         checkpoints.record_result(&task, sent.map(drop));
-        (tried_round, retry_at) = (latest.round, Instant::now() + backoff.next_delay());
+        tried_round = latest.round;
+        retry_at = Instant::now() + backoff.next_delay();
     }
 }
 
@@ -133,7 +138,8 @@ impl Exchange<'_> {
     }
 
     async fn request(&self, old_size: u64, checkpoint: &SignedCheckpoint) -> Result<WitnessReply, String> {
-        let (services, note) = (&self.checkpoints.context.services, signed_note(self.state, checkpoint));
+        let services = &self.checkpoints.context.services;
+        let note = signed_note(self.state, checkpoint);
         let mut path = Vec::new();
         if (1..checkpoint.size).contains(&old_size) {
             let ranges = merkle::consistency_ranges(old_size, checkpoint.size);
@@ -147,7 +153,8 @@ impl Exchange<'_> {
 
     /// Records a refusal once for each checkpoint, however often it is retried.
     async fn record_refusal(&self, refusal: WitnessRefusal) -> Result<(), String> {
-        let (witness, round) = (self.witness.name.clone(), self.latest.round);
+        let witness = self.witness.name.clone();
+        let round = self.latest.round;
         if self.state.areas().proofs.witness(&witness).is_some_and(|status| status.refusal == Some((round, refusal))) {
             return Ok(());
         }

@@ -39,7 +39,8 @@ struct JournalFollower {
 }
 
 pub(super) async fn follow_journal(FeatureContext { services, replica, clock, .. }: FeatureContext) {
-    let (engine, mut follower) = (services.engine.clone(), None::<JournalFollower>);
+    let engine = services.engine.clone();
+    let mut follower = None::<JournalFollower>;
     loop {
         let view = engine.view();
         let is_possible = replica.is_leader() && view.state.members().level() >= Operation::DetectionReport.level();
@@ -74,7 +75,8 @@ async fn run_pass(engine: &Arc<Engine>, mut follower: JournalFollower, last: u64
     }
     let engine = engine.clone();
     let pass = raft::offload(move || {
-        let (began, first) = (Instant::now(), follower.next);
+        let began = Instant::now();
+        let first = follower.next;
         follower.read(&engine, last);
         metrics::counter!("holdfast_detection_records_total").increment(follower.next - first);
         metrics::counter!("holdfast_detection_busy_microseconds_total").increment(began.elapsed().as_micros() as u64);
@@ -93,7 +95,8 @@ pub(super) fn observe_local(
     let mut first = None;
     while *next <= last {
         let Some(block) = engine.journal.block(*next).map_err(|error| error.to_string())? else { break };
-        let (skipped, wanted) = ((*next - block.first_seq) as usize, (last + 1 - *next) as usize);
+        let skipped = (*next - block.first_seq) as usize;
+        let wanted = (last + 1 - *next) as usize;
         for leaf in block.leaves.iter().skip(skipped).take(wanted) {
             first = first.or(detector.observe_bytes(leaf, findings));
             *next += 1;
@@ -120,7 +123,8 @@ impl JournalFollower {
     }
 
     fn read(&mut self, engine: &Engine, last: u64) {
-        let (mut findings, until) = (Vec::new(), last.min(self.next + PASS_RECORDS));
+        let mut findings = Vec::new();
+        let until = last.min(self.next + PASS_RECORDS);
         match observe_local(engine, &mut self.detector, (&mut self.next, until), &mut findings) {
             Ok(first) => self.learning_until = self.learning_until.or(first.map(|first| first.plus_ms(LEARNING_MS))),
             Err(why) if self.next < engine.journal.first_seq() => {

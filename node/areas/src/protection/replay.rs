@@ -41,8 +41,10 @@ impl DetectionService {
         let committed = self.services.submit(&caller, &message, command).await?;
         let busy = || Refused::resource_exhausted(format!("{REPLAYS_MAX} replays are running on this node: try again later"));
         let permit = self.replays.clone().try_acquire_owned().map_err(|_| busy())?;
-        let (state, rules) = (&committed.view.state, rules(&committed.view.state, &message)?);
-        let (detector, last) = (Detector::for_replay(&state.areas().protection, &rules), committed.index);
+        let state = &committed.view.state;
+        let rules = rules(&committed.view.state, &message)?;
+        let detector = Detector::for_replay(&state.areas().protection, &rules);
+        let last = committed.index;
         let end = if message.to_ms == 0 { Stamp(u64::MAX) } else { Stamp(0).plus_ms(message.to_ms) };
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
         let mut replay =
@@ -76,7 +78,8 @@ impl Replay {
     async fn run(&mut self, mut detector: Detector, newest: u64) -> Result<(), Refused> {
         let first = self.first_since(Stamp(self.period.start.0.saturating_sub(BASELINE_MS * 1000)), false).await?;
         let last = self.first_since(self.period.end, true).await?.saturating_sub(1).min(newest);
-        let (mut next, mut archive) = (first, Reader::new(self.services.archive.clone()));
+        let mut next = first;
+        let mut archive = Reader::new(self.services.archive.clone());
         let mut progress = v1::DetectionReplayProgress { records_total: (last + 1).saturating_sub(first), ..Default::default() };
         let covered =
             coverage::for_period(&self.services, self.period.start.as_ms(), self.period.end.as_ms(), SearchDepth::Archive)
@@ -91,9 +94,13 @@ impl Replay {
             } else {
                 archive.release();
             }
-            let (engine, from, until) = (self.services.engine.clone(), next, last.min(next + PASS_RECORDS));
+            let engine = self.services.engine.clone();
+            let from = next;
+            let until = last.min(next + PASS_RECORDS);
             let pass = raft::offload(move || {
-                let (mut next, mut findings, mut first_at) = (from, Vec::new(), None);
+                let mut next = from;
+                let mut findings = Vec::new();
+                let mut first_at = None;
                 for record in archived.iter().filter(|record| (from..=last).contains(&record.seq)) {
                     first_at = first_at.or(detector.observe_bytes(&record.leaf, &mut findings));
                     next = record.seq + 1;
@@ -113,7 +120,8 @@ impl Replay {
             if progress.first_at_ms == 0 {
                 progress.first_at_ms = first_at.map_or(0, Stamp::as_ms);
             }
-            (progress.records, progress.done) = (next - first, next > last);
+            progress.records = next - first;
+            progress.done = next > last;
             let gaps: Vec<String> = covered.gaps.iter().filter(|_| progress.done).map(|gap| gap.text.clone()).collect();
             if !self.send(findings, progress, gaps).await {
                 break;
@@ -132,10 +140,12 @@ impl Replay {
         if first > self.services.journal.first_seq() {
             return Ok(first);
         }
-        let (view, mut later_boundary) = (self.services.view(), first);
+        let view = self.services.view();
+        let mut later_boundary = first;
         let archive = &view.state.areas().archive;
         while let Some(segment) = archive.segment_of(Revision(first.saturating_sub(1))).filter(|segment| segment.stamp >= since) {
-            (later_boundary, first) = (first, segment.first.0);
+            later_boundary = first;
+            first = segment.first.0;
         }
         Ok(if rounds_up { later_boundary } else { first.max(self.services.archive.first_seq()) })
     }

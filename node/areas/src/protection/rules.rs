@@ -19,7 +19,8 @@ impl DetectionService {
     pub(super) async fn list_rules(&self, call: Call<v1::ListDetectionRulesRequest>) -> Reply<v1::ListDetectionRulesResponse> {
         let (caller, message) = self.services.receive(call, Operation::DetectionList);
         let committed = self.services.submit(&caller, &message, Ok(protection(ProtectionCommand::ListRules))).await?;
-        let (area, now) = (&committed.view.state.areas().protection, committed.view.state.stamp());
+        let area = &committed.view.state.areas().protection;
+        let now = committed.view.state.stamp();
         Ok(v1::ListDetectionRulesResponse {
             rules: RuleKind::ALL.iter().map(|kind| rule_to_proto(area.rule(*kind))).collect(),
             silences: area.silences(now).map(|silence| silence_to_proto(silence)).collect(),
@@ -46,7 +47,9 @@ impl DetectionService {
         let principal = self.pattern_for(&caller, name).await;
         let command = RuleKind::parse(&message.rule).and_then(|rule| {
             let to_command = |principal: &String| {
-                let (principal, secrets, reason) = (principal.clone(), secrets.clone(), reason.clone());
+                let principal = principal.clone();
+                let secrets = secrets.clone();
+                let reason = reason.clone();
                 protection(ProtectionCommand::Silence { rule, principal, secrets, duration_ms, reason })
             };
             principal
@@ -96,7 +99,8 @@ impl DetectionService {
         let command =
             parse_location(&message).map(|(environment, path)| protection(ProtectionCommand::AddCanary { environment, path }));
         let committed = self.services.submit(&caller, &message, command).await?;
-        let (state, (environment, path)) = (&committed.view.state, parse_location(&message)?);
+        let state = &committed.view.state;
+        let (environment, path) = parse_location(&message)?;
         let canary = state.areas().protection.canary(state.environment(&environment)?.secret(&path)?.id);
         Ok(canary_to_proto(state, canary.ok_or_else(|| Rejection::not_found("canary", &path))?))
     }

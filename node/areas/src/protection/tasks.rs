@@ -51,7 +51,8 @@ async fn rotate(engine: &Engine, measure: &Measure) -> Result<(), String> {
     let since = Stamp(measure.begins.0.saturating_sub(ROTATE_LOOKBACK_MS * 1000));
     let seen = count_since(engine, since, |start| read_by(engine, &measure.principal, start)).await;
     let seen = seen.map_err(|why| why.to_string())?;
-    let (mut secrets, mut not_rotated) = (Vec::new(), 0);
+    let mut secrets = Vec::new();
+    let mut not_rotated = 0;
     let view = engine.view();
     for read in seen {
         match view.state.still_exposed(&read.environment, read.secret, read.version) {

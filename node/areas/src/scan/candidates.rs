@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn of_a_generated_value_only_the_password_is_indexed() {
-        let (password, chosen) = (digits(1), digits(2));
+        let password = digits(1);
+        let chosen = digits(2);
         assert_eq!(indexed(&format!("postgres://app:{password}@db/orders"), GENERATED), [password.as_str()]);
         assert_eq!(indexed_fields(&[("password", &password), ("note", &chosen)], GENERATED), [password]);
         assert!(indexed_fields(&[("password", &chosen), ("private_key", "rotated")], GENERATED).is_empty());

@@ -87,7 +87,8 @@ mod tests {
 
     #[test]
     fn a_cursor_continues_its_export_for_ten_minutes() {
-        let (entropy, now) = (SeededEntropy::new(1), ClockTime(0).plus_ms(1_000_000_000));
+        let entropy = SeededEntropy::new(1);
+        let now = ClockTime(0).plus_ms(1_000_000_000);
         let first = Cursor { after: SecretId(7), ..Cursor::parse("", now, &entropy).unwrap() };
         let next = Cursor::parse(&first.encode(), now.plus_ms(PAGING_MS_MAX), &entropy).unwrap();
         assert_eq!((next.export, next.after), (first.export, SecretId(7)));

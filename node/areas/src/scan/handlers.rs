@@ -102,7 +102,8 @@ impl ScanService {
             parsed.clone().map(|(environment, folder)| scan(ScanCommand::ListConsents { environment, prefix: folder.into() }));
         let committed = self.services.submit(&caller, &message, command).await?;
         let (environment, folder) = parsed?;
-        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+        let state = &committed.view.state;
+        let access = caller.access(&committed.view, caller.token_for_reply(&committed.view)?);
         let visibility = state.list_filter(&access, &environment);
         let is_shown = |scope: &&Scope| match scope.prefix() {
             Some(prefix) => {
@@ -145,7 +146,8 @@ impl ScanService {
         values: &Values<'_>,
         Leak { secret, version, is_current }: Leak<'_>,
     ) -> Reply<v1::ScanVerdict> {
-        let (state, environment) = (&values.view.state, &values.environment);
+        let state = &values.view.state;
+        let environment = &values.environment;
         let command =
             ScanCommand::RecordLeak { environment: environment.clone(), path: secret.path.clone(), version, is_current };
         let recorded =

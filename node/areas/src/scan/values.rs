@@ -46,9 +46,11 @@ impl<'a> Values<'a> {
         let mut secrets: Vec<&Secret> = below.map(|secret| &**secret).filter(|secret| secret.id > after).collect();
         secrets.retain(|secret| self.may_scan(secret));
         secrets.sort_by_key(|secret| secret.id);
-        let (export_id, key) = (self.keys.id.to_vec().into(), self.keys.tags.0.to_vec().into());
+        let export_id = self.keys.id.to_vec().into();
+        let key = self.keys.tags.0.to_vec().into();
         let mut page = v1::ScanIndex { export_id, key, ..Default::default() };
-        let (mut versions, mut bytes) = (0, 0);
+        let mut versions = 0;
+        let mut bytes = 0;
         for secret in secrets {
             self.add(&mut page, secret).await?;
             versions += secret.versions.len();
@@ -90,7 +92,8 @@ impl<'a> Values<'a> {
 
     /// Adds one entry for each distinct value of a secret. Old and deleted versions are included, because they may still work.
     async fn add(&self, page: &mut v1::ScanIndex, secret: &Secret) -> Result<(), Rejection> {
-        let (mut seen, mut is_counted) = (HashSet::new(), false);
+        let mut seen = HashSet::new();
+        let mut is_counted = false;
         for version in secret.versions.iter().rev() {
             let Some(plaintext) = self.decrypt(secret, version).await? else { continue };
             let origin = self.origin(secret, version);

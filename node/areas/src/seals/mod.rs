@@ -59,7 +59,9 @@ impl Feature for Seals {
 
 impl SealMonitor {
     async fn run(self: Arc<Self>) {
-        let (mut generation, mut due, mut retry) = (0, Instant::now(), RETRY);
+        let mut generation = 0;
+        let mut due = Instant::now();
+        let mut retry = RETRY;
         let mut rewrap_error = None;
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -76,7 +78,8 @@ impl SealMonitor {
             *self.indicator.lock() = outdated.or(rewrap_error.clone().filter(|_| has_passed).map(rotation_warning)).or(indicator);
             let interval = seal.kms().check_interval();
             if has_passed {
-                (due, retry) = (Instant::now() + interval, RETRY);
+                due = Instant::now() + interval;
+                retry = RETRY;
             } else {
                 due = Instant::now() + interval.min(retry.next_delay());
             }
@@ -98,7 +101,8 @@ async fn check_key_file(manager: &SealKms, file: &SealFile) -> Option<Indicator>
     if file.kind() != SealKind::KeyFile || file.has_kms() {
         return None;
     }
-    let (path, file) = (manager.config().key_file.clone(), file.clone());
+    let path = manager.config().key_file.clone();
+    let file = file.clone();
     let Ok(Err(UnsealError::Invalid(why))) = raft::offload(move || open_with_key_at(&path, &file)).await else { return None };
     Some(
         warn(NAME, "seal.key_file does not open the seal: copy the current key there before this node restarts".to_owned())
@@ -136,7 +140,8 @@ async fn failures(manager: &SealKms, file: &SealFile) -> Vec<String> {
 
 /// Only authenticated callers see the key names and the KMS errors.
 fn indicator(file: &SealFile, failures: &[String]) -> Indicator {
-    let (total, failed) = (file.kms_seals().len(), failures.len());
+    let total = file.kms_seals().len();
+    let failed = failures.len();
     let summary = format!("{} of {total} KMS keys opened the seal at the last test", total - failed);
     if failed == 0 {
         return pass(NAME, summary);

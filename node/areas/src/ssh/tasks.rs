@@ -34,7 +34,8 @@ fn plan_environment<'a>(engine: &'a Engine, view: &'a View, env: &'a Environment
         let rewrapped = rewrapped.inspect_err(
             |why| tracing::warn!(authority = %name, %why, "the key of an SSH certificate authority cannot be decrypted"),
         );
-        let (environment, name) = (env.metadata.name.clone(), name.clone());
+        let environment = env.metadata.name.clone();
+        let name = name.clone();
         Some(SshSystemCommand::Keep { environment, name, sealed: Box::new(rewrapped.ok()??) })
     })
 }

@@ -40,7 +40,8 @@ pub(super) async fn update_gauges(context: FeatureContext) {
     let mut reported: Vec<(String, String)> = Vec::new();
     loop {
         let view = context.services.view();
-        let (now, began) = (context.clock.log_time(&view.state), Instant::now());
+        let now = context.clock.log_time(&view.state);
+        let began = Instant::now();
         let current = if view.state.areas().stores.is_empty() {
             drop(view);
             BTreeMap::new()

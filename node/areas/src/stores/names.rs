@@ -38,7 +38,8 @@ pub(super) fn pulled_path(route: &Route, kind: StoreKind, name: &str) -> Option<
 /// Percent-encodes a name, with `~` in place of `%`: paths allow `~`, and no cloud store does. A slash is encoded where it would
 /// leave a segment empty.
 fn escape(name: &str) -> String {
-    let (mut escaped, mut segments) = (String::new(), name.split('/').peekable());
+    let mut escaped = String::new();
+    let mut segments = name.split('/').peekable();
     while let Some(segment) = segments.next() {
         let is_reserved = matches!(segment, "." | ".." | "+");
         for byte in segment.bytes() {

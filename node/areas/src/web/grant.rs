@@ -26,7 +26,8 @@ impl Grant {
             let hash = services.barrier.token_hash(header.to_str().ok()?.strip_prefix("Bearer ")?.trim());
             view.state.token(&hash).filter(|token| token.is_valid_at(now))
         };
-        let (login, token) = (valid(login)?, valid(&authorization)?);
+        let login = valid(login)?;
+        let token = valid(&authorization)?;
         let incident =
             view.state.restricting_grant(&token.accessor).filter(|incident| incident.request.requester == login.principal)?;
         Some(Grant { id: incident.id(), ends_at_ms: token.expires?.as_ms(), authorization })

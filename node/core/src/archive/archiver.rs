@@ -97,7 +97,8 @@ impl Archiver {
 
     /// The segment that comes next in the archive, with the stamp of its last record, once it is old enough or its space is needed.
     async fn due_segment(&mut self, state: &State) -> Result<Option<(JournalSpan, Stamp)>, String> {
-        let (journal, newest) = (self.archive.engine.journal.clone(), state.areas().archive.newest().0);
+        let journal = self.archive.engine.journal.clone();
+        let newest = state.areas().archive.newest().0;
         let span = journal.spans().into_iter().find(|span| span.next_seq.is_some_and(|next| next > newest + 1));
         let Some((span, next)) = span.and_then(|span| Some((span.clone(), span.next_seq?))) else { return Ok(None) };
         let last = next - 1;
@@ -138,13 +139,16 @@ impl Archiver {
 
     /// Uploads a segment, reads it back, and then commits it to the Raft log.
     async fn upload(&self, span: &JournalSpan, stamp: Stamp) -> Result<(), String> {
-        let (archive, number) = (&self.archive, span.segment);
+        let archive = &self.archive;
+        let number = span.segment;
         archive.check_location().await?;
-        let (temp_file, journal) = (archive.temp_file(), archive.engine.journal.clone());
+        let temp_file = archive.temp_file();
+        let journal = archive.engine.journal.clone();
         let identity = Identity::read_raw(&*archive.disk, &archive.data_dir).map_err(message)?;
         let to = temp_file.0.clone();
         let copied = run_blocking(move || journal.copy_to_file(number, &identity, &to)).await?;
-        let (segment, view) = (describe_segment(&copied, stamp), archive.engine.view());
+        let segment = describe_segment(&copied, stamp);
+        let view = archive.engine.view();
         if view.state.areas().archive.newest() >= segment.last {
             // Another node was faster.
             return Ok(());
@@ -174,10 +178,12 @@ impl Archiver {
 
     /// Deletes the oldest local segment once all its records are due and verified in the archive. Returns whether it did.
     async fn delete_oldest(&mut self, state: &State) -> Result<bool, String> {
-        let (journal, index) = (self.archive.engine.journal.clone(), self.archive.engine.index.clone());
+        let journal = self.archive.engine.journal.clone();
+        let index = self.archive.engine.index.clone();
         let span = journal.spans().into_iter().next();
         let Some((first, next)) = span.and_then(|span| Some((span.first_seq, span.next_seq?))) else { return Ok(false) };
-        let (mut at, is_excess) = (first, next <= self.excess_end);
+        let mut at = first;
+        let is_excess = next <= self.excess_end;
         while at < next {
             let segment =
                 state.areas().archive.segment_of(Revision(at)).filter(|segment| is_excess || self.is_old(segment.stamp, state));
@@ -220,7 +226,8 @@ impl Archiver {
     /// records.
     async fn verify(&self, segment: ArchivedSegment) -> Result<(), String> {
         self.archive.open(segment).await.map_err(|error: ArchiveError| error.to_string())?;
-        let (journal, next) = (self.archive.engine.journal.clone(), segment.last.0 + 1);
+        let journal = self.archive.engine.journal.clone();
+        let next = segment.last.0 + 1;
         if run_blocking(move || journal.chain_before(next)).await? == segment.chain {
             return Ok(());
         }

@@ -146,7 +146,9 @@ impl Archive {
         identity_key: Key,
         config: &Config,
     ) -> Archive {
-        let (readers, temp_file_count, last_error) = (Arc::new(Semaphore::new(READERS_MAX)), AtomicU64::new(0), Mutex::default());
+        let readers = Arc::new(Semaphore::new(READERS_MAX));
+        let temp_file_count = AtomicU64::new(0);
+        let last_error = Mutex::default();
         Archive {
             engine,
             location,
@@ -224,7 +226,9 @@ impl Archive {
         if !fetched.map_err(|error| unavailable(error.into()))? {
             return Err(ArchiveError::Missing(segment));
         }
-        let (disk, path, key) = (self.disk.clone(), temp_file.0.clone(), self.identity_key.duplicate());
+        let disk = self.disk.clone();
+        let path = temp_file.0.clone();
+        let key = self.identity_key.duplicate();
         let opened = raft::offload(move || CopyReader::open(disk, &path, &segment.digest, &key)).await;
         let copy =
             opened.map_err(|error| ArchiveError::Unavailable { segment, why: error.to_string() })?.map_err(

@@ -43,13 +43,16 @@ impl Archive {
     pub(crate) async fn commit_pending(&self, has_gap: impl Fn(u64) -> bool + Send) -> Result<bool, String> {
         let oldest = self.engine.journal.spans().into_iter().next();
         let Some(oldest) = oldest.filter(|_| self.config.archives() && self.has_location()) else { return Ok(false) };
-        let (mut first, mut link, mut found) = (oldest.first_seq, oldest.chain_before, Vec::<PendingSegment>::new());
+        let mut first = oldest.first_seq;
+        let mut link = oldest.chain_before;
+        let mut found = Vec::<PendingSegment>::new();
         while has_gap(first) {
             let read = tokio::time::timeout(LOOKUP_TIMEOUT, self.read_manifest(link)).await;
             let manifest = read.map_err(|_| "the backup store does not answer".to_owned())??;
             match manifest.filter(|pending| pending.segment.chain == link && pending.segment.first.0 < first) {
                 Some(pending) => {
-                    (first, link) = (pending.segment.first.0, pending.chain_before);
+                    first = pending.segment.first.0;
+                    link = pending.chain_before;
                     found.push(pending);
                 }
                 None if found.is_empty() => break,

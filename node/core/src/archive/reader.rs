@@ -64,7 +64,8 @@ impl Reader {
 
     /// Releases the cached file and the reader permit.
     pub fn release(&mut self) {
-        (self.file, self.permit) = (None, None);
+        self.file = None;
+        self.permit = None;
     }
 
     async fn next_file(&mut self, record: u64) -> Result<(ArchivedSegment, Source), ArchiveError> {
@@ -114,7 +115,8 @@ impl Archive {
     async fn read_from_backup(&self, segment: ArchivedSegment) -> Option<Vec<StoredRecord>> {
         let block = self.read_segment_copy(segment).await?;
         let chained = raft::offload(move || {
-            let (mut link, mut records) = (block.chain_before, Vec::new());
+            let mut link = block.chain_before;
+            let mut records = Vec::new();
             for (seq, leaf) in (block.first_seq..).zip(block.leaves) {
                 link = chain::next(&link, &leaf);
                 records.extend((seq >= segment.first.0).then_some(StoredRecord { seq, leaf, chain: link }));
@@ -129,7 +131,9 @@ impl Archive {
     /// # Errors
     /// When one of them cannot be read from the store.
     pub(crate) async fn leaves(self: &Arc<Self>, from: u64, to: u64) -> Result<Vec<Bytes>, ArchiveError> {
-        let (mut reader, mut leaves, mut next) = (Reader::new(self.clone()), Vec::new(), from);
+        let mut reader = Reader::new(self.clone());
+        let mut leaves = Vec::new();
+        let mut next = from;
         while next < to {
             let records = reader.read_around(next).await?;
             let wanted = records.into_iter().filter(|record| (next..to).contains(&record.seq));

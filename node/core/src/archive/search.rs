@@ -54,7 +54,8 @@ impl ArchiveSearch {
         let mut found = Vec::new();
         for record in records.iter().filter(|record| self.remaining.contains(&record.seq)) {
             let Ok(leaf) = Leaf::decode(&record.leaf) else {
-                let (segment, why) = (self.archive.segment(next)?, format!("audit record {} cannot be decoded", record.seq));
+                let segment = self.archive.segment(next)?;
+                let why = format!("audit record {} cannot be decoded", record.seq);
                 return Err(ArchiveError::Changed { segment, why });
             };
             if self.stamps_us.contains(&leaf.stamp_us) && self.filters.iter().any(|filter| filter.matches(&leaf)) {

@@ -42,7 +42,8 @@ impl Archive {
         {
             return 0;
         }
-        let (spans, count) = (self.engine.journal.spans(), bytes.div_ceil(self.segment_bytes) as usize);
+        let spans = self.engine.journal.spans();
+        let count = bytes.div_ceil(self.segment_bytes) as usize;
         spans.iter().take(count).filter_map(|span| span.next_seq).max().unwrap_or(0)
     }
 

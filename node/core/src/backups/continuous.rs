@@ -96,16 +96,19 @@ impl BackupManager {
             return;
         }
         let mut cached = self.tail.lock().await;
-        let (began, stamp) = (Instant::now(), self.engine.view().state.stamp());
+        let began = Instant::now();
+        let stamp = self.engine.view().state.stamp();
         // Taken out, so that the location is listed again after an error or a cancellation.
         match self.extend(cached.take(), awaited).await {
             Ok(tail) => {
                 tracker.progress.send_modify(|progress| {
                     let head = tail.head();
-                    (progress.saved_revision, progress.saved_us) = (head.revision, head.stamp_us);
+                    progress.saved_revision = head.revision;
+                    progress.saved_us = head.stamp_us;
                     progress.saved_digest.clone_from(&head.state_digest);
                     progress.unsaved_ms = progress.unsaved_ms.min(began.elapsed().as_millis() as u64);
-                    (progress.upload_error, progress.is_stalled) = (None, false);
+                    progress.upload_error = None;
+                    progress.is_stalled = false;
                 });
                 let replica = &tracker.replica;
                 let is_log_long = replica.log_bytes_after(tail.base.log_index) >= replica.config().log_growth_bytes_max();
@@ -182,8 +185,9 @@ impl BackupManager {
 
     async fn load_tail(&self, recorded: Option<Stamp>) -> Result<Tail, IncrementError> {
         let store = self.writable_store().await?;
-        let (listed, cluster, epoch) =
-            (Instant::now(), hex::encode(&self.engine.barrier.cluster()), self.engine.view().state.epoch());
+        let listed = Instant::now();
+        let cluster = hex::encode(&self.engine.barrier.cluster());
+        let epoch = self.engine.view().state.epoch();
         let from = snapshot_revision(&self.filter_epoch(&self.own_set().await?));
         let set = store.set_from(&cluster, epoch, from).await.map_err(BackupError::from)?;
         let set = self.filter_epoch(&self.filter_own(set)).usable();

@@ -62,7 +62,8 @@ impl Backups {
     ) -> io::Result<Backups> {
         platform.disk.create_dir_all(&directory)?;
         remove_temp_files(&*platform.disk, &directory)?;
-        let (platform, file_count) = (platform.clone(), AtomicU64::new(0));
+        let platform = platform.clone();
+        let file_count = AtomicU64::new(0);
         Ok(Backups { tracker, platform, directory, replica, snapshots, published, barrier, log, file_count })
     }
 
@@ -159,7 +160,8 @@ impl Backups {
         let fault = |error: &dyn std::fmt::Display| IncrementError::Failed(create_error(error));
         let path = self.next_path();
         let key = self.snapshots.key_for(&path, header.key_version).map_err(|error| fault(&error))?;
-        let (disk, entropy) = (self.platform.disk.clone(), self.platform.entropy.clone());
+        let disk = self.platform.disk.clone();
+        let entropy = self.platform.entropy.clone();
         let mut writer = SnapshotWriter::create(disk, &path, header, &key, entropy).map_err(|error| fault(&error))?;
         let index = increment::write(&self.log, base, &header.at, view, &mut writer)?;
         writer.finish(&self.barrier.signer()).map_err(|error| fault(&error))?;

@@ -62,7 +62,8 @@ impl LocationWriter<'_> {
     pub(super) async fn abandon_diverged(&self) -> Result<(), BackupError> {
         tokio::time::sleep(SETTLE).await;
         let set = self.recent_files().await?;
-        let (mut foreign, mut shared) = (BTreeSet::<String>::new(), self.engine.journal.first_seq().saturating_sub(1));
+        let mut foreign = BTreeSet::<String>::new();
+        let mut shared = self.engine.journal.first_seq().saturating_sub(1);
         for entry in &set.entries {
             if self.engine.has_record(entry.revision, &entry.chain).await == Some(false) {
                 foreign.insert(entry.path());
@@ -77,7 +78,8 @@ impl LocationWriter<'_> {
         paths.extend(foreign.iter().cloned());
         // Audit backup files after the fork are all abandoned. Any valid records in them are copied again from the journal.
         paths.extend(self.audit.paths_after(&self.store, shared).await?);
-        let (name, paths) = (self.random_name(), Vec::from_iter(paths));
+        let name = self.random_name();
+        let paths = Vec::from_iter(paths);
         let foreign_plan =
             set.filtered(|entry| entry.revision <= shared || foreign.contains(&entry.path())).usable_plan(RestoreTarget::Newest);
         let restore_hint = match foreign_plan.ok().filter(|plan| plan.last().revision > shared) {
@@ -103,7 +105,8 @@ impl LocationWriter<'_> {
              run. Backups and restores now follow this cluster, and not the other history. {restore_hint}"
         );
         tracing::warn!("{text}");
-        let (subject, manual) = ("a diverged history in the backup location".to_owned(), "timelines.md#a-diverged-history");
+        let subject = "a diverged history in the backup location".to_owned();
+        let manual = "timelines.md#a-diverged-history";
         NodeAlert { kind: AlertKind::Recovery, severity: Severity::Critical, subject, text, manual }
             .raise(self.engine, "backup")
             .await;

@@ -94,7 +94,9 @@ pub(super) fn write(
     view: &View,
     writer: &mut SnapshotWriter,
 ) -> Result<u64, IncrementError> {
-    let (mut revision, mut chain, mut index) = (base.revision, base.chain, base.log_index);
+    let mut revision = base.revision;
+    let mut chain = base.chain;
+    let mut index = base.log_index;
     while revision < at.revision {
         let entries = log.read_after(index, READ_BYTES).map_err(|error| match error {
             LogPayloadsError::Purged { .. } => IncrementError::NeedsFull(error.to_string()),

@@ -94,7 +94,8 @@ impl BackupLocation {
         let setting = self.setting.as_deref().ok_or(BackupError::NoLocation)?;
         let probe = async {
             let guard = self.probe_lock.clone().lock_owned().await;
-            let (opened, location) = (self.store.get().cloned(), setting.to_owned());
+            let opened = self.store.get().cloned();
+            let location = setting.to_owned();
             raft::offload(move || {
                 let _guard = guard;
                 let Some(store) = opened else { return Store::open(&location) };

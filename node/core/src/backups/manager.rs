@@ -163,7 +163,8 @@ impl BackupManager {
             "node {node} cannot find the earlier snapshot {file} in {to} and starts a new backup set there. Check that the volume is mounted"
         );
         tracing::warn!("{text}");
-        let (subject, manual) = ("snapshots that are gone".to_owned(), "alerts.md#snapshots-are-gone");
+        let subject = "snapshots that are gone".to_owned();
+        let manual = "alerts.md#snapshots-are-gone";
         NodeAlert { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual }
             .raise(&self.engine, "backup")
             .await;
@@ -250,7 +251,8 @@ impl BackupManager {
             .with_known_revision(self.engine.view().state.revision().0);
         prunable.retain(|entry| !entry.is_continuous);
         if !dry_run && !prunable.is_empty() {
-            let (count, bytes) = (prunable.len() as u64, prunable.iter().map(|entry| entry.bytes).sum());
+            let count = prunable.len() as u64;
+            let bytes = prunable.iter().map(|entry| entry.bytes).sum();
             self.record(RecoverySystemCommand::Pruned { from: store.location().to_owned(), count, bytes }).await?;
         }
         Ok((prunable, restorable))

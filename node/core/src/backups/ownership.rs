@@ -106,7 +106,8 @@ impl BackupLocation {
     ) -> Result<LocationWriter<'a>, BackupError> {
         engine.check_live()?;
         let store = self.store().await?;
-        let (cluster, signer) = (hex::encode(&engine.barrier.cluster()), engine.barrier.signer().public().to_string());
+        let cluster = hex::encode(&engine.barrier.cluster());
+        let signer = engine.barrier.signer().public().to_string();
         Ok(LocationWriter { location: self, engine, audit, store, cluster, signer, epoch: engine.view().state.epoch() })
     }
 }
@@ -158,7 +159,8 @@ impl LocationWriter<'_> {
         // name.
         self.owner().await?;
         // The directory may have been replaced, and its lock file with it.
-        (claim.previous, claim.lock) = (found, None);
+        claim.previous = found;
+        claim.lock = None;
         self.renew(claim).await;
         if has_diverged {
             self.abandon_diverged().await?;

@@ -103,7 +103,8 @@ impl LocationWriter<'_> {
     }
 
     async fn put_owner(&self, owner: &Owner) -> Result<(), StoreError> {
-        let (level, signer) = (self.engine.view().state.members().level(), self.engine.barrier.signer());
+        let level = self.engine.view().state.members().level();
+        let signer = self.engine.barrier.signer();
         // Up to this level, a member may run 0.4.0. A cluster that was just initialized has level 0.
         if (1..=MAINTENANCE_LEVEL).contains(&level) {
             Box::pin(self.store.put_legacy_owner(owner, &signer)).await
@@ -119,7 +120,8 @@ impl LocationWriter<'_> {
             claim.lock = self.store.lock_as_owner(&self.cluster).await;
         }
         let view = self.engine.view();
-        (own.revision, own.chain) = (view.state.revision().0, hex::encode(&view.chain));
+        own.revision = view.state.revision().0;
+        own.chain = hex::encode(&view.chain);
         own.renewals += 1;
         own.renewed_us = self.location.clock.as_ref().map_or(0, |clock| clock.now().0);
         own.locked_on = claim.lock.as_ref().map(|lock| lock.boot_id.clone());

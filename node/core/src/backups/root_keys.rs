@@ -45,7 +45,8 @@ impl BackupManager {
         }
         // Moves the continuous backup onto that snapshot.
         self.flush().await;
-        let (names, set) = (self.store().await?.names().await?, self.own_set().await?);
+        let names = self.store().await?.names().await?;
+        let set = self.own_set().await?;
         let named =
             names.into_iter().filter_map(|name| Some((set.fulls().find(|full| name.refers_to(full))?.key_version, name.name)));
         Ok(RootKeysInUse::Known { newest: verified.key_version().unwrap_or(0), named: named.collect() })

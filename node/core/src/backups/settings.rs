@@ -45,7 +45,8 @@ impl SettingsBackup {
 
     /// A [`SettingsExport`] as JSON.
     pub fn export(&self, entropy: &dyn Entropy) -> String {
-        let (seal, (plain, withheld)) = (self.seal.parts(), self.settings.common.without_credentials());
+        let seal = self.seal.parts();
+        let (plain, withheld) = self.settings.common.without_credentials();
         let record = SettingsRecord::new(&seal, &self.settings, entropy);
         let export =
             SettingsExport { record, plain, withheld, seal_kind: seal.0.kind(), root_versions: seal.2.versions().collect() };
@@ -77,7 +78,8 @@ impl SettingsBackup {
     /// Writes a record unless the newest one is intact and up to date. A failure must not stop a snapshot, so health reports it.
     pub(super) async fn save(&self, engine: &Engine, store: &Store) {
         if engine.backup.replica.is_leader() {
-            let (mut saved, version) = (self.saved.lock().await, self.version(engine));
+            let mut saved = self.saved.lock().await;
+            let version = self.version(engine);
             let result = self.try_save(engine, store).await;
             *saved = result.as_ref().ok().map(|name| Saved { name: name.clone(), version });
             *self.failure.lock() = result.err().map(|error| error.to_string());
@@ -89,10 +91,13 @@ impl SettingsBackup {
     }
 
     async fn try_save(&self, engine: &Engine, store: &Store) -> Result<RecordName, BackupError> {
-        let (own, seal, epoch) = (self.settings.clone(), self.seal.parts(), engine.view().state.epoch());
+        let own = self.settings.clone();
+        let seal = self.seal.parts();
+        let epoch = engine.view().state.epoch();
         let settings =
             raft::offload(move || SavedSettings { files: public_files(&own.common), ..own }).await.map_err(create_error)?;
-        let ((file, key, keyring), stored) = (&seal, RecordName::list(store).await?);
+        let (file, key, keyring) = &seal;
+        let stored = RecordName::list(store).await?;
         let cluster = hex::encode(&file.cluster());
         if let Some(newest) = stored.iter().find(|name| name.cluster == cluster && name.epoch == epoch)
             && let Ok(record) = newest.read(store).await

@@ -57,7 +57,10 @@ impl BackupManager {
     /// Checks the location while this node leads: regularly, and on request.
     pub async fn verify_regularly(self: Arc<Self>) {
         let tracker = &self.engine.backup;
-        let (mut due, mut checked_root, mut had_lost, mut merged_since) = (Instant::now(), None, false, BTreeMap::new());
+        let mut due = Instant::now();
+        let mut checked_root = None;
+        let mut had_lost = false;
+        let mut merged_since = BTreeMap::new();
         while tracker.config.to.is_some() {
             let is_requested = timeout(TICK, tracker.check_now.notified()).await.is_ok();
             let root = (tracker.replica.is_leader() && tracker.is_active()).then(|| self.engine.view().state.keys().root());
@@ -83,15 +86,18 @@ impl BackupManager {
     pub async fn alert_on_failure(self: Arc<Self>) {
         let tracker = &self.engine.backup;
         let tolerated = tracker.config.continuous_every().map_or(RETRY, |every| every.clamp(TICK, RETRY)) * ALERT_AFTER_RETRIES;
-        let (mut working_at, mut is_raised) = (Instant::now(), false);
+        let mut working_at = Instant::now();
+        let mut is_raised = false;
         while tracker.config.to.is_some() {
             tokio::time::sleep(TICK).await;
             let Some(text) = tracker.progress().failure().filter(|_| tracker.replica.is_leader()) else {
-                (working_at, is_raised) = (Instant::now(), false);
+                working_at = Instant::now();
+                is_raised = false;
                 continue;
             };
             if !is_raised && working_at.elapsed() >= tolerated {
-                let (subject, manual) = ("the backup location".to_owned(), "alerts.md#snapshots-fail-or-are-late");
+                let subject = "the backup location".to_owned();
+                let manual = "alerts.md#snapshots-fail-or-are-late";
                 let alert = NodeAlert { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual };
                 is_raised = alert.raise(&self.engine, "backup").await;
             }
@@ -100,9 +106,11 @@ impl BackupManager {
 
     /// A requested check reads from every file that a restore needs. A regular one reads a few in turn, to bound its cost.
     async fn verify_and_publish(&self, is_requested: bool) -> Option<LocationCheck> {
-        let (tracker, view) = (&self.engine.backup, self.engine.view());
-        let (stamp, root, full) =
-            (view.state.stamp(), view.state.keys().root(), view.state.recovery().last_full_snapshot().map(|full| full.at));
+        let tracker = &self.engine.backup;
+        let view = self.engine.view();
+        let stamp = view.state.stamp();
+        let root = view.state.keys().root();
+        let full = view.state.recovery().last_full_snapshot().map(|full| full.at);
         drop(view);
         tracker.progress.send_modify(|progress| progress.check_begun += 1);
         let mut verified = self.verify(if is_requested { Probes::All } else { Probes::InTurn }).await;
@@ -119,7 +127,8 @@ impl BackupManager {
         let now = self.backups.log_time(&self.engine.view().state);
         tracker.progress.send_modify(|progress| {
             progress.check_ended = progress.check_begun;
-            (progress.checked_at, progress.is_unconfirmed) = (Some(now), false);
+            progress.checked_at = Some(now);
+            progress.is_unconfirmed = false;
             progress.check_error = verified.as_ref().err().map(ToString::to_string);
             // The first snapshot of an epoch is still to come.
             let found = verified.as_ref().ok().filter(|verified| full.is_some() || verified.restorable.revision > 0);
@@ -154,7 +163,9 @@ impl BackupManager {
         let view = self.engine.view();
         let recorded = view.state.recovery().last_snapshot().filter(|saved| saved.snapshot.to == store.location());
         let saved = recorded.map_or(0, |saved| saved.snapshot.revision.0).max(self.engine.backup.progress().saved_revision);
-        let (cluster, epoch, revision) = (hex::encode(view.state.cluster()), view.state.epoch(), view.state.revision().0);
+        let cluster = hex::encode(view.state.cluster());
+        let epoch = view.state.epoch();
+        let revision = view.state.revision().0;
         drop(view);
         let listed = store.set_from(&cluster, epoch, self.listed_from.load(Ordering::Relaxed)).await?;
         let pages = 1 + (listed.entries.iter().filter(|entry| !entry.is_continuous).count() / SNAPSHOTS_PER_PAGE) as u32;
@@ -187,7 +198,8 @@ impl BackupManager {
     async fn report_loss(&self, restorable: &Restorable) {
         let text = format!("{}: {restorable}. A new full snapshot will be saved", self.location().unwrap_or_default());
         tracing::warn!("{text}");
-        let (subject, manual) = ("backup files that are missing or unusable".to_owned(), "alerts.md#snapshots-are-gone");
+        let subject = "backup files that are missing or unusable".to_owned();
+        let manual = "alerts.md#snapshots-are-gone";
         NodeAlert { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual }
             .raise(&self.engine, "backup")
             .await;

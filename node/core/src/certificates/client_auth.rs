@@ -166,13 +166,15 @@ mod tests {
 
     /// Whether a node with these settings lets a client in that shows this certificate, over a real handshake.
     async fn lets_in(clients: &ClientTrust, shown: (CertificateDer<'static>, PrivateKeyDer<'static>)) -> bool {
-        let (cluster, provider) = (authority("cluster"), Arc::new(aws_lc_rs::default_provider()));
+        let cluster = authority("cluster");
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let (own, key) = certificate(1, &cluster);
         let verifier = clients.verifier().unwrap();
         let server = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions().unwrap();
         let server = server.with_client_cert_verifier(verifier.clone()).with_single_cert(vec![own], key).unwrap();
         let own = rcgen::generate_simple_self_signed(["node-1".to_owned()]).unwrap();
-        let (cert_pem, key_pem) = (own.cert.pem().into_bytes(), own.signing_key.serialize_pem().into_bytes());
+        let cert_pem = own.cert.pem().into_bytes();
+        let key_pem = own.signing_key.serialize_pem().into_bytes();
         let own = super::super::PeerCredentials { ca_pem: cert_pem.clone(), cert_pem, key_pem };
         let node = ClientTls {
             peer: Arc::new(super::super::PeerTls::new(1, &own).unwrap()),
@@ -217,7 +219,9 @@ mod tests {
 
     #[test]
     fn lists_by_which_nobody_could_log_in_are_refused() {
-        let (by, namesake, other) = (authority("clients"), authority("clients"), authority("others"));
+        let by = authority("clients");
+        let namesake = authority("clients");
+        let other = authority("others");
         let refused = |list: String| clients(&by, list).verifier().unwrap_err().to_string();
         assert!(refused("none".into()).contains("tls.client_crl: there is no revocation list"));
         assert!(refused(list(7, &namesake)).contains("CN=clients is damaged"), "{}", refused(list(7, &namesake)));

@@ -91,7 +91,8 @@ mod tests {
         let read = |file: &str| std::fs::read(directory.path().join(file)).unwrap();
         let verifier = MemberVerifier(validation::verifier(&read("own/ca.pem")).unwrap());
         let accepts = |file: &str, host: &str| {
-            let (chain, host) = (certificates("tls", &read(file)).unwrap(), ServerName::try_from(host).unwrap());
+            let chain = certificates("tls", &read(file)).unwrap();
+            let host = ServerName::try_from(host).unwrap();
             verifier.verify_server_cert(&chain[0], &[], &host, &[], UnixTime::now()).is_ok()
         };
         assert!(accepts("own/node1/tls/peer.pem", "a.example") && accepts("own/node1/tls/client.pem", "localhost"));

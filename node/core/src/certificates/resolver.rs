@@ -53,7 +53,8 @@ impl ResolvesServerCert for Resolver {
 
 /// A chain of at least one certificate, with its key. Each argument is the name of a setting and the contents of its file.
 pub(super) fn certified_key(certificate: (&str, &[u8]), key: (&str, &[u8])) -> Result<Arc<CertifiedKey>, BootError> {
-    let (chain, private) = (certificates(certificate.0, certificate.1)?, private_key(key.0, key.1)?);
+    let chain = certificates(certificate.0, certificate.1)?;
+    let private = private_key(key.0, key.1)?;
     let pair = CertifiedKey::from_der(chain, private, &aws_lc_rs::default_provider());
     pair.map(Arc::new).map_err(boot_error(format!("settings {} and {} do not fit together", certificate.0, key.0)))
 }

@@ -43,7 +43,8 @@ pub(super) fn select(certificate: &mut Vec<u8>, key: &mut Vec<u8>, day: i64) -> 
     if sections.len() == 1 || leaf(certificate).is_none_or(|own| Some(own) != leaf(sections[0])) {
         return false;
     }
-    let (mut chosen, mut has_successor) = (0, false);
+    let mut chosen = 0;
+    let mut has_successor = false;
     for (at, section) in sections.iter().enumerate() {
         let Ok((end, begin)) = earliest_expiry("tls", section) else { continue };
         // After damaged sections there may be a gap. The last good certificate then runs out with the usual warnings.
@@ -82,7 +83,8 @@ mod tests {
             let mut certificate = first.clone();
             select(&mut certificate, &mut keys.clone(), day);
             let (end, begin) = earliest_expiry("tls", &certificate).unwrap();
-            let (end, begin) = (end / DAY_SECONDS, begin / DAY_SECONDS);
+            let end = end / DAY_SECONDS;
+            let begin = begin / DAY_SECONDS;
             assert!(begin <= today().max(day - 365) && end - day >= 60 && end - begin <= 825, "{begin} {day} {end}");
         }
     }

@@ -125,7 +125,8 @@ impl AgreedClock {
 
     /// Whether the last reading of a member's clock matches the agreed time.
     pub(crate) fn is_in_sync(&self, member: u64) -> bool {
-        let (now, readings) = (self.now(), self.readings.lock());
+        let now = self.now();
+        let readings = self.readings.lock();
         let reading = readings.others.get(&member).and_then(|(_, reading)| reading.as_ref());
         reading.is_some_and(|reading| reading.extrapolated().0.abs_diff(now.0) <= micros(TOLERANCE))
     }
@@ -144,7 +145,8 @@ fn corrected(own: ClockTime, skew: Skew) -> ClockTime {
 impl Clock for AgreedClock {
     fn now(&self) -> ClockTime {
         let readings = self.readings.lock();
-        let (now, expected) = (corrected(self.own.now(), readings.skew), readings.baseline.extrapolated());
+        let now = corrected(self.own.now(), readings.skew);
+        let expected = readings.baseline.extrapolated();
         if now.0.abs_diff(expected.0) <= micros(TOLERANCE) { now } else { expected }
     }
 
@@ -162,7 +164,8 @@ impl Clock for AgreedClock {
 
 /// Describes a clock that is `ahead_s` seconds ahead, or behind if negative.
 pub fn describe_skew(ahead_s: f64) -> String {
-    let (off, direction) = (ahead_s.abs(), if ahead_s > 0.0 { "ahead of" } else { "behind" });
+    let off = ahead_s.abs();
+    let direction = if ahead_s > 0.0 { "ahead of" } else { "behind" };
     let off = proto_time::duration::approximate((off.round() * 1000.0) as u64);
     format!("its clock is {off} {direction} the other members'")
 }

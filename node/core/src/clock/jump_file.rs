@@ -53,7 +53,8 @@ impl JumpFile {
 
     /// Keeps the file up to date for as long as the node runs.
     pub async fn maintain(self, clock: Arc<AgreedClock>) {
-        let (mut saved_us, mut saved_at) = (0, Instant::now());
+        let mut saved_us = 0;
+        let mut saved_at = Instant::now();
         loop {
             tokio::time::sleep(CHECK).await;
             let jumps = clock.jumps();
@@ -64,7 +65,8 @@ impl JumpFile {
                 let skipped = proto_time::duration::approximate(jumps.pending_us() / 1000);
                 tracing::info!(%skipped, "the clock jumped ahead or this node was down; retention ignores that time for a week");
             }
-            (saved_us, saved_at) = (jumps.pending_us(), Instant::now());
+            saved_us = jumps.pending_us();
+            saved_at = Instant::now();
             let file = self.clone();
             if let Ok(Err(error)) = raft::offload(move || file.write(&jumps)).await {
                 tracing::warn!(%error, file = FILE, "recent clock jumps could not be saved");

@@ -55,7 +55,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_logs_time_goes_on_while_the_clock_is_behind_it() {
-        let (mut pace, clock) = (Pace::new(Stamp(7_200_000_000)), Stamp(5));
+        let mut pace = Pace::new(Stamp(7_200_000_000));
+        let clock = Stamp(5);
         tokio::time::advance(Duration::from_secs(8)).await;
         assert_eq!(pace.at_least(clock), Stamp(7_206_000_000));
         tokio::time::advance(Duration::from_secs(8)).await;

@@ -126,7 +126,8 @@ impl Config {
     /// The names of the settings that `new` has changed, such as `limits.burst`.
     #[must_use]
     pub fn differences(&self, new: &Config) -> Vec<String> {
-        let (own, new) = (self.tables(), new.tables());
+        let own = self.tables();
+        let new = new.tables();
         let mut names: Vec<String> =
             all_settings().map(|(name, _)| name).filter(|name| value_in(&own, name) != value_in(&new, name)).collect();
         names.sort();

@@ -379,7 +379,8 @@ key_file = "seal.key"
         let directory = tempfile::tempdir().unwrap();
         let [kit, linked] = ["kit", "linked"].map(|name| directory.path().canonicalize().unwrap().join(name));
         [&kit, &linked].into_iter().for_each(|folder| std::fs::create_dir(folder).unwrap());
-        let (settings, link) = (kit.join("holdfast.toml"), linked.join("holdfast.toml"));
+        let settings = kit.join("holdfast.toml");
+        let link = linked.join("holdfast.toml");
         let files = [&settings, &kit.join("ca.pem"), &kit.join("p.pem"), &linked.join("p.pem")];
         files.into_iter().for_each(|file| std::fs::write(file, GOOD).unwrap());
         std::os::unix::fs::symlink(&settings, &link).unwrap();

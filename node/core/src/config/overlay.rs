@@ -36,7 +36,8 @@ pub(super) fn apply_flags(table: &mut Table, flags: &[String]) -> Result<(), Con
         // Errors quote only the name, because the value may hold a password. So may any part of a malformed flag.
         let is_in_name = |character: char| character.is_alphanumeric() || "._-".contains(character);
         let (name, rest) = flag.split_at(flag.find(|character| !is_in_name(character)).unwrap_or(flag.len()));
-        let (parts, value) = (name.split_once('.'), rest.strip_prefix('='));
+        let parts = name.split_once('.');
+        let value = rest.strip_prefix('=');
         let is_name = parts.is_some_and(|(section, _)| value.is_some() || schema.contains_key(section));
         let origin = if is_name { format!("--set {name}") } else { format!("--set ({} of {})", index + 1, flags.len()) };
         let invalid = |cause: String| ConfigError::Overlay { origin: origin.clone(), cause };

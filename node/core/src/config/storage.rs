@@ -64,7 +64,9 @@ impl StorageConfig {
 
 impl CacheBudget {
     fn divide(total: u64) -> CacheBudget {
-        let (pages, log, journal) = (total / 4, total / 8, total / 16);
+        let pages = total / 4;
+        let log = total / 8;
+        let journal = total / 16;
         CacheBudget { values: total - pages - log - journal, pages, log, journal }
     }
 }

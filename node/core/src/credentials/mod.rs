@@ -37,7 +37,8 @@ struct Search<'a> {
 
 /// Computes the fingerprints of a value with a keyed `hash`.
 pub fn fingerprints(plaintext: &[u8], is_structured: bool, hash: &dyn Fn(&[u8]) -> Fingerprint) -> Fingerprints {
-    let (whole, mut search) = (hash(plaintext), Search { hash, found: Vec::new(), account: 0 });
+    let whole = hash(plaintext);
+    let mut search = Search { hash, found: Vec::new(), account: 0 };
     if is_structured {
         for (name, json) in v1::Fields::decode(plaintext).unwrap_or_default().json {
             search.scan_json(&name, serde_json::from_str(&Zeroizing::new(json)).unwrap_or_default(), NESTED_DOCUMENTS);

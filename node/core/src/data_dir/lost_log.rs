@@ -35,7 +35,8 @@ pub async fn watch_own(replica: Replica, disk: Arc<dyn Disk>, data: PathBuf) -> 
     let Ok(found) = lost.wait_for(Option::is_some).await.map(|found| found.clone()) else { return Ok(()) };
     let reason = found.map(|found| found.to_string()).unwrap_or_default();
     tracing::error!("{reason}");
-    let (path, text) = (data.join(MARKER), format!("{reason}\n"));
+    let path = data.join(MARKER);
+    let text = format!("{reason}\n");
     let written = raft::offload(move || storage::disk::replace(&*disk, &path, text.as_bytes())).await;
     if let Err(error) = written.unwrap_or_else(|error| Err(std::io::Error::other(error))) {
         tracing::error!(%error, "the lost-log marker file could not be written: do not start this node again");

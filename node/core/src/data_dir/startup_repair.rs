@@ -40,7 +40,8 @@ pub struct StartupRepair {
 
 impl StartupRepair {
     pub fn new(config: &Config, platform: &Platform, channels: PeerChannels) -> StartupRepair {
-        let (disk, data) = (platform.disk.clone(), config.node.data.clone());
+        let disk = platform.disk.clone();
+        let data = config.node.data.clone();
         StartupRepair { disk, data, channels, repairs: Repairs::new() }
     }
 

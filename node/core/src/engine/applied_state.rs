@@ -180,7 +180,8 @@ fn each_record(
     std::thread::scope(|scope| {
         let (sender, receiver) = sync_channel(CHUNKS_AHEAD);
         let producer = move || {
-            let (mut chunk, mut bytes) = (Vec::new(), 0);
+            let mut chunk = Vec::new();
+            let mut bytes = 0;
             for record in records() {
                 let record = decode(record);
                 // An error flushes the chunk and ends the stream.

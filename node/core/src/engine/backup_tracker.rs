@@ -198,7 +198,8 @@ impl BackupTracker {
     }
 
     fn take_health_check(&self) -> bool {
-        let (mut burst_at, now) = (self.health_burst_at.lock(), Instant::now());
+        let mut burst_at = self.health_burst_at.lock();
+        let now = Instant::now();
         let next = now.max(*burst_at) + CHECK_EVERY;
         let is_allowed = next <= now + CHECK_EVERY * HEALTH_CHECKS_BURST;
         if is_allowed {
@@ -307,7 +308,8 @@ pub fn backup_service(tracker: Arc<BackupTracker>) -> BackupServer<BackupTracker
 impl Backup for BackupTracker {
     async fn progress(&self, request: Request<BackupProgressRequest>) -> Result<Response<BackupProgressResponse>, Status> {
         let BackupProgressRequest { through_us, check, known_check } = request.into_inner();
-        let (role_change, writes_backups) = (self.role_change(), || self.replica.is_leader() && self.is_active());
+        let role_change = self.role_change();
+        let writes_backups = || self.replica.is_leader() && self.is_active();
         if let Some(known) = known_check.filter(|_| writes_backups()) {
             tokio::select! {
                 biased;

@@ -26,7 +26,8 @@ pub(crate) struct BatchDelay {
 impl BatchDelay {
     /// Records that a batch has completed, with its number of callers and its duration.
     pub(crate) fn record_batch(&mut self, callers: usize, took: Duration) {
-        (self.previous, self.last) = (self.last, callers);
+        self.previous = self.last;
+        self.last = callers;
         self.until = Some(Instant::now() + took.min(WAIT_MAX));
     }
 
@@ -45,7 +46,8 @@ impl BatchDelay {
         let until = self.until.filter(|until| Instant::now() < *until);
         if until.is_none() {
             // Callers that have not returned by now are assumed to be done.
-            (self.previous, self.last) = (0, 0);
+            self.previous = 0;
+            self.last = 0;
         }
         until
     }

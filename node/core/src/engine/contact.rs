@@ -30,7 +30,8 @@ impl Contact {
     pub async fn monitor(self: Arc<Self>, replica: Replica) {
         let silence_max = SILENCE_MIN.max(replica.config().election_max * ELECTION_TIMEOUTS);
         // A node that has just started gets the full timeout to find a leader.
-        let (mut role, mut last_contact) = (replica.watch_role(), Instant::now());
+        let mut role = replica.watch_role();
+        let mut last_contact = Instant::now();
         while !matches!(*role.borrow_and_update(), Role::Stopped { .. }) {
             let silence = tokio::time::timeout(SILENCE_MIN, replica.since_last_contact()).await.ok().flatten();
             let last = silence.and_then(|silence| Instant::now().checked_sub(silence));

@@ -33,7 +33,8 @@ pub struct Digests {
 
 impl Digests {
     pub fn new(disk: Arc<dyn Disk>, data: PathBuf) -> Digests {
-        let (newest, agreed) = (watch::channel(Revision(0)).0, watch::channel(Revision(0)).0);
+        let newest = watch::channel(Revision(0)).0;
+        let agreed = watch::channel(Revision(0)).0;
         Digests { history: Mutex::default(), newest, agreed, disk, data }
     }
 
@@ -113,7 +114,8 @@ impl Digests {
         if !self.has_diverged() {
             return Ok(());
         }
-        let (disk, data) = (self.disk.clone(), self.data.clone());
+        let disk = self.disk.clone();
+        let data = self.data.clone();
         let cleared = raft::offload(move || DivergenceMarker::clear(&*disk, &data)).await;
         cleared.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }

@@ -87,7 +87,8 @@ mod tests {
     use storage::MemoryDisk;
 
     fn place() -> (MemoryDisk, &'static Path) {
-        let (disk, data) = (MemoryDisk::new(), Path::new("/d"));
+        let disk = MemoryDisk::new();
+        let data = Path::new("/d");
         disk.create_dir_all(data).unwrap();
         (disk, data)
     }

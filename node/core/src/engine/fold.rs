@@ -294,8 +294,11 @@ impl Machine for Fold {
             current.state = fault::corrupt_one_row(&current.state);
         }
         let View { state, chain } = self.current.lock().clone();
-        let (journal, materializer) = (self.journal.clone(), self.materializer.clone());
-        let (snapshots, values, published) = (self.snapshots.clone(), self.values.clone(), self.published.clone());
+        let journal = self.journal.clone();
+        let materializer = self.materializer.clone();
+        let snapshots = self.snapshots.clone();
+        let values = self.values.clone();
+        let published = self.published.clone();
         Box::new(move || {
             // After this the log may be purged, and only the journal and the databases hold its contents.
             if !injected_bugs::is_active("journal-not-synced") {
@@ -350,7 +353,8 @@ mod tests {
     fn bytes_of_a_member_that_is_behind_do_not_take_the_place_of_rewrapped_ones() {
         let mut world = fixture();
         let old = world.put("production", "db/password", "hunter2");
-        let (environment, key) = (EnvironmentName::parse("production").unwrap(), values_in(&world.state).next().unwrap());
+        let environment = EnvironmentName::parse("production").unwrap();
+        let key = values_in(&world.state).next().unwrap();
         world.rotate("production");
         let old_bytes = old.payload.as_ref().unwrap();
         assert!(can_restore(&world.state, &environment, key, old_bytes));

@@ -98,7 +98,9 @@ impl LeaderClient {
             ForwardClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
         // The task ends when the stream closes, the leader changes, or the last sender is dropped at shutdown.
-        let (id, replica, mut role) = (leader.id, self.replica.clone(), self.replica.watch_role());
+        let id = leader.id;
+        let replica = self.replica.clone();
+        let mut role = self.replica.watch_role();
         let deposed = async move {
             // An error means that replication has stopped, which also ends the stream.
             let _ = role.wait_for(|role| !follows(role, id)).await;
@@ -248,7 +250,8 @@ async fn receive_commands(
         for ForwardedCommand { id, command } in bundle.commands {
             match decode_command(peer, &command) {
                 Ok((request, command)) => {
-                    let (hears_commits, outcomes) = (bundle.hears_commits, outcomes.clone());
+                    let hears_commits = bundle.hears_commits;
+                    let outcomes = outcomes.clone();
                     let reply = ReplyTo::Peer(Forwarded { node: peer, accepts_commits: hears_commits, id, outcomes });
                     let submission = Submission { request, command, reply };
                     if proposer.send(submission).await.is_err() {
@@ -305,7 +308,8 @@ fn bundle_outcomes(
 ) -> impl Stream<Item = Result<OutcomeBundle, Status>> {
     futures::stream::unfold((outcomes, commit), |(mut outcomes, commit)| async move {
         let mut ready = Vec::new();
-        let (mut bytes, mut is_decided) = (0, false);
+        let mut bytes = 0;
+        let mut is_decided = false;
         let mut next = outcomes.recv().await;
         while let Some((id, outcome)) = next.take() {
             is_decided |= outcome.is_ok();

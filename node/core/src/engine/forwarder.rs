@@ -129,13 +129,15 @@ impl Forwarder {
     /// Waits until this node has heard from its cluster again, and has applied every log entry that it knew of at that moment.
     /// Writes no record.
     pub async fn catch_up(&self) {
-        let (mut since, mut term) = (Instant::now(), self.replica.status().term);
+        let mut since = Instant::now();
+        let mut term = self.replica.status().term;
         loop {
             let has_contact = self.replica.since_last_contact().await.is_some_and(|silence| silence <= since.elapsed());
             let status = self.replica.status();
             if status.term != term {
                 // The first message of a new leader does not say yet what its predecessor has committed.
-                (since, term) = (Instant::now(), status.term);
+                since = Instant::now();
+                term = status.term;
             } else if has_contact {
                 let target = status.last_log.max(status.cluster_committed);
                 if self.replica.watch_applied().wait_for(|applied| *applied >= target).await.is_ok() {

@@ -386,7 +386,8 @@ mod tests {
 
     #[test]
     fn other_tasks_run_while_the_only_worker_waits_for_a_full_queue() {
-        let ((queue, work), (done, finished)) = (sync_channel::<Work>(0), sync_channel::<bool>(1));
+        let (queue, work) = sync_channel::<Work>(0);
+        let (done, finished) = sync_channel::<bool>(1);
         let materializer = Materializer { queue: Some(queue), thread: None, inline: None, failure: watch::channel(None).1 };
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
         runtime.spawn(async move {

@@ -28,7 +28,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_removal_gives_way_to_a_long_count_and_does_not_deadlock_a_nested_one() {
-        let (pins, wait) = (JournalPins::default(), Duration::from_secs(1));
+        let pins = JournalPins::default();
+        let wait = Duration::from_secs(1);
         let outer = pins.pin().await;
         let (removal, nested) = tokio::join!(pins.lock_for_removal(wait), pins.pin());
         assert!(removal.is_none());

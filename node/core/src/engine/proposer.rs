@@ -203,7 +203,8 @@ type Proposals = FuturesOrdered<std::pin::Pin<Box<dyn Future<Output = FinishedBa
 
 impl Proposer {
     pub fn new(replica: Replica, published: Arc<PublishedView>, clock: Arc<AgreedClock>, awaited: AwaitedCommits) -> Proposer {
-        let (open_batch, cancel) = (OpenBatch::default(), CancellationToken::new());
+        let open_batch = OpenBatch::default();
+        let cancel = CancellationToken::new();
         let pace = Pace::new(published.view().state.stamp());
         Proposer {
             replica,
@@ -310,7 +311,8 @@ impl Proposer {
                 self.open_batch.based_on = self.published.view().state.revision();
             }
         }
-        let (retention, clock) = (self.clock.retention_time(), self.clock.now());
+        let retention = self.clock.retention_time();
+        let clock = self.clock.now();
         let times = Times { log: self.pace.at_least(clock.as_stamp()), clock, retention };
         match head.decide_at(times, request, command) {
             Ok((decision, answer)) => {
@@ -363,7 +365,8 @@ impl Proposer {
         let proposal =
             if keeps_old_head() { self.replica.propose(payload) } else { self.replica.propose_in_term(self.term, payload) };
         let batch = InFlight { proposal, waiting, awaited };
-        let (cancel, began) = (self.cancel.clone(), Instant::now());
+        let cancel = self.cancel.clone();
+        let began = Instant::now();
         in_flight.push_back(Box::pin(async move {
             let outcome = tokio::select! {
                 outcome = batch.proposal => outcome,
@@ -379,7 +382,8 @@ impl Proposer {
 
     /// Fails the batches in flight if no quorum has acknowledged this leader for too long.
     fn check_quorum(&mut self) {
-        let (voters, status) = (self.replica.voters(), self.replica.status());
+        let voters = self.replica.voters();
+        let status = self.replica.status();
         let silence_max = QUORUM_TIMEOUT.max(self.replica.config().election_max);
         if voters.len() > 1 && status.quorum_acknowledged.is_some_and(|ago| ago > silence_max) {
             self.fail_in_flight();
@@ -455,7 +459,9 @@ mod tests {
 
     /// A decision of so many bytes, and whoever waits for it.
     fn decided(index: u64, bytes: usize) -> (Decision, PendingReply) {
-        let (operation, environment, rejection) = (Operation::SecretPut, String::new(), Rejection::NotAuthenticated);
+        let operation = Operation::SecretPut;
+        let environment = String::new();
+        let rejection = Rejection::NotAuthenticated;
         let event = Event::Refused { operation, environment, subject: "x".repeat(bytes), rejection };
         (
             system_decision(Stamp(index), event),
@@ -469,7 +475,8 @@ mod tests {
         let (decisions, waiting) = (1..).zip(sizes).map(|(index, bytes)| decided(index, bytes)).unzip();
         let interest = Interest { is_change: true, ..Interest::default() };
         let mut open_batch = OpenBatch { decisions, waiting, interest, ..OpenBatch::default() };
-        let (mut revision, mut indexes) = (0, Vec::new());
+        let mut revision = 0;
+        let mut indexes = Vec::new();
         while !open_batch.decisions.is_empty() {
             let (payload, waiting, interest) = open_batch.take_entry();
             assert!(interest.is_change);

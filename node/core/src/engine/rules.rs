@@ -112,8 +112,10 @@ fn compile_regex(text: &str) -> Result<Regex, String> {
 
 /// Returns how a value violates `rule`, regardless of the rule's scope.
 pub fn violation(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
-    let (environment, path) = (EnvironmentName::parse("any").ok()?, SecretPath::parse("any").ok()?);
-    let (regex, schema) = (rule.regex.as_deref().map(compile_regex), rule.json_schema.as_deref().map(Schema::compile));
+    let environment = EnvironmentName::parse("any").ok()?;
+    let path = SecretPath::parse("any").ok()?;
+    let regex = rule.regex.as_deref().map(compile_regex);
+    let schema = rule.json_schema.as_deref().map(Schema::compile);
     let candidate = Candidate { environment: &environment, path: &path, kind: SecretType::Generic, plaintext, structured };
     CompiledRule { rule: Arc::new(rule), regex, schema }.violation(&candidate)
 }

@@ -217,7 +217,8 @@ impl Stores {
     /// The database of an environment, for a read. A test can make this fail as reopening it on a full disk does.
     fn open_for_read(&self, environment: &EnvironmentName) -> Result<Arc<Database>, MaterializedError> {
         if fault::is_set("stores: no database reopens") {
-            let (path, source) = (self.directory.join(environment.as_str()), io::ErrorKind::StorageFull.into());
+            let path = self.directory.join(environment.as_str());
+            let source = io::ErrorKind::StorageFull.into();
             return Err(MaterializedError::Io { action: "using database", path, source });
         }
         self.database(&DatabaseId::Environment(environment.clone()))
@@ -303,7 +304,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let owner = Owner { cluster: [1; 16], node: 1 };
         let stores = || Stores::new(directory.path().join("state"), Key::from_bytes([7; 32]), owner);
-        let (first, system) = (stores(), [DatabaseId::System]);
+        let first = stores();
+        let system = [DatabaseId::System];
         first.write(&DatabaseId::System, Vec::new(), 5).unwrap();
         first.make_durable().unwrap();
         let before = first.database(&DatabaseId::System).unwrap();

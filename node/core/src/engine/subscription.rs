@@ -75,7 +75,8 @@ mod tests {
     async fn is_delayed(subscribe: fn(&PublishedView) -> Subscription, activity: Activity) -> bool {
         let view = View { state: State::empty([7; 16]), chain: [0; 32] };
         let published = PublishedView::new(view.clone());
-        let (mut subscription, began) = (subscribe(&published), Instant::now());
+        let mut subscription = subscribe(&published);
+        let began = Instant::now();
         published.publish_after(activity, view);
         timeout(Duration::from_secs(60), subscription.changed()).await.unwrap().unwrap();
         let waited = began.elapsed();

@@ -158,7 +158,8 @@ mod tests {
         let owner = Owner { cluster: [1; 16], node: 1 };
         let stores = Arc::new(Stores::new(directory.path().join("state"), Key::from_bytes([7; 32]), owner));
         let values = Values::new(stores.clone(), 1 << 20);
-        let (name, key) = (EnvironmentName::parse("production").unwrap(), (SecretId(7), 1));
+        let name = EnvironmentName::parse("production").unwrap();
+        let key = (SecretId(7), 1);
         let payload = Arc::new(Payload { wrapped_key: vec![1; 100].into(), ciphertext: vec![2; 1000].into() });
         values.insert(key, payload.clone());
         stores.write(&DatabaseId::Environment(name.clone()), vec![row_of_value(key, Some(&payload))], 1).unwrap();

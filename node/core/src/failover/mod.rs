@@ -82,7 +82,8 @@ impl Promoter {
         (wal, journal): (Wal, Journal),
         (disk, data): (Arc<dyn Disk>, PathBuf),
     ) -> Promoter {
-        let (order, announced) = (watch::Sender::new(None), watch::Sender::new(None));
+        let order = watch::Sender::new(None);
+        let announced = watch::Sender::new(None);
         Promoter { replica, published, channels, gate, wal, journal, disk, data, order, error: Mutex::default(), announced }
     }
 
@@ -163,7 +164,8 @@ impl Promoter {
     /// Orders this node to follow a live successor epoch that lists it as a voter.
     pub(crate) fn join(&self, successor: &Succession) {
         if self.order.borrow().is_none() {
-            let (voters, after_epoch) = (successor.promoted.clone(), successor.epoch.saturating_sub(1));
+            let voters = successor.promoted.clone();
+            let after_epoch = successor.epoch.saturating_sub(1);
             let node_id = voters.iter().copied().find(|id| *id != self.replica.id()).unwrap_or(0);
             self.order.send_replace(Some(PromotionOrder { node_id, voters, after_epoch, by: String::new() }));
         }
@@ -179,7 +181,8 @@ impl Promoter {
     }
 
     async fn copy_snapshot(&self, order: &PromotionOrder) -> Result<Restart, String> {
-        let (deadline, id) = (Instant::now() + ORDER_LIFETIME, self.replica.id());
+        let deadline = Instant::now() + ORDER_LIFETIME;
+        let id = self.replica.id();
         let peers = RepairPeers::new(self.channels.clone(), self.replica.clone());
         let epoch = self.published.view().state.epoch();
         while Instant::now() < deadline {
@@ -223,7 +226,8 @@ impl Promoter {
 
     async fn survey(&self, nodes: &[u64]) -> Survey {
         let queries = nodes.iter().map(|id| timeout(SURVEY_TIMEOUT, self.fetch_report(*id)));
-        let (responses, mut survey) = (join_all(queries).await, Survey::default());
+        let responses = join_all(queries).await;
+        let mut survey = Survey::default();
         for (id, response) in nodes.iter().zip(responses) {
             match response {
                 Ok(Ok(report)) => survey.reports.push(report),
@@ -252,13 +256,15 @@ impl Promoter {
     }
 
     async fn report(&self) -> Result<SurveyResponse, Status> {
-        let (wal, applied) = (self.wal.clone(), self.replica.position());
+        let wal = self.wal.clone();
+        let applied = self.replica.position();
         let end = raft::offload(move || read_position(&last_position(&wal, Some(&applied))?)).await;
         // The survey must be able to tell that this node is running, even if its log is unreadable.
         let end = end.ok().and_then(Result::ok).ok_or_else(|| Status::resource_exhausted("the Raft log cannot be read now"))?;
         let has_leader = self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADER_SILENCE);
         let view = self.published.view();
-        let (state, recovery) = (&view.state, view.state.recovery());
+        let state = &view.state;
+        let recovery = view.state.recovery();
         let is_started = state.epoch() == recovery.started_epoch();
         let mut standbys: Vec<u64> = end.members.into_keys().filter(|id| state.members().is_marked_standby(*id)).collect();
         // A planned switch marks the current voters as standbys too. Voters can be promoted only while all standbys vote, that

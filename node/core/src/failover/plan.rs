@@ -107,7 +107,8 @@ impl Survey {
     fn resume(&self, ahead: &Report, id: u64) -> Result<Plan, String> {
         check_included(id, &ahead.voters)?;
         let behind = self.reports.iter().filter(|report| report.epoch != ahead.epoch && ahead.voters.contains(&report.node_id));
-        let (voters, after_epoch) = (ahead.voters.clone(), ahead.epoch.saturating_sub(1));
+        let voters = ahead.voters.clone();
+        let after_epoch = ahead.epoch.saturating_sub(1);
         let order = PromotionOrder { node_id: ahead.node_id, voters, after_epoch, by: String::new() };
         Ok(self.with_order(order, behind.map(|report| report.node_id).collect(), &ahead.voters))
     }
@@ -156,7 +157,8 @@ mod tests {
     use super::*;
 
     fn member(node_id: u64, last_term: u64, last_index: u64) -> Report {
-        let (voters, standbys) = (vec![1, 2, 3], vec![4, 5, 6]);
+        let voters = vec![1, 2, 3];
+        let standbys = vec![4, 5, 6];
         Report { node_id, epoch: 1, is_started: true, last_term, last_index, voters, standbys, ..Report::default() }
     }
 

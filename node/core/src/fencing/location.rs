@@ -30,7 +30,9 @@ impl Fence {
             return std::future::pending().await;
         }
         self.engine.forwarder.published().wait_started().await;
-        let (mut list_at, mut led_at, mut reported) = (Instant::now(), Instant::now(), None);
+        let mut list_at = Instant::now();
+        let mut led_at = Instant::now();
+        let mut reported = None;
         loop {
             if self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADERLESS_AFTER) {
                 led_at = Instant::now();
@@ -77,7 +79,8 @@ impl Fence {
     /// The records of this epoch and later ones. `None` if the location does not answer.
     pub(super) async fn list_successions(&self, wait: Duration) -> Option<Vec<Succession>> {
         self.engine.check_live().ok()?;
-        let (cluster, epoch) = (hex::encode(&self.engine.barrier.cluster()), self.engine.view().state.epoch());
+        let cluster = hex::encode(&self.engine.barrier.cluster());
+        let epoch = self.engine.view().state.epoch();
         let read = async { self.location.store().await.ok()?.successions(&cluster, epoch).await.ok() };
         timeout(wait, read).await.ok().flatten()
     }
@@ -85,7 +88,8 @@ impl Fence {
     /// Reads the owner object, and reports to health whether this node reaches the leader's backup.
     async fn read_owner(&self) -> Option<Owner> {
         self.engine.check_live().ok()?;
-        let (cluster, signer) = (hex::encode(&self.engine.barrier.cluster()), self.engine.barrier.signer().public().to_string());
+        let cluster = hex::encode(&self.engine.barrier.cluster());
+        let signer = self.engine.barrier.signer().public().to_string();
         // Read the leader's last renewal first, so that the owner object fetched next is at least as new.
         let renewed = self.engine.backup.progress().renewed;
         let poll = async { Ok::<_, BackupError>(self.location.store().await?.poll_owner(&cluster, &signer).await?) };
@@ -103,7 +107,8 @@ impl Fence {
         };
         // A read node never writes a backup, and is never promoted.
         let problem = problem.filter(|_| !raft::is_read_node(self.replica.id()));
-        let (node, location) = (self.replica.id(), self.location.setting().unwrap_or_default());
+        let node = self.replica.id();
+        let location = self.location.setting().unwrap_or_default();
         *self.engine.backup.location_warning.lock() =
             problem.map(|why| format!("node {node} cannot use its backup location {location}: {why}"));
         read.ok()?.ok()?

@@ -116,7 +116,8 @@ impl Fence {
 
     /// Polls the peers. Rounds overlap, so that a peer that hangs does not delay polling the others.
     async fn watch_peers(&self) -> String {
-        let (mut rounds, mut next) = (FuturesUnordered::new(), Instant::now());
+        let mut rounds = FuturesUnordered::new();
+        let mut next = Instant::now();
         loop {
             tokio::select! {
                 () = sleep_until(next) => {
@@ -185,7 +186,9 @@ impl Fence {
     async fn stop(&self, epoch: u32, successor: &Succession, notify_peers: bool) -> String {
         let reason = marker::reason(epoch, successor);
         tracing::error!("{reason}");
-        let (disk, data, record) = (self.disk.clone(), self.data.clone(), successor.clone());
+        let disk = self.disk.clone();
+        let data = self.data.clone();
+        let record = successor.clone();
         let marked = raft::offload(move || write_marker(&*disk, &data, epoch, &record));
         let announced = async {
             if notify_peers {

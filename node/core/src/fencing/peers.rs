@@ -41,7 +41,8 @@ pub fn signed_succession(published: &PublishedView, barrier: &Barrier) -> Vec<u8
 fn succession(published: &PublishedView, barrier: &Barrier) -> Option<Succession> {
     published.check_live().ok()?;
     let view = published.view();
-    let (fork, (own, earlier)) = (view.state.recovery().fork()?, view.state.recovery().timelines().split_last()?);
+    let fork = view.state.recovery().fork()?;
+    let (own, earlier) = view.state.recovery().timelines().split_last()?;
     let promoted = view.state.recovery().failback_into(own.epoch).into_iter().flat_map(|failback| &failback.failover.voters);
     Some(Succession {
         cluster: hex::encode(view.state.cluster()),

@@ -31,11 +31,13 @@ impl Fence {
         published.wait_started().await;
         loop {
             let request = AnnounceSuccessionRequest { record: signed_succession(published, &self.engine.barrier).into() };
-            let (members, mut calls) = (self.replica.members(), Vec::new());
+            let members = self.replica.members();
+            let mut calls = Vec::new();
             for (id, Member { peer_address, .. }) in &old {
                 let is_reused = members.values().any(|member| member.id == *id || member.member.peer_address == *peer_address);
                 if !(is_reused || raft::is_read_node(*id) || request.record.is_empty()) {
-                    let (mut client, request) = (FailoverClient::new(self.channels.shared(*id, peer_address)), request.clone());
+                    let mut client = FailoverClient::new(self.channels.shared(*id, peer_address));
+                    let request = request.clone();
                     calls.push(async move { client.announce(request).await });
                 }
             }

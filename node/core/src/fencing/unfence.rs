@@ -44,7 +44,8 @@ pub async fn unfence(
     let unsealed = unseal_offline(config, platform, unseal_inputs).await.map_err(boot_error("unseal"))?;
     let signer = unsealed.keyring.snapshot_signer(&unsealed.file.cluster());
     let revocation = Revocation { cluster: hex::encode(&unsealed.file.cluster()), epoch, signer: signer.public().to_string() };
-    let (is_fenced, mut location) = (fenced_by == Some(epoch), None);
+    let is_fenced = fenced_by == Some(epoch);
+    let mut location = None;
     if config.backup.to.is_some() || !is_fenced {
         let store =
             BackupLocation::new(config.backup.to.clone()).store().await.map_err(boot_error("open the backup location"))?;

@@ -30,7 +30,8 @@ pub fn replace_ca(directory: &Path, step: CaStep, entropy: &dyn Entropy) -> Resu
     let ids = node_ids(directory)?;
     let node_files = |name: &str| ids.iter().map(|id| node_directory(directory, *id).join("tls").join(name)).collect::<Vec<_>>();
     let issuers = node_files("peer.pem").iter().map(|path| issuer_in(path)).collect::<Result<Vec<_>, _>>()?;
-    let (kit_bundle, next) = (directory.join("ca.pem"), directory.join(NEXT_KEY_FILE));
+    let kit_bundle = directory.join("ca.pem");
+    let next = directory.join(NEXT_KEY_FILE);
     let trusted: Vec<String> = Bundle::read(&kit_bundle)?.certificates().iter().filter_map(kit_issuer).collect();
     let is_switched = !next.exists() && trusted.first() != trusted.last();
     // The kit's own `ca.pem` comes last, because it records that `finish` is complete.

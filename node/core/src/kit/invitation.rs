@@ -28,7 +28,8 @@ struct Invitation {
 pub fn add_invited_node(kit: &Path, node: &NodePlan, export: &Path) -> Result<Vec<String>, KitError> {
     let Invitation { export, certificate_names, group } = serde_json::from_slice(&read(export.to_owned())?)
         .map_err(|_| KitError::Plan("cannot read the cluster's settings: use the release that the cluster runs".into()))?;
-    let (id, mut notes) = (node.id, Vec::new());
+    let id = node.id;
+    let mut notes = Vec::new();
     let seal = usable_seal(kit, &export, &mut notes)?;
     let saved: Option<crate::backups::SavedSettings> = seal.as_ref().and_then(|seal| export.record.settings(&seal.keyring));
     // An earlier seal may still decrypt the settings, but would let the node start without the shares, the passphrase or the KMS.
@@ -43,7 +44,8 @@ pub fn add_invited_node(kit: &Path, node: &NodePlan, export: &Path) -> Result<Ve
         notes.push(format!("did not get the cluster's {withheld}, which may hold a credential: set that on its machine"));
     }
     let health = saved.as_ref().and_then(|saved| saved.endpoints.get("listen.health").cloned());
-    let (common, node_dir) = (saved.map_or(export.plain, |saved| saved.common), node_directory(kit, id));
+    let common = saved.map_or(export.plain, |saved| saved.common);
+    let node_dir = node_directory(kit, id);
     let names = InheritedNames::find(kit, node, group.unwrap_or(NodeGroup::Primary), certificate_names);
     write_added_node(kit, node, &names)?;
     if !names.omitted.is_empty() {

@@ -109,7 +109,8 @@ pub fn reissue(
 ) -> Result<RenewalReport, KitError> {
     let (issuer, _) = load_issuer(directory)?;
     let ids = if ids.is_empty() { node_ids(directory)? } else { ids.to_vec() };
-    let (days, (kit_ca, _)) = (days_to_cover(directory, automatic)?, ca::signer(directory)?);
+    let days = days_to_cover(directory, automatic)?;
+    let (kit_ca, _) = ca::signer(directory)?;
     let mut renewed = RenewalReport { is_automatic: days > 0, ca_days: ca::days_left(&kit_ca), ..RenewalReport::default() };
     for id in ids {
         let tls = node_directory(directory, id).join("tls");
@@ -216,7 +217,8 @@ fn with_successors(
         let key = KeyPair::generate()?;
         Ok::<_, KitError>((params.signed_by(&key, authority)?.pem(), key.serialize_pem()))
     };
-    let ((first, mut keys), mut from) = (issue(0)?, 0);
+    let (first, mut keys) = issue(0)?;
+    let mut from = 0;
     if days > 0 {
         keys.push_str(&first);
     }

@@ -8,7 +8,8 @@ use crate::config::{
 };
 
 pub(super) fn settings(node: &NodePlan) -> Config {
-    let ((client, client_name), (peer, peer_name)) = (listen_address(&node.client), listen_address(&node.peer));
+    let (client, client_name) = listen_address(&node.client);
+    let (peer, peer_name) = listen_address(&node.peer);
     Config {
         node: NodeConfig { id: node.id, zone: node.zone.clone(), data: "data".into() },
         listen: ListenConfig { client, peer, health: None },

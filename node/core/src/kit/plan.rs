@@ -30,7 +30,8 @@ impl NodePlan {
         let mut parts = BTreeMap::new();
         for part in text.split(',') {
             let (name, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not name=value: {EXAMPLE}"))?;
-            let (name, value) = (name.trim(), value.trim());
+            let name = name.trim();
+            let value = value.trim();
             if !["id", "zone", "client", "peer"].contains(&name) {
                 return Err(format!("unknown node attribute {name}: use id, zone, client and peer"));
             }
@@ -120,7 +121,8 @@ mod tests {
     #[test]
     fn no_two_nodes_are_behind_one_address() {
         let node = |id, client: &str, peer: &str| NodePlan { id, zone: String::new(), client: client.into(), peer: peer.into() };
-        let (first, balanced) = (node(1, "secrets.example.com:7100", "10.0.0.1:7200"), "secrets.example.com:7100");
+        let first = node(1, "secrets.example.com:7100", "10.0.0.1:7200");
+        let balanced = "secrets.example.com:7100";
         assert!(check(&[first.clone(), node(2, balanced, "10.0.0.2:7200")]).is_ok());
         for wrong in [node(2, balanced, "10.0.0.1:7200"), node(2, "10.0.0.2:7100", "10.0.0.2:7100")] {
             let refused = check(&[first.clone(), wrong]).unwrap_err().to_string();

@@ -19,7 +19,8 @@ impl PublicCertificate {
         for id in if ids.is_empty() { node_ids(kit)? } else { ids.to_vec() } {
             let node_dir = node_directory(kit, id);
             if let Some(path) = read_settings(&node_dir)?.tls.public_certificate {
-                let (node_dir, path) = (node_dir.display(), path.display());
+                let node_dir = node_dir.display();
+                let path = path.display();
                 return Err(KitError::Plan(format!(
                     "{node_dir}/holdfast.toml sets tls.public_certificate: replace {path} on the node's machine, or remove the setting"
                 )));
@@ -40,7 +41,8 @@ pub fn certificate_notes(kit: &Path, id: u64) -> Vec<String> {
     for [certificate, key] in
         public_files(&node_dir, &config.tls).into_iter().chain(foreign_client_files(kit, &node_dir, &config.tls))
     {
-        let (path, host) = (node_dir.join(&certificate), host(&config));
+        let path = node_dir.join(&certificate);
+        let host = host(&config);
         if let Ok(names) = names_in(&path) {
             let is_covered = raft::is_read_node(id) || file_covers(&path, &host);
             let gap = if is_covered { String::new() } else { format!(" It is not valid for the node's own address, {host}.") };
@@ -58,7 +60,8 @@ pub fn certificate_notes(kit: &Path, id: u64) -> Vec<String> {
 /// Files in the kit are copied. Any other path stays a setting, because a tool on each machine may renew the file there.
 pub(super) fn copy_certificates(kit: &Path, template: &Config, node_dir: &Path) -> Result<(), KitError> {
     let source = node_directory(kit, template.node.id);
-    let (mut public, mut client) = (public_files(&source, &template.tls), foreign_client_files(kit, &source, &template.tls));
+    let mut public = public_files(&source, &template.tls);
+    let mut client = foreign_client_files(kit, &source, &template.tls);
     let mut own = read_settings(node_dir)?;
     // A certificate that covers the template's host but not the new node's is still useful for shared names, as the public
     // certificate. For its own host name, the new node keeps the certificate from the kit's CA.
@@ -101,7 +104,8 @@ fn foreign_client_files(kit: &Path, node_dir: &Path, tls: &TlsConfig) -> Option<
     // The settings may name the kit's files by their paths on the node's machine.
     let is_kit_file = tls.client_certificate == tls.peer_certificate.with_file_name(CLIENT_FILES[0]);
     let files = if is_kit_file { in_tls(CLIENT_FILES) } else { [tls.client_certificate.clone(), tls.client_key.clone()] };
-    let (path, (authority, _)) = (node_dir.join(&files[0]), ca::signer(kit).ok()?);
+    let path = node_dir.join(&files[0]);
+    let (authority, _) = ca::signer(kit).ok()?;
     let is_other = if Bundle::read(&path).is_ok() { is_foreign(&path, &authority) } else { !is_kit_file };
     is_other.then_some(files)
 }

@@ -47,7 +47,8 @@ pub fn create_from_seal(
     for node in nodes {
         match (&seal_text, &keyring) {
             (Some(seal_text), Some(keyring)) => {
-                let (cluster, identity_key) = (file.cluster(), keyring.identity());
+                let cluster = file.cluster();
+                let identity_key = keyring.identity();
                 let keys = Keys { cluster, seal_text, identity_key, seal_file: &seal_file, entropy };
                 write_keys(directory, node, &keys)?;
             }
@@ -135,7 +136,8 @@ fn write_with_new_ca(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitErro
 }
 
 fn write_from_kit(directory: &Path, nodes: &[NodePlan], old_kit: &Path) -> Result<(), KitError> {
-    let ((issuer, ca_pem), old) = (load_issuer(old_kit)?, all_settings(old_kit));
+    let (issuer, ca_pem) = load_issuer(old_kit)?;
+    let old = all_settings(old_kit);
     let first = old.first().ok_or_else(|| KitError::Plan(format!("{} has no readable node settings", old_kit.display())))?;
     create_empty_dir(directory)?;
     write_public(&directory.join("ca.pem"), ca_pem.as_bytes())?;
@@ -165,7 +167,8 @@ mod tests {
     #[test]
     fn a_kit_around_a_seal_is_of_the_same_cluster_and_founds_nothing() {
         let directory = tempfile::tempdir().unwrap();
-        let (old, new) = (directory.path().join("old"), directory.path().join("new"));
+        let old = directory.path().join("old");
+        let new = directory.path().join("new");
         super::super::create(&old, &NodePlan::local(1, 7000)).unwrap();
         let plan = NodePlan { id: 7, ..NodePlan::local(1, 7000).remove(0) };
         create_from_seal(&new, &[plan], &node_directory(&old, 1), None, &OsEntropy).unwrap();

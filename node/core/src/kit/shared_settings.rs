@@ -26,7 +26,8 @@ pub(super) fn inherit(own: Config, other: Config) -> Config {
     // Nodes on the same host cannot share a health port, unless the new node replaces the other.
     let is_replacement = own.member().client_address == other.member().client_address;
     let health = other.listen.health.clone().filter(|_| is_replacement || host(&own) != host(&other));
-    let (client_ca, client_crl) = (other.tls.client_ca.clone(), other.tls.client_crl.clone());
+    let client_ca = other.tls.client_ca.clone();
+    let client_crl = other.tls.client_crl.clone();
     let seal = SealConfig { file: own.seal.file.clone(), key_file: own.seal.key_file.clone(), ..other.seal.clone() };
     Config {
         node: own.node,
@@ -57,11 +58,13 @@ mod tests {
     #[test]
     fn a_node_that_is_added_has_the_settings_of_the_others_and_is_known_to_the_command_line() {
         let directory = tempfile::tempdir().unwrap();
-        let (kit, plan) = (directory.path().join("kit"), NodePlan::local(1, 7000));
+        let kit = directory.path().join("kit");
+        let plan = NodePlan::local(1, 7000);
         create(&kit, &plan).unwrap();
         let file = node_directory(&kit, 1).join("holdfast.toml");
         let mut first: Config = toml::from_str(&std::fs::read_to_string(&file).unwrap()).unwrap();
-        (first.backup.to, first.listen.health) = (Some("/mnt/backups".to_owned()), Some("0.0.0.0:7300".to_owned()));
+        first.backup.to = Some("/mnt/backups".to_owned());
+        first.listen.health = Some("0.0.0.0:7300".to_owned());
         std::fs::write(&file, first.to_toml()).unwrap();
         let added = |id, host: &str| {
             let node = NodePlan { id, client: format!("{host}:7109"), peer: format!("{host}:7209"), ..plan[0].clone() };
@@ -69,7 +72,8 @@ mod tests {
             let text = std::fs::read_to_string(node_directory(&kit, id).join("holdfast.toml")).unwrap();
             toml::from_str::<Config>(&text).unwrap()
         };
-        let (here, elsewhere) = (added(2, "127.0.0.1"), added(3, "10.0.0.3"));
+        let here = added(2, "127.0.0.1");
+        let elsewhere = added(3, "10.0.0.3");
         assert_eq!((here.node.id, here.listen.client.as_str(), here.backup.to), (2, "127.0.0.1:7109", first.backup.to.clone()));
         assert_eq!((here.listen.health, elsewhere.listen.health), (None, first.listen.health.clone()));
         let replacement = Config { listen: ListenConfig { health: None, ..first.listen.clone() }, ..first.clone() };

@@ -62,7 +62,8 @@ struct OwnAddresses {
 
 impl OwnAddresses {
     fn from_config(config: &Config) -> OwnAddresses {
-        let (advertise, listen) = (&config.advertise, &config.listen);
+        let advertise = &config.advertise;
+        let listen = &config.listen;
         let usable = |setting: &str, address: &Option<String>| {
             let address = address.clone()?;
             let Err(why) = check_address(&address) else { return Some(address) };
@@ -154,7 +155,8 @@ impl Addresses {
         let members = replica.members();
         self.follow_log(&members, channels);
         if !has_leader {
-            let (disk, data) = (self.disk.clone(), self.data.clone());
+            let disk = self.disk.clone();
+            let data = self.data.clone();
             let hints = raft::offload(move || moved::read(&*disk, &data)).await;
             self.add_file_hints(hints.unwrap_or_else(|error| Err(io::Error::other(error))));
         }
@@ -194,7 +196,8 @@ impl Addresses {
 
     /// Probes a member's reported addresses, once it has been silent for a while and is unreachable at its current one.
     async fn probe(&self, member: &MemberState, channels: &PeerChannels) {
-        let (id, current) = (member.id, channels.redirected(member.id).unwrap_or_else(|| member.member.peer_address.clone()));
+        let id = member.id;
+        let current = channels.redirected(member.id).unwrap_or_else(|| member.member.peer_address.clone());
         let (claimed, hinted, last_seen) = {
             let mut known = self.known.lock();
             let last_seen = *known.last_seen.entry(id).or_insert_with(Instant::now);
@@ -233,7 +236,9 @@ impl Addresses {
             if claim == *known {
                 continue;
             }
-            let (peer, client, zone) = (claim.peer_address.clone(), claim.client_address.clone(), claim.zone.clone());
+            let peer = claim.peer_address.clone();
+            let client = claim.client_address.clone();
+            let zone = claim.zone.clone();
             match tokio::time::timeout(TIMEOUT, replica.update_member(id, claim)).await {
                 Ok(Ok(())) => {
                     tracing::info!(node = id, peer, client, zone, "the new address of a member was recorded in the log")
@@ -282,7 +287,8 @@ mod tests {
     #[test]
     fn a_leader_is_at_a_new_address_only_if_all_who_answer_reach_it_there() {
         let own = Member { peer_address: "10.0.0.9:7200".to_owned(), client_address: String::new(), zone: String::new() };
-        let (there, logged) = (own.peer_address.clone(), "203.0.113.1:7200".to_owned());
+        let there = own.peer_address.clone();
+        let logged = "203.0.113.1:7200".to_owned();
         assert!(is_confirmed(&own, &[there.clone(), there.clone()]));
         assert!(!is_confirmed(&own, &[there, logged]));
         assert!(!is_confirmed(&own, &[]));

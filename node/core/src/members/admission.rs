@@ -70,7 +70,8 @@ impl AdmittedPeers {
     }
 
     fn should_log(&self, peer: u64) -> bool {
-        let (mut logged, now) = (self.logged.lock(), Instant::now());
+        let mut logged = self.logged.lock();
+        let now = Instant::now();
         logged.retain(|_, at| now.duration_since(*at) < LOG_EVERY);
         let is_new = logged.len() < LOGGED_MAX && !logged.contains_key(&peer);
         if is_new {

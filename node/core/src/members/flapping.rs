@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn a_member_that_comes_back_five_times_in_an_hour_is_named_until_somebody_was_told() {
-        let (mut returns, start) = (FlapDetector::default(), Instant::now());
+        let mut returns = FlapDetector::default();
+        let start = Instant::now();
         for minute in [0, 20, 40, 58] {
             assert!(come_back(&mut returns, start, minute).is_empty());
         }
@@ -82,7 +83,8 @@ mod tests {
 
     #[test]
     fn somebody_is_told_once_a_day_of_a_member_that_goes_on_and_at_once_when_it_begins_anew() {
-        let (mut returns, start) = (FlapDetector::default(), Instant::now());
+        let mut returns = FlapDetector::default();
+        let start = Instant::now();
         let mut told = Vec::new();
         let two_days = (0..48 * 60).step_by(5);
         for minute in two_days.chain([50 * 60, 50 * 60 + 1, 50 * 60 + 2, 50 * 60 + 3, 50 * 60 + 4]) {

@@ -82,7 +82,9 @@ impl Greetings {
         channels: &PeerChannels,
         certificates: &Arc<Certificates>,
     ) -> Greetings {
-        let (clock, replica, channels) = (clock.clone(), replica.clone(), channels.clone());
+        let clock = clock.clone();
+        let replica = replica.clone();
+        let channels = channels.clone();
         let addresses = Arc::new(Addresses::new(config, disk));
         let certificates = MemberCertificates::new(certificates.clone(), replica.clone());
         let settings = Arc::new(MemberSettings::new(replica.id(), config, barrier, certificates));

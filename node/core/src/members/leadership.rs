@@ -51,7 +51,8 @@ pub async fn step_down(replica: &Replica) {
 /// Logs when this node's clock is wrong, and transfers leadership to a node with a correct one. Its timestamps use the members'
 /// agreed time, so it may lead briefly, or when no other node can.
 pub async fn step_down_on_clock_skew(replica: Replica, clock: Arc<AgreedClock>) {
-    let (mut since, mut next) = (None, Instant::now());
+    let mut since = None;
+    let mut next = Instant::now();
     loop {
         tokio::time::sleep(RETRY_DELAY).await;
         let Some(ahead_s) = clock.skew_seconds() else {
@@ -82,7 +83,8 @@ pub async fn step_down_on_clock_skew(replica: Replica, clock: Arc<AgreedClock>) 
 
 /// Steps down whenever this node leads while its gate is closed. It may have been the only electable node.
 pub async fn step_down_while_closed(replica: Replica, gate: Gate) {
-    let (mut role, mut closed) = (replica.watch_role(), gate.watch());
+    let mut role = replica.watch_role();
+    let mut closed = gate.watch();
     loop {
         let must_leave = gate.is_closed() && role.borrow_and_update().is_leader();
         if must_leave {

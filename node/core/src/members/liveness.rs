@@ -60,13 +60,15 @@ pub async fn watch(outages: Arc<Outages>, engine: Arc<Engine>, replica: Replica)
     let mut flapping = FlapDetector::default();
     loop {
         let was_paused = sleep_and_detect_pause().await;
-        let (leads, view) = (replica.is_leader(), engine.view());
+        let leads = replica.is_leader();
+        let view = engine.view();
         if was_paused || !leads || !view.state.is_initialized() {
             outages.0.lock().clear();
             flapping = FlapDetector::default();
             continue;
         }
-        let (followers, voters) = (replica.status().followers, replica.voters());
+        let followers = replica.status().followers;
+        let voters = replica.voters();
         // An invited learner may join much later, and is not monitored until then. A node that has joined has announced its
         // build.
         let has_joined = |node: u64| view.state.members().build(node).is_some();
@@ -138,8 +140,10 @@ mod tests {
 
     #[test]
     fn somebody_is_told_once_of_a_member_that_is_silent_for_a_minute() {
-        let (silence, start) = (Outages::default(), Instant::now());
-        let (answers, silent) = (Some(Duration::from_millis(20)), |seconds| Some(Duration::from_secs(seconds)));
+        let silence = Outages::default();
+        let start = Instant::now();
+        let answers = Some(Duration::from_millis(20));
+        let silent = |seconds| Some(Duration::from_secs(seconds));
         assert!(silence.observe(start, &[(2, answers), (3, silent(7))]).is_empty());
         assert!(silence.duration(2).is_none() && silence.duration(3).is_some());
         assert!(silence.observe(start + Duration::from_secs(52), &[(2, answers), (3, silent(59))]).is_empty());

@@ -112,7 +112,8 @@ mod tests {
             upkeep(MembersSystemCommand::Announce { node: *node, build: Build { level: *level, version: "1".into() } })
         };
         let commands = [Command::Found(Box::new(founding)), upkeep(MembersSystemCommand::See { members })];
-        let (mut head, mut state) = (Head::new(State::empty(CLUSTER)), State::empty(CLUSTER));
+        let mut head = Head::new(State::empty(CLUSTER));
+        let mut state = State::empty(CLUSTER);
         for (number, command) in (1..).zip(commands.into_iter().chain(said.iter().map(announce))) {
             let ask =
                 RequestMeta { credential: None, request: [number; 16], fingerprint: 0, source: "1/test".into(), address: None };

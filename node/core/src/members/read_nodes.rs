@@ -46,7 +46,9 @@ mod tests {
 
     #[test]
     fn only_a_read_node_that_misses_four_checks_in_a_row_is_removed() {
-        let (period, read_node, mut misses) = (Duration::from_secs(15), READ_NODE_IDS.start, Misses::default());
+        let period = Duration::from_secs(15);
+        let read_node = READ_NODE_IDS.start;
+        let mut misses = Misses::default();
         let mut check = |silent_seconds: Option<u64>| {
             let follower =
                 |id| FollowerStatus { id, matched: None, lag: 0, acknowledged: silent_seconds.map(Duration::from_secs) };

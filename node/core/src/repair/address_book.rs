@@ -45,7 +45,9 @@ pub async fn save_changes(disk: Arc<dyn Disk>, data: PathBuf, replica: Replica) 
     loop {
         let members: BTreeMap<u64, Member> = replica.members().into_iter().map(|(id, state)| (id, state.member)).collect();
         if !members.is_empty() && members != written {
-            let (disk, data, new) = (disk.clone(), data.clone(), members.clone());
+            let disk = disk.clone();
+            let data = data.clone();
+            let new = members.clone();
             let replaced = raft::offload(move || write(&*disk, &data, new));
             match replaced.await.map_err(io::Error::other).and_then(|replaced| replaced) {
                 Ok(()) => written = members,

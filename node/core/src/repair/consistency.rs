@@ -116,7 +116,9 @@ mod tests {
 
     #[test]
     fn most_voters_decide_which_state_is_right_whoever_leads() {
-        let (a, b, c) = ([1; 32], [2; 32], [3; 32]);
+        let a = [1; 32];
+        let b = [2; 32];
+        let c = [3; 32];
         assert_eq!(tally(&[a], 1), Verdict::Agreed(a));
         assert_eq!(tally(&[b, a, a], 3), Verdict::Agreed(a));
         assert_eq!(tally(&[a, a], 3), Verdict::Agreed(a));

@@ -83,7 +83,8 @@ impl RepairPeers {
         key: ValueKey,
         is_valid: impl Fn(&Payload) -> bool,
     ) -> Result<Payload, String> {
-        let (mut failures, mut others) = (Vec::new(), Vec::from_iter(self.others()));
+        let mut failures = Vec::new();
+        let mut others = Vec::from_iter(self.others());
         if let Members::Current(replica) = &self.members {
             // A reader is waiting, and standbys are far away or unreachable.
             let voters = replica.voters();
@@ -161,7 +162,9 @@ impl RepairPeers {
     pub async fn records(&self, id: u64, member: &Member, from: u64, to: u64) -> Result<Block, String> {
         let request = peer::RecordsRequest { from_seq: from, to_seq: to };
         let mut stream = with_timeout(TIMEOUT, self.client(id, member).records(request)).await?.into_inner();
-        let (mut before, mut leaves, mut bytes) = (None, Vec::new(), 0);
+        let mut before = None;
+        let mut leaves = Vec::new();
+        let mut bytes = 0;
         while let Some(message) = with_timeout(TIMEOUT, stream.message()).await? {
             if before.is_none() {
                 before = Link::try_from(&*message.chain_before).ok();
@@ -188,7 +191,8 @@ impl RepairPeers {
             disk.remove(path).map_err(text)?;
         }
         let file = disk.create_new(path).map_err(text)?;
-        let (mut offset, mut length) = (0, 0);
+        let mut offset = 0;
+        let mut length = 0;
         while let Some(message) = with_timeout(SNAPSHOT_TIMEOUT, stream.message()).await? {
             length = message.length;
             file.write_all_at(&message.chunk, offset).map_err(text)?;

@@ -49,7 +49,9 @@ pub struct RecordRepair {
 impl RecordRepair {
     pub fn new(repair: &ValueRepair, archive: Arc<Archive>) -> RecordRepair {
         let engine = repair.engine.clone();
-        let (journal, peers, repairs) = (engine.journal.clone(), repair.peers.clone(), repair.repairs.clone());
+        let journal = engine.journal.clone();
+        let peers = repair.peers.clone();
+        let repairs = repair.repairs.clone();
         RecordRepair { journal, peers, repairs, engine, archive, damaged: AtomicBool::new(false) }
     }
 
@@ -129,9 +131,12 @@ impl RecordRepair {
         if started == 0 || self.journal.spans().is_empty() || awaits_timeline(&self.engine.view().state) {
             return Ok(false);
         }
-        let (mut kept, mut fetched, mut may_be_pending) = (0, 0, true);
+        let mut kept = 0;
+        let mut fetched = 0;
+        let mut may_be_pending = true;
         loop {
-            let (first, first_needed) = (self.journal.first_seq(), first_unarchived(&self.engine));
+            let first = self.journal.first_seq();
+            let first_needed = first_unarchived(&self.engine);
             if first == 1 {
                 break;
             }
@@ -158,7 +163,8 @@ impl RecordRepair {
                 tracing::info!(first = started, "restoring the audit records that precede this node's journal");
             }
             self.archive.forget_reattach_error();
-            (kept, fetched) = (kept + restored, fetched + more);
+            kept += restored;
+            fetched += more;
             tokio::time::sleep(PAUSE).await;
         }
         if kept + fetched > 0 {
@@ -288,7 +294,8 @@ impl RecordRepair {
             }
             let replaced = match self.fetch_block(id, &member, damaged.first_seq, to).await {
                 Ok(block) => {
-                    let (journal, segment) = (self.journal.clone(), damaged.segment);
+                    let journal = self.journal.clone();
+                    let segment = damaged.segment;
                     blocking(move || journal.replace(segment, block.leaves)).await
                 }
                 Err(why) => Err(why),
@@ -301,7 +308,8 @@ impl RecordRepair {
         if to <= first_unarchived(&self.engine) {
             match self.archive.leaves(damaged.first_seq, to).await {
                 Ok(leaves) => {
-                    let (journal, segment) = (self.journal.clone(), damaged.segment);
+                    let journal = self.journal.clone();
+                    let segment = damaged.segment;
                     return blocking(move || journal.replace(segment, leaves)).await;
                 }
                 Err(why) => failures.push(why.to_string()),

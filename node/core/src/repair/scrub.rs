@@ -96,7 +96,8 @@ pub fn start(
         runtime: Handle::current(),
         skipped: Cell::new(None),
     };
-    let (stop, guard) = (stop.clone(), StopGuard(throttle));
+    let stop = stop.clone();
+    let guard = StopGuard(throttle);
     tasks.spawn(async move {
         let (exit, stopped) = oneshot::channel::<()>();
         let thread = std::thread::Builder::new().name("scrub".to_owned()).spawn(move || {
@@ -245,7 +246,8 @@ mod tests {
     async fn a_thread_that_rests_is_told_though_its_task_is_cut_off() {
         for is_begun in [false, true] {
             let pace = Arc::new(ReadThrottle::new(1));
-            let (held, mut tasks) = (StopGuard(pace.clone()), JoinSet::new());
+            let held = StopGuard(pace.clone());
+            let mut tasks = JoinSet::new();
             tasks.spawn(async move {
                 std::future::pending::<()>().await;
                 drop(held);

@@ -62,7 +62,8 @@ impl ValueRepair {
     }
 
     async fn store(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
-        let (fold, environment) = (self.fold.clone(), environment.clone());
+        let fold = self.fold.clone();
+        let environment = environment.clone();
         let put = raft::offload(move || fold.restore_payload(&environment, key, payload)).await;
         if let Err(error) = put {
             tracing::error!(%error, "a damaged value could not be repaired");

@@ -42,8 +42,11 @@ fn export(
     (succession, forks, needs_branch): (&[u8], &[(u32, u64)], bool),
     out: &Path,
 ) -> io::Result<Branch> {
-    let (summary, Survivor { local, wal, folded, .. }) = (summarize(config, platform, survivor)?, survivor);
-    let (node, epoch, signer) = (summary.node, summary.epoch, local.barrier.signer().public().to_string());
+    let summary = summarize(config, platform, survivor)?;
+    let Survivor { local, wal, folded, .. } = survivor;
+    let node = summary.node;
+    let epoch = summary.epoch;
+    let signer = local.barrier.signer().public().to_string();
     let successor = Succession::parse(succession).filter(|record| record.signer == signer && record.supersedes.contains(&epoch));
     let after = forks.iter().find(|(replaced, _)| *replaced == epoch).map(|(_, after)| *after);
     let Some(successor) = successor.filter(|_| after.is_some() || !needs_branch) else {

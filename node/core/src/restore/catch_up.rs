@@ -52,7 +52,8 @@ impl BackupSurvey {
         view: &View,
         node: u64,
     ) -> io::Result<BackupSurvey> {
-        let (location, state) = (location.setting().map(str::to_owned), &view.state);
+        let location = location.setting().map(str::to_owned);
+        let state = &view.state;
         let applied = AppliedState { state: state.in_epoch(state.recovery().started_epoch()), chain: view.chain };
         let surveyed = tokio::task::spawn_blocking(move || -> io::Result<BackupSurvey> {
             let mut catch_up = CatchUp::new(&*disk, &barrier, vec![node], &applied)?;
@@ -163,7 +164,8 @@ impl<'a> CatchUp<'a> {
 
     async fn read(&mut self, location: &str) -> Result<(), Box<dyn Error>> {
         const SILENT: &str = "it does not answer";
-        let (cluster, epoch) = (hex::encode(&self.barrier.cluster()), self.applied.state.epoch());
+        let cluster = hex::encode(&self.barrier.cluster());
+        let epoch = self.applied.state.epoch();
         let store = timeout(self.answer_timeout, open_store(location)).await.map_err(|_| SILENT)??;
         let later =
             timeout(self.answer_timeout, store.successions(&cluster, epoch.saturating_add(1))).await.map_err(|_| SILENT)??;

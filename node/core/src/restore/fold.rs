@@ -132,7 +132,8 @@ impl FoldedState {
         wanted: impl Fn(&ValueKey) -> bool,
         mut visit: impl FnMut(ValueKey, Payload) -> bool,
     ) -> io::Result<()> {
-        let (spilled, mut wants_more) = (&self.spilled, true);
+        let spilled = &self.spilled;
+        let mut wants_more = true;
         if let Some((full, _)) = &self.full {
             AppliedState::read_values(full, |_, key, payload| {
                 if wants_more && wanted(&key) && !spilled.contains(key) {

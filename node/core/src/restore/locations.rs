@@ -31,7 +31,8 @@ impl Location {
     }
 
     async fn read(url: &str, store: Store) -> Result<Location, String> {
-        let (mut seen, mut records) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut records = Vec::new();
         for name in RecordName::list(&store).await.map_err(|error| error.to_string())? {
             if seen.insert((name.cluster.clone(), name.epoch, name.generation)) {
                 let record = name.read(&store).await;
@@ -87,7 +88,8 @@ pub(super) async fn compare_with_node(config: &Config, seal: &Unsealed, selectio
     let mut warnings = Vec::new();
     if let Some(url) = &config.backup.to {
         let history = async { Location::open_optional(url).await?.newest(seal, None).await }.await.unwrap_or_default();
-        let (redacted, from) = (without_credentials(url), &selection.location);
+        let redacted = without_credentials(url);
+        let from = &selection.location;
         if recency(&history) > recency(&selection.restorable) && redacted != *from {
             warnings.push(later_records_warning(url, &history));
         } else if recency(&history) < recency(&selection.restorable) && redacted != *from {

@@ -255,7 +255,9 @@ fn start_attempt(
     options: &RestoreOptions,
     (plan, others): (&Plan, Vec<u64>),
 ) -> Result<TokenHash, BootError> {
-    let (disk, data, file) = (&*platform.disk, &config.node.data, &options.token_file);
+    let disk = &*platform.disk;
+    let data = &config.node.data;
+    let file = &options.token_file;
     let write_error = || boot_error::<std::io::Error>(format!("write the root token to {}", file.display()));
     if Attempt::read(data).is_some_and(|earlier| earlier.wrote_token(file, &local.barrier)) {
         std::fs::remove_file(file).map_err(write_error())?;
@@ -276,7 +278,8 @@ fn init_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> Resul
     let context = || boot_error::<storage::IdentityError>("identity of this node");
     if !Identity::exists(&*platform.disk, &config.node.data).map_err(context())? {
         let owner = storage::Owner { cluster: unsealed.file.cluster(), node: config.node.id };
-        let (zone, key) = (&config.node.zone, unsealed.keyring.identity());
+        let zone = &config.node.zone;
+        let key = unsealed.keyring.identity();
         Identity::create(&*platform.disk, &config.node.data, owner, zone, key, &*platform.entropy).map_err(context())?;
     }
     open_local(config, platform, unsealed)

@@ -269,7 +269,8 @@ impl NewKit {
     ) -> io::Result<Vec<String>> {
         let mut overrides = Vec::new();
         for (name, path) in saved.common.public_files() {
-            let (original, contents) = (Path::new(path), saved.files.get(name).and_then(|text| hex::decode(text).ok()));
+            let original = Path::new(path);
+            let contents = saved.files.get(name).and_then(|text| hex::decode(text).ok());
             let mut target = original.to_owned();
             if std::fs::read(original).is_ok_and(|found| contents.as_ref().is_some_and(|saved| *saved != found)) {
                 notes.push(format!("{path} differs from the backup's copy, and was kept: check that it is current"));

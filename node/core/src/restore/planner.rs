@@ -157,7 +157,8 @@ impl Planner<'_> {
 
     fn make_test_copy(&self, plan: &mut Plan, owner: &impl ToString) {
         plan.fork = fork_at(self.applied, true, []);
-        (plan.takeover, plan.live_owner) = (None, Some(owner.to_string()));
+        plan.takeover = None;
+        plan.live_owner = Some(owner.to_string());
     }
 }
 

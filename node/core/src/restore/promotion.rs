@@ -73,14 +73,17 @@ fn take_over(
     let parent = folded.applied.state.recovery().started_epoch();
     folded.applied.state = folded.applied.state.in_epoch(parent);
 
-    let (voters, unsealed) = (order.voters, local.seal_store.unsealed());
+    let voters = order.voters;
+    let unsealed = local.seal_store.unsealed();
     let mut catch_up = CatchUp::new(&*platform.disk, &local.barrier, voters.clone(), &folded.applied)?;
     Handle::current().block_on(catch_up.run(config.backup.to.as_deref(), &mut folded))?;
-    let (latest, replaces) = (&folded.applied, vec![summary.epoch]);
+    let latest = &folded.applied;
+    let replaces = vec![summary.epoch];
     let planner = Planner { platform, applied: latest, replaces, intent: Intent::TakeOver, reapply: Reapply::WithTokens };
     let (plan, failure) = Handle::current().block_on(planner.plan_with_optional(catch_up.sources(&unsealed)));
     let Plan { epoch, fork, carried_over: later, .. } = plan;
-    let (state, end) = (&latest.state, chain_point(latest));
+    let state = &latest.state;
+    let end = chain_point(latest);
     tracing::info!(records = end.revision.0 - summary.revision, "took over later records from the backup location");
     for warning in catch_up.survey.warnings(end.revision.0, Vec::new()).into_iter().chain(failure) {
         tracing::warn!("{warning}");
@@ -109,7 +112,8 @@ fn take_over(
 }
 
 fn follow(config: &Config, platform: &Platform, local: &LocalNode, fork_revision: u64) -> io::Result<()> {
-    let (disk, data) = (&*platform.disk, &config.node.data);
+    let disk = &*platform.disk;
+    let data = &config.node.data;
     let seed = open_snapshot(disk, &data.join(SEED_SNAPSHOT_FILE), &|version| local.barrier.snapshot_key(version))?;
     seed.verify().map_err(io::Error::other)?;
     let header = seed.header();

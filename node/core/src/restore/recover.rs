@@ -112,7 +112,8 @@ async fn read_original(
     inputs: Vec<zeroize::Zeroizing<String>>,
     options: &RecoverOptions,
 ) -> Result<Survivor, BootError> {
-    let (local, data) = (open_stopped(config, platform, inputs).await?, &config.node.data);
+    let local = open_stopped(config, platform, inputs).await?;
+    let data = &config.node.data;
     let others: Vec<u64> = options.others.iter().map(|other| other.id).collect();
     let copy = Attempt::replaceable(data, options.intent, &others).map_err(boot_error("the data directory"))?;
     let Some((aside, copy)) = copy.and_then(|copy| Some((copy.original(data)?, copy))) else {
@@ -146,14 +147,17 @@ async fn recover_from(
     };
     let members = members(config, &options.others, &summary).map_err(boot_error("the members of the cluster"))?;
     let Survivor { local, wal, mut folded, position, last_committed, .. } = survivor;
-    let (disk, id, unsealed) = (&*platform.disk, config.node.id, local.seal_store.unsealed());
+    let disk = &*platform.disk;
+    let id = config.node.id;
+    let unsealed = local.seal_store.unsealed();
     let location = backup_location(config, &folded.applied.state);
     let mut catch_up = CatchUp::new(disk, &local.barrier, vec![id], &folded.applied).map_err(boot_error("read the backup"))?;
     catch_up.answer_timeout = LOCATION_TIMEOUT;
     catch_up.run(location.as_deref(), &mut folded).await.map_err(boot_error("read the backup"))?;
     let checked = folded.check_state(options.mismatch);
     checked.map_err(|error| boot_error("read this node's data")(format!("{error}. {ACCEPT_HINT}")))?;
-    let (applied, state) = (&folded.applied, &folded.applied.state);
+    let applied = &folded.applied;
+    let state = &folded.applied.state;
     let planner = Planner { platform, applied, replaces: Vec::new(), intent: options.intent, reapply: Reapply::WithTokens };
     let (plan, failure) = planner.plan_with_optional(catch_up.sources(&unsealed)).await;
     let mut warnings = catch_up.survey.warnings(state.revision().0, state.members().standbys().collect());
@@ -190,7 +194,8 @@ async fn recover_from(
         Attempt::write(disk, &config.node.data, &plan, others, None).map_err(boot_error("write the data directory"))?;
     }
     let position = next_position(&position, id, members.clone()).map_err(boot_error("the position of the snapshot"))?;
-    let (event, Plan { epoch, fork, carried_over, .. }) = (first_record(&report, state), plan);
+    let event = first_record(&report, state);
+    let Plan { epoch, fork, carried_over, .. } = plan;
     let start = TimelineStart { config, platform, local: &local, position, epoch, event, root_token: None, fork, carried_over };
     begin_in_place(&start, folded, aside, progress).map_err(boot_error("write the data directory"))?;
     // While it is sealed, the node must not forward requests to its former cluster.
@@ -218,7 +223,8 @@ fn backup_location(config: &Config, state: &State) -> Option<String> {
 
 async fn check(config: &Config, platform: &Platform, survivor: &Survivor, options: &RecoverOptions) -> Result<(), BootError> {
     let summary = summarize(config, platform, survivor).map_err(boot_error("inspect this node's data"))?;
-    let (recovery, action) = (survivor.folded.applied.state.recovery(), "recover the cluster from this node");
+    let recovery = survivor.folded.applied.state.recovery();
+    let action = "recover the cluster from this node";
     crate::fencing::check_marker(&config.node.data).map_err(boot_error(action))?;
     check_most_recent(&summary, &options.survivors).map_err(boot_error(action))?;
     check_not_diverged(&summary, &config.node.data).map_err(boot_error(action))?;

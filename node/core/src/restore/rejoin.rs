@@ -35,7 +35,8 @@ pub struct OldNode {
 impl OldNode {
     /// Describes the node with these settings.
     pub fn from_config(config: &Config) -> OldNode {
-        let (raft::Member { peer_address, client_address, zone }, data) = (config.member(), &config.node.data);
+        let raft::Member { peer_address, client_address, zone } = config.member();
+        let data = &config.node.data;
         OldNode {
             node: config.node.id,
             zone,
@@ -57,7 +58,8 @@ pub fn set_aside(config: &Config, disk: &dyn Disk, epoch: u32) -> io::Result<()>
     if !disk.exists(&data.join(MARKER))? {
         return Err(io::Error::other("this node is not fenced, so its data may still be in use"));
     }
-    let (lock, aside) = (DataDirLock::acquire(data).map_err(io::Error::other)?, data.join(format!("{OLD_DATA_PREFIX}{epoch}")));
+    let lock = DataDirLock::acquire(data).map_err(io::Error::other)?;
+    let aside = data.join(format!("{OLD_DATA_PREFIX}{epoch}"));
     if data.join("wal").exists() && aside.join("wal").exists() {
         return Err(io::Error::other(format!("this node has already taken part in epoch {epoch}: replace it under a new id")));
     }

@@ -33,7 +33,8 @@ pub(super) async fn find(cluster: &[u8; 16], members: &BTreeMap<u64, Member>) ->
 }
 
 async fn seal_status(client: &reqwest::Client, address: &str) -> Option<SealStatus> {
-    let (mut response, mut body) = (client.get(format!("https://{address}/api/v1/seal")).send().await.ok()?, Vec::new());
+    let mut response = client.get(format!("https://{address}/api/v1/seal")).send().await.ok()?;
+    let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.ok()?.filter(|_| body.len() < BYTES_MAX) {
         body.extend_from_slice(&chunk);
     }

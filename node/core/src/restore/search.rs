@@ -51,7 +51,8 @@ pub(super) async fn sort_newest_first(locations: &mut [Location], seal: &Unseale
         return None;
     }
     let named = locations[0].newest(seal, None).await.ok()?;
-    let (named_epoch, mut newest) = (named.epoch, (0, named));
+    let named_epoch = named.epoch;
+    let mut newest = (0, named);
     for (index, location) in locations.iter().enumerate().skip(1) {
         match location.newest(seal, None).await {
             Ok(history) if recency(&history) > recency(&newest.1) => newest = (index, history),
@@ -79,7 +80,8 @@ pub(super) async fn read_newest(
         return read_with_any(seals, platform, options, progress).await;
     };
     if options.intent == Intent::TakeOver && !options.from.contains(ABANDONED_FOLDER) {
-        let (newer, named) = (without_credentials(&url), without_credentials(&options.from));
+        let newer = without_credentials(&url);
+        let named = without_credentials(&options.from);
         // Another epoch has other records under the same numbers.
         let epoch = options
             .epoch

@@ -64,7 +64,8 @@ pub(super) async fn select_files(
     let downloads = tempfile::tempdir().map_err(|error| format!("cannot create a temporary directory: {error}"))?;
     let (mut followed, known) = list(&store, epoch, trusted).await?;
     followed.faults.extend(unloadable.clone());
-    let (mut copies, mut is_relisted) = (BTreeMap::<String, LocalCopy>::new(), false);
+    let mut copies = BTreeMap::<String, LocalCopy>::new();
+    let mut is_relisted = false;
     let plan = loop {
         let plan = followed.usable_plan(at.into());
         if let Ok(plan) = &plan {
@@ -80,7 +81,8 @@ pub(super) async fn select_files(
             // A running cluster may have changed the files since they were listed.
             Err(_) => {
                 let faults = std::mem::take(&mut followed.faults);
-                (followed, is_relisted) = (list(&store, epoch, trusted).await?.0, true);
+                followed = list(&store, epoch, trusted).await?.0;
+                is_relisted = true;
                 followed.faults.extend(faults);
             }
         }
@@ -90,7 +92,8 @@ pub(super) async fn select_files(
     }
     let restorable = store.restorable(&followed).await.map_err(|error| error.to_string())?;
     let files = plan.files().map(|entry| (entry.clone(), copies[&entry.file].path.clone())).collect();
-    let (position, location) = (copies[&plan.last().file].position.clone(), store.location().to_owned());
+    let position = copies[&plan.last().file].position.clone();
+    let location = store.location().to_owned();
     let fallback = describe_fallback(&followed, &plan, at);
     Ok(Selection { files, location, store, followed, restorable, position, known, fallback, _downloads: downloads })
 }
@@ -108,7 +111,8 @@ pub(super) async fn list(
     trusted: &Trusted<'_>,
 ) -> Result<(BackupSet, KnownTimelines), String> {
     let all = store.whole_set().await.map_err(|error| error.to_string())?;
-    let (cluster, signer) = (hex::encode(&trusted.cluster), trusted.signer.to_string());
+    let cluster = hex::encode(&trusted.cluster);
+    let signer = trusted.signer.to_string();
     let mut own = all.for_cluster(&cluster).filtered(|entry| entry.signer == signer);
     if let (None, Some(other)) = (own.entries.first(), all.entries.first()) {
         return Err(match all.entries.iter().find(|entry| entry.cluster == cluster) {
@@ -133,7 +137,8 @@ async fn check(
     copies: &mut BTreeMap<String, LocalCopy>,
     progress: Progress<'_>,
 ) -> Result<Vec<(String, String)>, String> {
-    let (mut faults, mut done) = (Vec::new(), 0);
+    let mut faults = Vec::new();
+    let mut done = 0;
     // The newest first: a running cluster soon merges those.
     for entry in plan.increments.iter().rev().chain([&plan.full]) {
         progress("checking", done, plan.bytes());

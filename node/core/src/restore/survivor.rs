@@ -161,11 +161,13 @@ pub(super) fn fold_log(
     let snapshot = full.as_ref().map(|(full, _)| full.header().position.clone());
     let from = snapshot.as_deref().map(read_position).transpose()?.map_or(0, |position| position.index);
     let committed_index = raft::timeline::committed_index(&wal)?.unwrap_or(0);
-    let (mut reached, epoch) = (current.state.revision().0, current.state.epoch());
+    let mut reached = current.state.revision().0;
+    let epoch = current.state.epoch();
     if let Some(applied) = applied.filter(|applied| applied.state.epoch() == epoch && applied.state.revision().0 > reached) {
         current = applied;
     }
-    let (mut spilled, mut last_committed) = (SpillFile::new()?, chain_point(&current));
+    let mut spilled = SpillFile::new()?;
+    let mut last_committed = chain_point(&current);
     each_batch(&wal, from, |index, batch| {
         if batch.based_on.0 != reached {
             return Ok(());
@@ -294,13 +296,15 @@ fn append_missing(
     chain: [u8; 32],
     state: &State,
 ) -> io::Result<()> {
-    let (mut seq, mut chain) = (next_seq - 1, chain);
+    let mut seq = next_seq - 1;
+    let mut chain = chain;
     let first = wal.first_index().unwrap_or(1).saturating_sub(1);
     let mut append = |batch: Batch| {
         if batch.based_on.0 != seq {
             return Ok(());
         }
-        let (first_seq, chain_before) = (seq + 1, chain);
+        let first_seq = seq + 1;
+        let chain_before = chain;
         let mut leaves = Vec::new();
         for decision in &batch.decisions {
             chain = chain_decision(decision, seq, chain, state);

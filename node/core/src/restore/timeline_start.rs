@@ -357,7 +357,8 @@ fn first_batch(
     events.extend(sinks.map(|sink| Event::Guard(GuardEvent::SinkDeleted { name: sink.name.clone() })));
     let streams = state.areas().audit_streams.all().filter(|_| start.fork.is_test_copy);
     events.extend(streams.map(|stream| Event::Area(AreaEvent::AuditStreams(AuditStreamsEvent::deleted(&stream.name)))));
-    let (at, epoch) = (state.revision().0, state.epoch());
+    let at = state.revision().0;
+    let epoch = state.epoch();
     let (text, component) = match &start.event {
         _ if is_promotion => {
             (format!("the standbys were promoted by force at record {at}: a new epoch, {epoch}, begins"), "promote")

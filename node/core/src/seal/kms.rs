@@ -136,7 +136,8 @@ impl SealKms {
     }
 
     async fn is_rotated(&self, seal: &KmsSeal, cluster: [u8; 16], is_one_of_several: bool) -> Result<bool, KmsError> {
-        let (seal, context) = (kms_clients::locate(seal, &self.config, is_one_of_several), Context::for_cluster(cluster));
+        let seal = kms_clients::locate(seal, &self.config, is_one_of_several);
+        let context = Context::for_cluster(cluster);
         let kms = kms_clients::connect(&seal, &self.config, &self.platform, CREATE_TIMEOUTS).await?;
         kms.is_rotated(&seal.kms.encrypted_seal_key, &context).await
     }
@@ -155,7 +156,8 @@ impl SealKms {
     ) -> Result<KmsSeal, Refused> {
         let name = if is_one_of_several { format!("{}: ", seal.name()) } else { String::new() };
         let refused = |error: KmsError| to_refused(&name, &error);
-        let (mut seal, context) = (kms_clients::locate(seal, &self.config, is_one_of_several), Context::for_cluster(cluster));
+        let mut seal = kms_clients::locate(seal, &self.config, is_one_of_several);
+        let context = Context::for_cluster(cluster);
         let kms = kms_clients::connect(&seal, &self.config, &self.platform, CREATE_TIMEOUTS).await.map_err(refused)?;
         seal.kms.encrypted_seal_key = kms.encrypt(key, &context).await.map_err(refused)?;
         if kms.decrypt(&seal.kms.encrypted_seal_key, &context).await.map_err(refused)? != *key {
@@ -168,7 +170,8 @@ impl SealKms {
 
     /// Opens the file with the first of its KMS keys that works, starting with this node's own.
     pub async fn open(&self, file: &SealFile) -> Result<Unsealed, KmsUnsealError> {
-        let (mut seals, mut failures) = (file.kms_seals(), Vec::new());
+        let mut seals = file.kms_seals();
+        let mut failures = Vec::new();
         seals.sort_by_key(|seal| !self.is_own(seal));
         match seals[..] {
             [] => return Err(KmsUnsealError::Seal(format!("a seal of kind {} must be unsealed manually", file.kind()))),

@@ -81,7 +81,10 @@ pub(super) async fn connect(
     platform: &Platform,
     timeouts: Timeouts,
 ) -> Result<Arc<dyn Kms>, KmsError> {
-    let (key_id, timeout, config, clock) = (&seal.kms.key_id, timeouts.operation, config.clone(), platform.clock.clone());
+    let key_id = &seal.kms.key_id;
+    let timeout = timeouts.operation;
+    let config = config.clone();
+    let clock = platform.clock.clone();
     let context = || StoreContext::new(http_client::builder(), Arc::new(move || clock.now().as_ms()));
     let kms: Arc<dyn Kms> = match seal.kind {
         SealKind::AwsKms => platform.kms.connect(&AwsSettings { timeouts, ..AwsSettings::from(&seal.kms) }).await?,

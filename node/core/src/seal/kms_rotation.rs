@@ -20,7 +20,8 @@ const RETRY: Backoff = Backoff::from_millis(4000, 300_000);
 impl Rotation {
     /// Follows the rotations of the seal's KMS keys while this node leads.
     pub async fn follow_kms_keys(self: Arc<Self>) {
-        let (interval, mut retry) = (self.kms.check_interval(), RETRY);
+        let interval = self.kms.check_interval();
+        let mut retry = RETRY;
         loop {
             let is_upgraded = self.engine.view().state.members().level() >= MAINTENANCE_LEVEL;
             let is_active = is_upgraded && self.check_leader().is_ok() && self.keys.seal_store.file().has_kms();
@@ -41,8 +42,11 @@ impl Rotation {
         let current = self.keys.seal_store.unsealed();
         // While a member is down, this node can still find out whether its own keys were rotated.
         let remote = self.remote_kms_keys().await.unwrap_or_default();
-        let (old, key) = (current.file.kms_seals(), current.key.key());
-        let (mut seals, mut result, mut has_changed) = (Vec::new(), Ok(()), false);
+        let old = current.file.kms_seals();
+        let key = current.key.key();
+        let mut seals = Vec::new();
+        let mut result = Ok(());
+        let mut has_changed = false;
         for &seal in &old {
             let owner = remote.iter().find(|remote| remote.name == seal.name());
             let rewrapped = match owner {
@@ -84,7 +88,8 @@ impl Rotation {
                 }
                 None => current.key.duplicate(),
             };
-            let (key, seal_store) = (key.with_additional(seals).map_err(failed)?, self.keys.seal_store.clone());
+            let key = key.with_additional(seals).map_err(failed)?;
+            let seal_store = self.keys.seal_store.clone();
             raft::offload(move || seal_store.reseal(key)).await.map_err(failed)?.map_err(failed)?;
         } else if !self.is_unrecorded() {
             return Ok(());

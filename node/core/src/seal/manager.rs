@@ -397,7 +397,8 @@ fn sealed_phase(file: SealFile) -> Phase {
 /// # Errors
 /// If the file cannot be read, or is missing although the data directory shows that the node had one.
 pub fn load_node_seal(config: &Config) -> Result<Option<SealFile>, String> {
-    let (found, path) = (read_seal(&config.seal.file)?, config.seal.file.display());
+    let found = read_seal(&config.seal.file)?;
+    let path = config.seal.file.display();
     match init::find_existing_data(&config.node.data).filter(|_| found.is_none()) {
         Some(name) => Err(format!("seal file {path} is missing, and {name} in the data directory says that this node had one")),
         None => Ok(found),

@@ -108,7 +108,8 @@ impl SealSpec {
 
     /// Generates the seal key, and has each new KMS key encrypt it. Nothing is stored.
     pub async fn create(self, seal_kms: &SealKms, cluster: [u8; 16]) -> Result<NewSeal, Refused> {
-        let (is_one_of_several, entropy) = (self.kms_names().len() > 1, seal_kms.entropy());
+        let is_one_of_several = self.kms_names().len() > 1;
+        let entropy = seal_kms.entropy();
         let (first, mut additional) = match (self.offline, self.extended) {
             (Some(offline), _) => {
                 let created = tokio::task::spawn_blocking(move || offline.create(&*entropy)).await;

@@ -74,7 +74,8 @@ impl Rotation {
         let key = staged.key.duplicate();
         // A KMS seal needs no proof: decryption was tested when it was staged.
         if !request.without_proof && staged.needs_proof {
-            let (seal_store, proof) = (self.keys.seal_store.clone(), to_zeroizing(&request.proof));
+            let seal_store = self.keys.seal_store.clone();
+            let proof = to_zeroizing(&request.proof);
             let checked = tokio::task::spawn_blocking(move || {
                 let proof =
                     derive_for_seal(key.sealed_with(), &proof).map_err(|error| error.into_refused(Refused::invalid_argument))?;

@@ -57,7 +57,8 @@ impl RemoteKms {
         is_one_of_several: bool,
         only_if_rotated: bool,
     ) -> Result<KmsSeal, Refused> {
-        let (unsealed, method) = (self.seal_store.unsealed(), SealedWith::Kms(kms_clients::parse(&self.name)?));
+        let unsealed = self.seal_store.unsealed();
+        let method = SealedWith::Kms(kms_clients::parse(&self.name)?);
         let key = SealKey::from_service(key.duplicate(), method).map_err(failed)?;
         let handover = key.wrap_for_peer(&unsealed.keyring, &unsealed.file.cluster(), NO_GENERATION, &*kms.entropy());
         let request = EncryptSealKeyRequest { handover: handover.into(), is_one_of_several, only_if_rotated };
@@ -77,8 +78,10 @@ pub(super) async fn encrypt_for_peer(
     request: EncryptSealKeyRequest,
 ) -> Result<EncryptSealKeyResponse, Refused> {
     let name = kms.config().own_kms_key.as_deref().ok_or_else(|| failed("seal.own_kms_key is not set"))?;
-    let (seal, unsealed) = (kms_clients::parse(name)?, seal_store.unsealed());
-    let (cluster, method) = (unsealed.file.cluster(), SealedWith::Kms(seal.clone()));
+    let seal = kms_clients::parse(name)?;
+    let unsealed = seal_store.unsealed();
+    let cluster = unsealed.file.cluster();
+    let method = SealedWith::Kms(seal.clone());
     let key =
         SealKey::unwrap_from_peer(&request.handover, &unsealed.keyring, &cluster, NO_GENERATION, &method).map_err(failed)?;
     let seal = if request.only_if_rotated {

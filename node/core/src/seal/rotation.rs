@@ -122,7 +122,8 @@ impl Rotation {
         }
         let remote = others.iter().flat_map(|(_, response)| response.root_versions.iter().copied());
         let version = remote.chain(local).max().unwrap_or(current).saturating_add(1);
-        let (seal_store, key) = (self.keys.seal_store.clone(), self.keys.barrier.new_root());
+        let seal_store = self.keys.seal_store.clone();
+        let key = self.keys.barrier.new_root();
         let added = raft::offload(move || seal_store.add_root(version, key)).await;
         added
             .map_err(|error| Refused::internal(error.to_string()))?
@@ -146,7 +147,8 @@ impl Rotation {
             if self.peers.others().iter().any(|member| !recipients.contains(&member.id)) {
                 return Err(Refused::aborted("a member joined while the root key was rotated: rotate again"));
             }
-            let (barrier, view) = (self.keys.barrier.clone(), self.engine.view());
+            let barrier = self.keys.barrier.clone();
+            let view = self.engine.view();
             let wrapped = raft::offload(move || barrier.rewrap_all(&view.state, version)).await;
             let wrapped = wrapped.map_err(|error| Refused::internal(error.to_string()))?;
             let wrapped = wrapped.map_err(|error| Refused::failed_precondition(error.to_string()))?;
@@ -192,7 +194,8 @@ impl Rotation {
             needed.extend(response.roots_needed.into_iter().map(|version| (member.id, version)));
         }
         let old = self.keys.seal_store.roots().into_iter().filter(|version| *version < current);
-        let (mut unused, mut kept) = (Vec::new(), Vec::new());
+        let mut unused = Vec::new();
+        let mut kept = Vec::new();
         for version in old {
             let nodes: Vec<String> =
                 needed.iter().filter(|(_, needed)| *needed == version).map(|(node, _)| node.to_string()).collect();
@@ -207,7 +210,8 @@ impl Rotation {
             }
         }
         if !unused.is_empty() {
-            let (seal_store, versions) = (self.keys.seal_store.clone(), unused.clone());
+            let seal_store = self.keys.seal_store.clone();
+            let versions = unused.clone();
             let dropped = raft::offload(move || seal_store.drop_roots(&versions, current)).await;
             let dropped = dropped.map_err(|error| Refused::internal(error.to_string()))?;
             dropped.map_err(|error| Refused::failed_precondition(error.to_string()))?;

@@ -73,7 +73,8 @@ impl SharePool {
     pub(crate) fn add(&mut self, set: &ShareSet, text: &str, origin: Origin) -> Result<Option<SealKey>, ShareError> {
         check(set, text)?;
         let share = Share::parse(text)?;
-        let (index, text) = (share.index(), share.text());
+        let index = share.index();
+        let text = share.text();
         let is_duplicate =
             self.submitted.iter().any(|candidate| blake3::hash(candidate.text.as_bytes()) == blake3::hash(text.as_bytes()));
         if is_duplicate {
@@ -195,7 +196,8 @@ mod tests {
 
     #[test]
     fn shares_that_fit_together_are_the_key_whoever_gave_others_before() {
-        let ((set, shares), (_, forged)) = (split(), split());
+        let (set, shares) = split();
+        let (_, forged) = split();
         let mut gathering = SharePool::default();
         for text in &forged[..2] {
             assert!(gathering.add(&set, text, EVE).unwrap().is_none());

@@ -119,7 +119,8 @@ impl SealStore {
     pub fn adopt(&self, json: &[u8], handover: &[u8], needed: &BTreeSet<u32>, root: u32) -> Result<u64, SealStoreError> {
         let file = SealFile::parse(json)?;
         let mut seal = self.seal.lock();
-        let (expected, found) = (seal.file.cluster(), file.cluster());
+        let expected = seal.file.cluster();
+        let found = file.cluster();
         if found != expected {
             return Err(SealStoreError::OtherCluster { found: hex::encode(&found), expected: hex::encode(&expected) });
         }

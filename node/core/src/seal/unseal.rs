@@ -77,7 +77,8 @@ pub async fn try_key_file(config: &Config, file: &SealFile) -> Option<Result<Uns
     if file.kind() != SealKind::KeyFile {
         return None;
     }
-    let (path, file) = (config.seal.key_file.clone(), file.clone());
+    let path = config.seal.key_file.clone();
+    let file = file.clone();
     let opened = raft::offload(move || open_by_key_file(&path, &file)).await;
     Some(opened.unwrap_or_else(|error| Err(UnsealError::Invalid(error.to_string()))))
 }

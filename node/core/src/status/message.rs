@@ -132,8 +132,11 @@ mod tests {
     use node_domain::policy::Capability;
 
     fn denied(capability: &str, subject: &str, environment: &str) -> Rejection {
-        let (principal, why) = ("ana".to_owned(), "no rule allows it".to_owned());
-        let (capability, subject, environment) = (capability.to_owned(), subject.to_owned(), environment.to_owned());
+        let principal = "ana".to_owned();
+        let why = "no rule allows it".to_owned();
+        let capability = capability.to_owned();
+        let subject = subject.to_owned();
+        let environment = environment.to_owned();
         Rejection::Denied { principal, capability, subject, environment, why }
     }
 
@@ -165,7 +168,8 @@ mod tests {
 
     #[test]
     fn a_violation_without_a_path_names_only_the_environment() {
-        let (principal, environment) = ("ana".to_owned(), "production".to_owned());
+        let principal = "ana".to_owned();
+        let environment = "production".to_owned();
         let violation = Rejection::Violation { principal, environment, subject: String::new(), hint: String::new() };
         assert!(describe(&violation).starts_with("ana has no access to production; "));
     }

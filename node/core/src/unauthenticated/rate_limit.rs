@@ -147,8 +147,8 @@ impl Exhausted {
 
 impl NetworkLimiter {
     pub fn new(limits: NetworkLimits, now: Instant) -> NetworkLimiter {
-        let (per_network, reserve_per_network) =
-            (Buckets::new(limits.per_network, NETWORKS_MAX), Buckets::new(limits.reserve_per_network, NETWORKS_MAX));
+        let per_network = Buckets::new(limits.per_network, NETWORKS_MAX);
+        let reserve_per_network = Buckets::new(limits.reserve_per_network, NETWORKS_MAX);
         NetworkLimiter {
             limits,
             global: limits.global.full(now),

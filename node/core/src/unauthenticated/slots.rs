@@ -72,7 +72,8 @@ impl SlotPool {
             state.evict_one();
         }
         state.last_id += 1;
-        let (id, slot) = (state.last_id, Arc::new(Slot::new()));
+        let id = state.last_id;
+        let slot = Arc::new(Slot::new());
         state.entries.insert(id, PoolEntry { network, slot: slot.clone() });
         *state.by_network.entry(network).or_default() += 1;
         drop(state);
@@ -249,7 +250,8 @@ mod tests {
     #[test]
     fn a_place_where_something_is_under_way_is_taken_last() {
         let places = SlotPool::new(2, 2);
-        let (first, second) = (places.acquire(network(1)), places.acquire(network(1)));
+        let first = places.acquire(network(1));
+        let second = places.acquire(network(1));
         let working = first.slot.begin();
         let third = places.acquire(network(1));
         assert!(is_over(&second) && !is_over(&first));
@@ -261,8 +263,10 @@ mod tests {
 
     #[test]
     fn a_place_that_lies_idle_is_taken_back() {
-        let (places, minute) = (SlotPool::new(4, 4), Duration::from_secs(60));
-        let (idle, busy) = (places.acquire(None), places.acquire(None));
+        let places = SlotPool::new(4, 4);
+        let minute = Duration::from_secs(60);
+        let idle = places.acquire(None);
+        let busy = places.acquire(None);
         let working = busy.slot.begin();
         places.evict_idle(minute, Instant::now() + minute);
         assert!(is_over(&idle) && !is_over(&busy));

@@ -77,7 +77,8 @@ struct Meter {
 
 impl Meter {
     fn add(&mut self, environment: Option<&EnvironmentName>, holder: &str, used: usize) {
-        let (cap, first) = (self.cap, self.found[0].used);
+        let cap = self.cap;
+        let first = self.found[0].used;
         if used <= first && !is_near(used, cap.max) {
             return;
         }

@@ -58,7 +58,8 @@ impl<'a, K, T> Iter<'a, K, T> {
                 (Some(own), None) => self.enter(own),
                 (None, Some(other)) => old.enter(other),
                 (None, None) => {
-                    let (own, other): (&'a [T], &'a [T]) = (self.items, old.items);
+                    let own: &'a [T] = self.items;
+                    let other: &'a [T] = old.items;
                     let Some(own) = own.first() else { return old.next() };
                     match other.first().map_or(Ordering::Less, |other| K::cmp(own.key(), other.key())) {
                         Ordering::Less => return self.next(),

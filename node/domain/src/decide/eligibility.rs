@@ -79,7 +79,8 @@ impl State {
         // Consider users before their creators. Choosing an administrator first would rule out every user whom they created,
         // although those users are distinct from each other.
         names.sort_by_cached_key(|name| Reverse(self.login_controllers(name).len()));
-        let (mut people, mut reasons) = (Vec::<Person<'a>>::new(), Vec::new());
+        let mut people = Vec::<Person<'a>>::new();
+        let mut reasons = Vec::new();
         for name in names {
             if people.len() >= enough {
                 break;
@@ -120,7 +121,8 @@ impl<'a> Approvers<'a> {
     ) -> Approvers<'a> {
         let mut candidates: Vec<Candidate> = Vec::new();
         for who in names {
-            let (first, login) = (candidates.len(), state.recorded_login(who, now).filter(|_| !state.awaits_enrolment(who)));
+            let first = candidates.len();
+            let login = state.recorded_login(who, now).filter(|_| !state.awaits_enrolment(who));
             let is_usable = |token: &&Token| state.is_active_at(token, now) && state.restricting_grant(&token.accessor).is_none();
             for token in login.iter().chain(state.tokens_of(who).filter(is_usable)) {
                 let own = &candidates[first..];
@@ -204,7 +206,8 @@ fn are_alike(state: &State, one: &Token, other: &Token) -> bool {
 /// is only one.
 fn contexts(grants: &Grants, now: Stamp) -> Vec<Context> {
     // An unknown address would match every deny rule for a network.
-    let (mut addresses, mut clocks) = (BTreeSet::from([IpAddr::V4(Ipv4Addr::UNSPECIFIED)]), BTreeSet::new());
+    let mut addresses = BTreeSet::from([IpAddr::V4(Ipv4Addr::UNSPECIFIED)]);
+    let mut clocks = BTreeSet::new();
     for rule in grants.estimate().filter(|rule| ADMINISTRATION.iter().any(|capability| rule.capabilities.has(*capability))) {
         addresses.extend(rule.conditions.addresses.first().filter(|_| !rule.deny).map(|network| network.network()));
         if let Some(hours) = rule.conditions.hours {

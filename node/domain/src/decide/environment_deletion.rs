@@ -79,8 +79,10 @@ impl Dependents<'_> {
     }
 
     fn add_built_in(&mut self) {
-        let (state, environment) = (self.ctx.state, self.environment);
-        let (name, now) = (&environment.metadata.name, self.ctx.context.stamp);
+        let state = self.ctx.state;
+        let environment = self.environment;
+        let name = &environment.metadata.name;
+        let now = self.ctx.context.stamp;
         let rotation = state.rotation.environment(name);
         for secret in environment.secrets.values() {
             if secret.versions.iter().any(|version| version.state != VersionState::Destroyed) {
@@ -114,7 +116,8 @@ impl Dependents<'_> {
 
     /// There is no wildcard for areas, so a new one does not compile until it is listed.
     fn add_row(&mut self, row: &AreaRow) {
-        let (own, now) = (&self.environment.metadata.name, self.ctx.context.stamp);
+        let own = &self.environment.metadata.name;
+        let now = self.ctx.context.stamp;
         match row {
             AreaRow::Transit(TransitRow::Key(env, name, _)) if env == own => {
                 self.add_path("transit keys", &format!("transit/keys/{name}"))
@@ -192,12 +195,14 @@ impl Dependents<'_> {
     }
 
     fn add_path(&mut self, kind: &'static str, path: &str) {
-        let (ctx, environment) = (self.ctx, &self.environment.metadata.name);
+        let ctx = self.ctx;
+        let environment = &self.environment.metadata.name;
         self.add(kind, path, || ctx.state.evaluate(&ctx.access(), Capability::List, Some(environment), path).is_allowed());
     }
 
     fn add_object(&mut self, kind: &'static str, name: &dyn Display) {
-        let (ctx, environment) = (self.ctx, &self.environment.metadata.name);
+        let ctx = self.ctx;
+        let environment = &self.environment.metadata.name;
         self.add(kind, &name.to_string(), || ctx.permit_system(Capability::Governance, environment.as_str()).is_ok());
     }
 

@@ -25,7 +25,8 @@ pub(crate) fn system_command(state: &State, context: &Context, command: &Members
             let version = limits::truncate(build.version.clone(), limits::NAME_BYTES_MAX);
             let build = Build { level: build.level, version };
             if build.level < state.members.level {
-                let (level, needed) = (build.level, state.members.level);
+                let level = build.level;
+                let needed = state.members.level;
                 return Err(Rejection::invalid(format!(
                     "node {node} understands features up to level {level}, the cluster uses {needed}"
                 )));

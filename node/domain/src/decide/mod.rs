@@ -306,7 +306,9 @@ fn decide_system_command(state: &State, context: &Context, system_command: &Syst
 /// # Errors
 /// If no valid token was presented.
 pub(crate) fn authenticate<'a>(state: &'a State, context: &Context, command: &Command) -> Result<&'a Arc<Token>, Rejection> {
-    let (credential, address, now) = (context.credential.as_ref(), context.address, context.stamp);
+    let credential = context.credential.as_ref();
+    let address = context.address;
+    let now = context.stamp;
     match state.authenticate(credential, address, now) {
         Err(rejection) if wraps_response(command) => state.just_spent_token(credential, address, now).ok_or(rejection),
         authenticated => authenticated,

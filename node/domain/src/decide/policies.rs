@@ -79,7 +79,8 @@ impl RequestContext<'_> {
         self.check_not_held("role", name.as_str(), |token| token.roles.contains(&name))?;
         self.check_not_in_logins("role", name.as_str(), |grants| grants.roles.contains(&name), None)?;
         if description.len() > limits::TEXT_BYTES_MAX || policies.len() > limits::TOKEN_POLICIES_MAX {
-            let (bytes, max) = (limits::TEXT_BYTES_MAX, limits::TOKEN_POLICIES_MAX);
+            let bytes = limits::TEXT_BYTES_MAX;
+            let max = limits::TOKEN_POLICIES_MAX;
             return Err(Rejection::invalid(format!(
                 "a role has a description of at most {bytes} bytes and at most {max} policies"
             )));
@@ -350,7 +351,8 @@ impl RequestContext<'_> {
             return Ok(());
         }
         let own = self.token;
-        let (controllers, is_indirect) = (self.state.controllers(own), self.state.has_indirect_login(own));
+        let controllers = self.state.controllers(own);
+        let is_indirect = self.state.has_indirect_login(own);
         // Cached by name, because many tokens share few principals.
         let controlled = RefCell::new(BTreeMap::new());
         let is_controlled = |token: &Token| {

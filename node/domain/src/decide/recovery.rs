@@ -50,7 +50,8 @@ impl RequestContext<'_> {
         visible.map_err(|rejection| self.classify_denial(&environment, &subject, rejection))?;
         self.state.environment(&environment)?;
         self.state.keys.check_unsealed(&environment)?;
-        let (operation, environment) = (Operation::SnapshotRestore, Some(environment));
+        let operation = Operation::SnapshotRestore;
+        let environment = Some(environment);
         Ok((vec![Event::Observed { operation, environment, subject: permit.subject }], CommandReply::Done))
     }
 
@@ -85,7 +86,9 @@ pub(crate) fn system_command(state: &State, _context: &Context, command: &Recove
     let event = match command {
         RecoverySystemCommand::Saved(saved) => {
             let mut saved = saved.clone();
-            (saved.file, saved.to, saved.note) = (cut(&saved.file), cut(&saved.to), cut(&saved.note));
+            saved.file = cut(&saved.file);
+            saved.to = cut(&saved.to);
+            saved.note = cut(&saved.note);
             RecoveryEvent::SnapshotSaved(Box::new(saved))
         }
         RecoverySystemCommand::KeepBranch(branch) => {

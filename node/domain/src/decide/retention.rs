@@ -56,7 +56,8 @@ impl RequestContext<'_> {
         added: u64,
     ) -> Result<(), Rejection> {
         // Pruning goes by version number, whatever the state of the versions in between.
-        let (newest, floor) = (secret.newest + added, secret.retention_floor(secret.newest + added));
+        let newest = secret.newest + added;
+        let floor = secret.retention_floor(secret.newest + added);
         let oldest = secret.versions.iter().find(|version| version.state != VersionState::Destroyed && version.number >= floor);
         let needed = oldest.map_or(0, |oldest| newest + 1 - oldest.number);
         let is_lowered = |kept: fn(&SecretMetadata) -> u64| kept(after) < kept(&secret.about).min(needed);
@@ -77,8 +78,8 @@ impl RequestContext<'_> {
     ) -> Result<(), Rejection> {
         let Some((mount_env, folder)) = kv_config_target(environment, path) else { return Ok(()) };
         let settings = self.state.environment(environment)?.secrets.get(path).filter(|settings| settings.live().is_some());
-        let (before, after) =
-            (settings.map_or(0, |settings| settings.about.mount_versions()), after.map_or(0, SecretMetadata::mount_versions));
+        let before = settings.map_or(0, |settings| settings.about.mount_versions());
+        let after = after.map_or(0, SecretMetadata::mount_versions);
         // Without a mount limit, a secret keeps the default number of versions, or fewer by its own setting.
         let needed = if before == 0 { limits::VERSIONS_DEFAULT } else { before };
         if after == before || after >= needed || !self.has_values(&mount_env, &folder) {

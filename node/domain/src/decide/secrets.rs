@@ -109,7 +109,8 @@ impl RequestContext<'_> {
                 expires,
             },
         )?;
-        let (secret, own_stamp) = (existing.map(|secret| &**secret), Stamp(self.context.stamp.0 + event_index as u64));
+        let secret = existing.map(|secret| &**secret);
+        let own_stamp = Stamp(self.context.stamp.0 + event_index as u64);
         let origin = self.origin((&environment, secret), &sealed.reuse, &cause);
         sealed.reuse = sealed.reuse.with_origin(origin);
         let oldest_kept = self.oldest_kept(&environment, secret, (version, after.versions_kept()), own_stamp);
@@ -150,7 +151,8 @@ impl RequestContext<'_> {
                     results.push(Ok(readable));
                 }
                 Err(rejection) => {
-                    let (environment, rejection) = (environment.to_string(), rejection.sanitize());
+                    let environment = environment.to_string();
+                    let rejection = rejection.sanitize();
                     events.push(Event::Refused {
                         operation: Operation::SecretRead,
                         environment,
@@ -171,7 +173,8 @@ impl RequestContext<'_> {
             let Event::SecretRead { environment, path, secret, version } = event else { return None };
             let found = self.state.environments.get(environment)?.secrets.get(path)?;
             let is_awaited = self.state.rotation.environment(environment).awaits_read(found, *version);
-            let (environment, path) = (environment.clone(), path.clone());
+            let environment = environment.clone();
+            let path = path.clone();
             is_awaited.then(|| RotationEvent::FirstRead { environment, path, secret: *secret, version: *version })
         };
         let mut reads: Vec<RotationEvent> = events.iter().filter_map(first).collect();
@@ -254,7 +257,9 @@ impl RequestContext<'_> {
         check_same_value(&path, source, &sealed)?;
         let kind = secret.about.kind;
         let read = self.inspect(&Inspection { environment: &environment, secret, version: to, to: &path, kind })?;
-        let (metadata, cause, at) = (MetadataPatch::default(), Cause::Rollback { to }, usize::from(read.is_some()));
+        let metadata = MetadataPatch::default();
+        let cause = Cause::Rollback { to };
+        let at = usize::from(read.is_some());
         let existing = Some(secret);
         let (added, reply) =
             self.add_version(NewVersion { environment, existing, path, sealed, metadata, cause, event_index: at })?;
@@ -421,7 +426,8 @@ pub(super) fn check_sealed(sealed: &Sealed, keys: &[(u32, bytes::Bytes)]) -> Res
 /// Checks that ciphertext which the API layer read from its local state is still the intended version. The value id identifies
 /// the plaintext, even after its data key was rewrapped.
 fn check_same_value(path: &SecretPath, version: &Version, sealed: &Sealed) -> Result<(), Rejection> {
-    let (stored, given) = (&version.seal, &sealed.seal);
+    let stored = &version.seal;
+    let given = &sealed.seal;
     if (stored.value_id, stored.size_bytes, stored.structured) == (given.value_id, given.size_bytes, given.structured) {
         return Ok(());
     }

@@ -41,7 +41,9 @@ impl RequestContext<'_> {
             return Err(Rejection::invalid(format!("the environment {twice} appears twice in the transaction")));
         }
         let mut state = self.state.clone();
-        let (mut context, mut events, mut versions) = (self.context.clone(), Vec::new(), Vec::new());
+        let mut context = self.context.clone();
+        let mut events = Vec::new();
+        let mut versions = Vec::new();
         for (environment, items) in parts {
             let decided =
                 RequestContext { state: &state, context: &context, token: self.token }.transact(environment.clone(), items);
@@ -95,7 +97,8 @@ impl RequestContext<'_> {
             TransactChange::Check => {
                 // A check reads state, so it is recorded in the journal.
                 let versions = vec![existing.map_or(0, |secret| secret.newest)];
-                let (operation, subject) = (Operation::SecretTransact, path.to_string());
+                let operation = Operation::SecretTransact;
+                let subject = path.to_string();
                 Ok((
                     vec![Event::Observed { operation, environment: Some(environment.clone()), subject }],
                     CommandReply::Versions(versions),

@@ -19,7 +19,9 @@ impl RequestContext<'_> {
         if commands.is_empty() || commands.len() > limits::TRANSFER_BATCH_MAX {
             return Err(Rejection::invalid(format!("a batch must move or copy 1 to {} secrets", limits::TRANSFER_BATCH_MAX)));
         }
-        let (mut state, mut context, mut events) = (self.state.clone(), self.context.clone(), Vec::new());
+        let mut state = self.state.clone();
+        let mut context = self.context.clone();
+        let mut events = Vec::new();
         state.digest = Digest::disabled();
         for command in commands {
             let ctx = RequestContext { state: &state, context: &context, token: self.token };

@@ -32,7 +32,8 @@ impl RequestContext<'_> {
     /// Returns advice on how to confirm that the caller and the requester are two people, if one invited the other or reset their
     /// credentials. Empty if they are linked in another way.
     fn how_to_confirm(&self, requester: &PrincipalName, requested_at: Stamp) -> String {
-        let (state, own) = (self.state, &self.token.principal);
+        let state = self.state;
+        let own = &self.token.principal;
         let depends = |(user, on): &(&PrincipalName, &PrincipalName)| {
             matches!(state.identity.login_source(user), Some(LoginSource::User(_)))
                 && !state.areas.entities.all_logins_of(user).contains(*on)
@@ -67,7 +68,8 @@ impl RequestContext<'_> {
         if let Some(why) = self.why_requester(what, requested_by, chain) {
             return Some(why + &self.how_to_confirm(requested_by, requested_at));
         }
-        let (state, now) = (self.state, self.context.stamp);
+        let state = self.state;
+        let now = self.context.stamp;
         let caller = state.person(&self.token.principal).with_tokens(now);
         // The requester's token may be gone by now.
         let login_controllers = state.login_controllers(requested_by);
@@ -76,7 +78,8 @@ impl RequestContext<'_> {
             .with_tokens(now)
             .with_ancestors(chain.iter().filter(|name| !login_controllers.contains(*name)));
         if let Some(why) = caller.why_same(&requester.since(requested_at)) {
-            let (advice, requested_by) = (self.how_to_confirm(requested_by, requested_at), state.label(requested_by));
+            let advice = self.how_to_confirm(requested_by, requested_at);
+            let requested_by = state.label(requested_by);
             return Some(format!(
                 "you and the requester {requested_by} count as one person, because {why}: ask another approver{advice}"
             ));
@@ -95,7 +98,8 @@ impl RequestContext<'_> {
         // The requester may have created the caller's token under another name.
         let is_requester = who == requested_by || self.state.areas.entities.all_logins_of(who).contains(requested_by);
         if !is_requester && self.state.controllers(self.token).contains(requested_by) {
-            let (requested_by, who) = (self.state.label(requested_by), self.state.label(who));
+            let requested_by = self.state.label(requested_by);
+            let who = self.state.label(who);
             return Some(format!(
                 "{requested_by} requested it and also created the user or token of {who}, so both count as one person. Ask an approver whose \
                  login {requested_by} did not create"
@@ -259,7 +263,8 @@ fn direct_creators<'a>(state: &'a State, principal: &PrincipalName) -> BTreeSet<
             && let Some(LoginSource::User(user)) = identity.login_source(by)
             && user.created < at
         {
-            (by, at) = (&user.created_by, user.created);
+            by = &user.created_by;
+            at = user.created;
             creators.insert(by);
         }
     }

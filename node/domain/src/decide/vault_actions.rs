@@ -76,7 +76,8 @@ pub(crate) fn records(state: &State, events: &[Event]) -> Vec<Event> {
 
 fn record(state: &State, path: &SecretPath, change: Change<'_>) -> Option<Event> {
     let (folder, put, delete) = FOLDERS.into_iter().find(|(folder, ..)| path.as_str().starts_with(folder))?;
-    let (name, before) = (&path.as_str()[folder.len()..], current(state, path).map(|(_, settings)| settings));
+    let name = &path.as_str()[folder.len()..];
+    let before = current(state, path).map(|(_, settings)| settings);
     // An event leaves out settings that stay the same.
     let stored = state.environments.get(VAULT_ENV).and_then(|env| env.secrets.get(path)).map(|entry| &entry.about.custom);
     let operation = match change {

@@ -170,7 +170,8 @@ impl RequestContext<'_> {
             Some(GrantSource::RoleId) => return after.custom.get(MACHINE).map_or(Ok(()), |name| self.check_machine(name)),
             _ => return Ok(()),
         }
-        let (mount, settings) = (&path.as_str()[MOUNTS.len()..], &after.custom);
+        let mount = &path.as_str()[MOUNTS.len()..];
+        let settings = &after.custom;
         let location = MountLocation::from_settings(settings);
         // The settings of a previous, different mount at this path do not carry over.
         let before = before.filter(|before| is_mounted(before)).map(|before| &before.about.custom);

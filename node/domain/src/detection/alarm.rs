@@ -48,8 +48,10 @@ impl<'a> Evaluation<'a> {
         alarm: &mut Alarm,
         text: impl FnOnce(&Rule) -> String,
     ) -> Option<&mut Finding> {
-        let (rule, access) = (self.rule(kind), self.access);
-        let (now, rule_version) = (seconds(access.now), if rule.updated < access.now { rule.updated.0 as u32 } else { 0 });
+        let rule = self.rule(kind);
+        let access = self.access;
+        let now = seconds(access.now);
+        let rule_version = if rule.updated < access.now { rule.updated.0 as u32 } else { 0 };
         let repeat = if rule.actions.is_empty() { REPEAT_SECONDS } else { (rule.duration_ms / 1000) as u32 };
         let is_same = now < alarm.matched.saturating_add(QUIET_SECONDS) && now < alarm.reported.saturating_add(repeat);
         if alarm.reported > 0 && alarm.rule_version == rule_version && is_same {
@@ -60,7 +62,8 @@ impl<'a> Evaluation<'a> {
             return None;
         }
         *alarm = Alarm { reported: now, matched: now, rule_version };
-        let (leaf, has_permission) = (access.leaf, matches!(access.kind, AccessKind::Read | AccessKind::LimitReached));
+        let leaf = access.leaf;
+        let has_permission = matches!(access.kind, AccessKind::Read | AccessKind::LimitReached);
         self.findings.push(Finding {
             rule: kind,
             record: leaf.seq,

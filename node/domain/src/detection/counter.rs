@@ -67,7 +67,8 @@ impl Baseline {
             let is_next = period == self.period.wrapping_add(1);
             self.peaks.current = self.peaks.current.max(older).max(if is_next { 0 } else { last });
             self.peaks.advance(now);
-            (self.period, self.unsettled) = (period, [0, if is_next { last } else { 0 }]);
+            self.period = period;
+            self.unsettled = [0, if is_next { last } else { 0 }];
         }
         let total = self.counter.add(now, window_ms);
         self.unsettled[0] = self.unsettled[0].max(total);

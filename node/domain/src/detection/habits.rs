@@ -29,9 +29,11 @@ impl Hours {
             self.seen.current |= self.unsettled;
             self.usual.advance(now);
             self.seen.advance(now);
-            (self.unsettled, self.unsettled_since) = (0, now);
+            self.unsettled = 0;
+            self.unsettled_since = now;
         }
-        let (hour, usual) = (hour_of(now), self.mask());
+        let hour = hour_of(now);
+        let usual = self.mask();
         self.unsettled |= 1 << hour;
         usual != 0 && (24 - MARGIN_HOURS..=24 + MARGIN_HOURS).all(|shift| usual & (1 << ((hour + shift) % 24)) == 0)
     }

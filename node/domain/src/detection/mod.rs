@@ -73,7 +73,8 @@ impl Detector {
         if is_compatible {
             // A disabled rule keeps counting, with its previous window.
             let kept = rules.into_iter().zip(&self.rules).map(|(new, old)| Rule { window_ms: old.window_ms, ..new });
-            (self.rules, self.settings) = (kept.collect(), settings.clone());
+            self.rules = kept.collect();
+            self.settings = settings.clone();
         }
         is_compatible
     }
@@ -156,8 +157,11 @@ fn live_rules(settings: &Protection) -> Vec<Rule> {
 
 /// Whether the limit on distinct secrets has denied this read, or would have. Otherwise the read is counted.
 fn is_over_limit(counts: &mut ReadCounts, evaluation: &Evaluation<'_>) -> bool {
-    let (access, rule) = (evaluation.access, evaluation.rule(RuleKind::DistinctSecrets));
-    let (who, secret, now) = (access.leaf.actor, SecretId(access.leaf.secret), access.now);
+    let access = evaluation.access;
+    let rule = evaluation.rule(RuleKind::DistinctSecrets);
+    let who = access.leaf.actor;
+    let secret = SecretId(access.leaf.secret);
+    let now = access.now;
     if access.kind != AccessKind::Read || counts.contains(who, secret, now) || evaluation.is_silenced(rule.kind) {
         return access.kind == AccessKind::LimitReached;
     }

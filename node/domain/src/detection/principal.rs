@@ -44,7 +44,8 @@ impl Profile {
     ) {
         let access = evaluation.access;
         if self.first_seen == Stamp(0) {
-            (self.first_seen, self.last_moved) = (access.now, access.now);
+            self.first_seen = access.now;
+            self.last_moved = access.now;
         }
         if matches!(access.kind, AccessKind::Denial | AccessKind::Violation) && self.last_denial != access.denial_key() {
             self.last_denial = access.denial_key();
@@ -88,7 +89,9 @@ impl Profile {
             let count = counter.add(access.now, rule.window_ms);
             if count > rule.threshold {
                 evaluation.raise(kind, &mut self.alarms[kind as usize], |rule| {
-                    let (who, window, from) = (access.leaf.actor, single_unit(rule.window_ms), access.address());
+                    let who = access.leaf.actor;
+                    let window = single_unit(rule.window_ms);
+                    let from = access.address();
                     format!("{who} had {count} {what} within {window}, the last from {from}; the threshold is {}", rule.threshold)
                 });
             }
@@ -96,7 +99,8 @@ impl Profile {
     }
 
     fn check_network(&mut self, evaluation: &mut Evaluation<'_>, users: &mut Table<u32>) {
-        let (access, rule) = (evaluation.access, evaluation.rule(RuleKind::NewNetwork));
+        let access = evaluation.access;
+        let rule = evaluation.rule(RuleKind::NewNetwork);
         let Some(network) = access.network() else { return };
         let key = key_of(network);
         let Some(known) = self.networks.observe(key) else { return };
@@ -124,7 +128,8 @@ impl Profile {
     /// Raises a finding if the count exceeds both the rule's threshold and the previous peak times the rule's factor. A new
     /// principal's peak is unreliable, so its threshold is multiplied by the factor too.
     fn check_baseline(&mut self, evaluation: &mut Evaluation<'_>, kind: RuleKind) {
-        let (access, rule) = (evaluation.access, evaluation.rule(kind));
+        let access = evaluation.access;
+        let rule = evaluation.rule(kind);
         let (baseline, what) = match kind {
             RuleKind::Volume => (&mut self.reads, "reads"),
             _ => (&mut self.first_reads, "first reads of a secret"),
@@ -135,7 +140,9 @@ impl Profile {
         let limit = floor.max(peak.saturating_mul(rule.factor));
         if count > limit {
             evaluation.raise(kind, self.alarm(kind), |rule| {
-                let (who, window, from) = (access.leaf.actor, single_unit(rule.window_ms), access.address());
+                let who = access.leaf.actor;
+                let window = single_unit(rule.window_ms);
+                let from = access.address();
                 let note = if is_learning { " while it is new" } else { "" };
                 format!(
                     "{who} made {count} {what} within {window}, the last in {} from {from}; its previous peak is {peak}, and its threshold \
@@ -147,11 +154,13 @@ impl Profile {
     }
 
     fn check_hour(&mut self, evaluation: &mut Evaluation<'_>) {
-        let (access, rule) = (evaluation.access, evaluation.rule(RuleKind::UnusualHours));
+        let access = evaluation.access;
+        let rule = evaluation.rule(RuleKind::UnusualHours);
         if !self.hours.observe(access.now) || self.is_learning(rule, access.now) {
             return;
         }
-        let (count, hours) = (self.unusual_reads.add(access.now, rule.window_ms), self.hours);
+        let count = self.unusual_reads.add(access.now, rule.window_ms);
+        let hours = self.hours;
         if count > rule.threshold {
             evaluation.raise(rule.kind, self.alarm(rule.kind), |rule| {
                 format!(

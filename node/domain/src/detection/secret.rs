@@ -31,7 +31,9 @@ struct Tally {
 impl SecretActivity {
     /// `principal` is the key of the record's actor.
     pub(super) fn observe(&mut self, evaluation: &mut Evaluation<'_>, principal: u64, repetition: Repetition) {
-        let (access, kind, before) = (evaluation.access, RuleKind::SecretReads, evaluation.findings.len());
+        let access = evaluation.access;
+        let kind = RuleKind::SecretReads;
+        let before = evaluation.findings.len();
         if repetition == Repetition::ByReplica {
             self.with_replicas.get_or_insert_with(|| Box::new((self.reads.counter, Alarm::default())));
         } else {
@@ -49,12 +51,14 @@ impl SecretActivity {
         }
         let (environment, path) = access.target();
         let raised = evaluation.raise(kind, alarm, |rule| {
-            let (window, threshold) = (single_unit(rule.window_ms), rule.threshold);
+            let window = single_unit(rule.window_ms);
+            let threshold = rule.threshold;
             let start = Finding::WITH_REPLICAS;
             format!("{start}{count} reads within {window} exceed the threshold of {threshold} for {environment}:{path}")
         });
         if let Some(finding) = raised {
-            (finding.subject, finding.principal) = (format!("{environment}:{path}"), None);
+            finding.subject = format!("{environment}:{path}");
+            finding.principal = None;
         }
     }
 
@@ -79,10 +83,12 @@ impl SecretActivity {
         }
         // The last caller is not responsible for the accesses of the others.
         let is_to_blame = tally.leader == principal && tally.lead > count / 2;
-        let (who, (environment, path)) = (access.leaf.actor, access.target());
+        let who = access.leaf.actor;
+        let (environment, path) = access.target();
         let raised = evaluation.raise(kind, &mut tally.alarm, |rule| {
             let by = if is_to_blame { format!("mostly by {who}") } else { format!("by several principals, the last by {who}") };
-            let (window, threshold) = (single_unit(rule.window_ms), rule.threshold);
+            let window = single_unit(rule.window_ms);
+            let threshold = rule.threshold;
             format!("{count} {what} within {window}, {by}, exceed the threshold of {threshold} for {environment}:{path}")
         });
         if let Some(finding) = raised {

@@ -37,8 +37,8 @@ impl SeenFilter {
         self.period = period;
         // All bits of a pair are in one word, so that a lookup misses the cache once.
         let hash = mix(principal ^ mix(secret));
-        let (word, bits) =
-            (hash as usize % WORDS, [40, 46, 52, 58].iter().fold(0_u64, |bits, shift| bits | (1 << ((hash >> shift) & 63))));
+        let word = hash as usize % WORDS;
+        let bits = [40, 46, 52, 58].iter().fold(0_u64, |bits, shift| bits | (1 << ((hash >> shift) & 63)));
         if self.current[word] & bits == bits {
             return false;
         }

@@ -31,8 +31,8 @@ struct Entry {
 
 impl Entry {
     fn for_secret(secret: &Secret, environment: u32) -> impl Iterator<Item = Entry> {
-        let (whole, credentials) =
-            (secret.fingerprint(), secret.indexed_fingerprints().map_or(&[][..], Fingerprints::credentials));
+        let whole = secret.fingerprint();
+        let credentials = secret.indexed_fingerprints().map_or(&[][..], Fingerprints::credentials);
         let all = credentials.iter().copied().filter(move |credential| Some(*credential) != whole).chain(whole);
         all.map(move |fingerprint| Entry { prefix: prefix(fingerprint), secret: secret.id, environment })
     }

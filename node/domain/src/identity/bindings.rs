@@ -169,7 +169,9 @@ impl Issuer {
         // It may be a JSON list of URLs.
         let has_url = |url: &str| self.url.split('"').any(|own| own.trim_end_matches('/') == url);
         if let Some(public) = PUBLIC_ISSUERS.iter().find(|public| has_url(public.url) && !bound(public.owner_claims)) {
-            let (name, advice, audience) = (public.name, public.advice, &self.audience);
+            let name = public.name;
+            let advice = public.advice;
+            let audience = &self.audience;
             return vec![format!(
                 "anyone with an account at {name} can get a token for the audience {audience} and log in: bind {advice}"
             )];

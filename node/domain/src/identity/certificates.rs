@@ -68,7 +68,8 @@ impl NameGlob {
         if kind(&self.0) != kind(name) {
             return false;
         }
-        let (mut glob, mut labels) = (self.0.split('.'), name.split('.'));
+        let mut glob = self.0.split('.');
+        let mut labels = name.split('.');
         loop {
             match (glob.next(), labels.next()) {
                 (None, None) => return true,

@@ -385,7 +385,8 @@ impl IdentityEvent {
                 Some(IdentityEvent::UserPasswordSet { name: name.clone(), password: None, digest: *digest })
             }
             IdentityEvent::TotpEnrolled { name, sealed, digest, recovery } if !sealed.is_empty() => {
-                let (name, recovery) = (name.clone(), recovery.clone());
+                let name = name.clone();
+                let recovery = recovery.clone();
                 Some(IdentityEvent::TotpEnrolled { name, sealed: Bytes::new(), digest: *digest, recovery })
             }
             IdentityEvent::Wrapped { wrapped } if !wrapped.payload.is_empty() => {

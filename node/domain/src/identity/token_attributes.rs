@@ -41,7 +41,8 @@ impl TokenAttributes {
     /// Creates empty attributes for a token.
     #[must_use]
     pub fn new(token: Accessor) -> TokenAttributes {
-        let (metadata, creators) = (BTreeMap::new(), Vec::new());
+        let metadata = BTreeMap::new();
+        let creators = Vec::new();
         TokenAttributes { token, holder: None, is_bare: false, is_batch: false, metadata, makers: creators }
     }
 

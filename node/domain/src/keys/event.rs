@@ -158,7 +158,8 @@ impl KeysEvent {
     pub fn without_payload(&self) -> Option<KeysEvent> {
         match self {
             KeysEvent::EnvironmentKeyAdded { environment, version, wrapped_key, key_digest } if !wrapped_key.is_empty() => {
-                let (environment, wrapped_key) = (environment.clone(), Bytes::new());
+                let environment = environment.clone();
+                let wrapped_key = Bytes::new();
                 Some(KeysEvent::EnvironmentKeyAdded { environment, version: *version, wrapped_key, key_digest: *key_digest })
             }
             KeysEvent::SystemKeyAdded { version, wrapped_key, key_digest } if !wrapped_key.is_empty() => {

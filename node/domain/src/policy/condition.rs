@@ -99,7 +99,8 @@ impl Conditions {
     /// If one is invalid. The error names it.
     pub fn check(&self) -> Result<(), Rejection> {
         if self.addresses.len() > limits::RULE_NETWORKS_MAX {
-            let (found, max) = (self.addresses.len(), limits::RULE_NETWORKS_MAX);
+            let found = self.addresses.len();
+            let max = limits::RULE_NETWORKS_MAX;
             return Err(Rejection::invalid(format!("a rule can have at most {max} networks, not {found}")));
         }
         if self.token_age_ms_max == Some(0) {
@@ -224,7 +225,8 @@ fn parse_days(text: &str) -> Option<u8> {
     let mut days = 0;
     for part in text.split(',') {
         let (first, last) = part.split_once('-').unwrap_or((part, part));
-        let (first, last) = (number(first)?, number(last)?);
+        let first = number(first)?;
+        let last = number(last)?;
         // `sat-mon` wraps around the end of the week.
         let count = (last + 7 - first) % 7;
         days |= (0..=count).fold(0, |days, step| days | 1 << ((first + step) % 7));
@@ -235,7 +237,8 @@ fn parse_days(text: &str) -> Option<u8> {
 fn parse_minute(text: &str) -> Option<u16> {
     let (hour, minute) = text.split_once(':')?;
     let number = |digits: &str| digits.parse::<u16>().ok().filter(|_| digits.len() == 2 && digits.is_ascii());
-    let (hour, minute) = (number(hour)?, number(minute)?);
+    let hour = number(hour)?;
+    let minute = number(minute)?;
     (minute < 60 && hour * 60 + minute <= MINUTES_A_DAY).then_some(hour * 60 + minute)
 }
 

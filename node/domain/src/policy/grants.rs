@@ -65,7 +65,8 @@ impl Grants {
 
     /// Like `compile`, for a mix of native and Vault policies.
     pub(crate) fn from_views<'a>(policies: impl Iterator<Item = PolicyView<'a>>) -> Grants {
-        let (mut summaries, mut native) = (Vec::new(), Vec::new());
+        let mut summaries = Vec::new();
+        let mut native = Vec::new();
         for policy in policies {
             match policy {
                 PolicyView::Native(policy) => native.push(policy.clone()),

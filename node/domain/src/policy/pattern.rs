@@ -105,7 +105,8 @@ impl PathPattern {
         while let Some(candidate) = found.next() {
             let Some(segment) = wanted.next() else { return false };
             // The last segment of a prefix may be partial, and so may that of a pattern before its `*`.
-            let (is_partial, is_glob) = (found.peek().is_none(), self.open && wanted.peek().is_none());
+            let is_partial = found.peek().is_none();
+            let is_glob = self.open && wanted.peek().is_none();
             let is_match = segment == "+"
                 || segment == candidate
                 || (is_partial && segment.starts_with(candidate))
@@ -120,7 +121,8 @@ impl PathPattern {
     /// Whether some path matches both patterns.
     #[must_use]
     pub fn overlaps(&self, other: &PathPattern) -> bool {
-        let (mut left, mut right) = (self.stem.split('/').peekable(), other.stem.split('/').peekable());
+        let mut left = self.stem.split('/').peekable();
+        let mut right = other.stem.split('/').peekable();
         loop {
             let (this, that) = match (left.next(), right.next()) {
                 (Some(this), Some(that)) => (this, that),
@@ -128,7 +130,8 @@ impl PathPattern {
                 _ => return false,
             };
             // The segment before a final `*` may be partial, and anything may follow it.
-            let (this_glob, that_glob) = (self.open && left.peek().is_none(), other.open && right.peek().is_none());
+            let this_glob = self.open && left.peek().is_none();
+            let that_glob = other.open && right.peek().is_none();
             let is_match = this == "+"
                 || that == "+"
                 || this == that

@@ -269,7 +269,8 @@ pub(crate) fn is_reserved_folder(folder: &str) -> bool {
 #[must_use]
 pub fn is_reserved_mount(mount: &str, engine: &str) -> bool {
     let mut parts = mount.split('/');
-    let (first, next) = (parts.next().unwrap_or_default(), parts.next());
+    let first = parts.next().unwrap_or_default();
+    let next = parts.next();
     RESERVED_PATHS.contains(&first) && (engine != first || next.is_none_or(|next| DATABASE_ENDPOINTS.contains(&next)))
 }
 

@@ -170,7 +170,8 @@ impl RecoveryEvent {
             RecoveryEvent::BranchKept(branch) => branch.voters.len() * 9,
             RecoveryEvent::BranchClosed { .. } => 0,
             RecoveryEvent::VersionsReserved(reserved) => {
-                let (secrets, keys) = (reserved.secrets.iter(), reserved.transit_keys.iter());
+                let secrets = reserved.secrets.iter();
+                let keys = reserved.transit_keys.iter();
                 secrets.map(|(path, ..)| path).chain(keys.map(|(key, _)| key)).map(|path| path.as_str().len() + 24).sum()
             }
         }

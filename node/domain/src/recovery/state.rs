@@ -152,7 +152,8 @@ impl RecoveryState {
                 if snapshot.after.is_none() {
                     self.full = Some(saved.clone());
                 }
-                (self.saved, self.failed) = (Some(saved), None);
+                self.saved = Some(saved);
+                self.failed = None;
             }
             RecoveryEvent::SnapshotFailed { .. } => self.failed = Some(ctx.stamp),
             RecoveryEvent::DrillReported(drill) => {
@@ -182,7 +183,10 @@ impl RecoveryState {
 
     /// Also clears the latest snapshots, because an increment cannot build on a snapshot of another timeline.
     fn start_timeline(&mut self, timeline: Timeline) {
-        (self.saved, self.full, self.failed, self.fork) = (None, None, None, None);
+        self.saved = None;
+        self.full = None;
+        self.failed = None;
+        self.fork = None;
         self.timelines.push(timeline);
         let excess = self.timelines.len().saturating_sub(limits::TIMELINES_MAX);
         self.timelines.drain(..excess);

@@ -103,7 +103,8 @@ impl Replay {
         };
         let Some(accessor) = record.accessor else { return self.counts.without_token += 1 };
         let was_denied = matches!(record.event, Event::Refused { rejection, .. } if rejection.is_denial());
-        let (current, proposed) = (&self.current, &self.proposed);
+        let current = &self.current;
+        let proposed = &self.proposed;
         let evaluate = |token: &Token| {
             let access = AccessContext { address: record.address, ..AccessContext::at(token, record.stamp) };
             let allows = |state: &State| permissions.iter().all(|permission| permission.is_held(state, &access));

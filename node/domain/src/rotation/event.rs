@@ -207,11 +207,13 @@ impl RotationEvent {
             RotationEvent::RunBegun { environment, path, secret, beginning: start } => {
                 let candidate = start.candidate.as_deref().map(strip)?;
                 let start = Box::new(RunStart { candidate: Some(candidate), ..RunStart::clone(start) });
-                let (environment, path) = (environment.clone(), path.clone());
+                let environment = environment.clone();
+                let path = path.clone();
                 Some(RotationEvent::RunBegun { environment, path, secret: *secret, beginning: start })
             }
             RotationEvent::RunStepped { environment, path, secret, run, step: RunStep::Drawn { account, candidate } } => {
-                let (environment, path) = (environment.clone(), path.clone());
+                let environment = environment.clone();
+                let path = path.clone();
                 let step = RunStep::Drawn { account: account.clone(), candidate: strip(candidate) };
                 Some(RotationEvent::RunStepped { environment, path, secret: *secret, run: *run, step })
             }

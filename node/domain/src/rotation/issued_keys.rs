@@ -175,7 +175,8 @@ impl<'a> Planner<'a> {
 
     /// Revokes what the open request has created.
     fn undo(&self) -> Result<Action, Action> {
-        let (listing, ledger) = (self.listing()?, self.ledger);
+        let listing = self.listing()?;
+        let ledger = self.ledger;
         // A user may have copied the new key from the target into the secret.
         let written = if self.is_superseded() { self.test(KeyValue::Current)? } else { None };
         let new = || listing.keys.iter().filter(move |key| !ledger.before.contains(&key.id) && Some(&key.id) != written);

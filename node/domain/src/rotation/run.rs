@@ -277,7 +277,8 @@ impl Run {
         self.turn += 1;
         self.version = version;
         self.beginning.candidate = None;
-        (self.failures, self.last_failure) = (0, String::new());
+        self.failures = 0;
+        self.last_failure = String::new();
         self.enter(Phase::Grace, now);
     }
 
@@ -292,7 +293,9 @@ impl Run {
     }
 
     fn enter(&mut self, phase: Phase, now: Stamp) {
-        (self.phase, self.since, self.next_try) = (phase, now, now);
+        self.phase = phase;
+        self.since = now;
+        self.next_try = now;
     }
 
     fn fail(&mut self, why: &str, now: Stamp) {

@@ -337,7 +337,8 @@ impl Generator {
     }
 
     fn check(&self) -> Result<(), Rejection> {
-        let (min, max) = (limits::GENERATED_CHARS_MIN, limits::GENERATED_CHARS_MAX);
+        let min = limits::GENERATED_CHARS_MIN;
+        let max = limits::GENERATED_CHARS_MAX;
         if self.length != 0 && !(min..=max).contains(&self.length) {
             return Err(Rejection::invalid(format!("a generated value must have {min} to {max} characters")));
         }

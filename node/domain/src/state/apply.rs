@@ -75,9 +75,11 @@ impl State {
     /// As `after_events`, in place.
     pub(crate) fn fold_events(&mut self, events: &[Event], stamp: Stamp, actor: &PrincipalName) -> Result<(), Rejection> {
         for (offset, event) in (0..).zip(events) {
-            let (seq, stamp) = (Revision(self.revision.0 + 1), Stamp(stamp.0 + offset));
+            let seq = Revision(self.revision.0 + 1);
+            let stamp = Stamp(stamp.0 + offset);
             self.fold(event, seq, stamp, Some(actor)).map_err(|what| Rejection::NodeFault(what.to_owned()))?;
-            (self.revision, self.stamp) = (seq, stamp);
+            self.revision = seq;
+            self.stamp = stamp;
         }
         Ok(())
     }
@@ -145,7 +147,8 @@ impl State {
             Event::PolicyDeleted { name } => self.drop_policy(name, seq),
             Event::RolePut { name, description, policies, version } => {
                 self.policies_changed = seq;
-                let (description, policies) = (description.clone(), policies.clone());
+                let description = description.clone();
+                let policies = policies.clone();
                 self.fold_role(Role { name: name.clone(), description, policies, version: *version, updated: stamp });
                 Ok(())
             }
@@ -175,7 +178,8 @@ impl State {
 
     fn fold_area(&mut self, event: &AreaEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         if matches!(event, AreaEvent::Acl(_)) {
-            (self.policies_changed, self.grants_cache) = (ctx.seq, GrantsCache::default());
+            self.policies_changed = ctx.seq;
+            self.grants_cache = GrantsCache::default();
         }
         self.areas.fold(event, ctx, &mut self.digest)
     }

@@ -130,7 +130,8 @@ impl State {
 
     /// Runs `check` on the target, and on the extra permission that it may need.
     fn evaluate_required(&self, target: Target<'_>, check: impl Fn(Target<'_>) -> Verdict) -> Verdict {
-        let ((capability, environment, subject), verdict) = (target, check(target));
+        let (capability, environment, subject) = target;
+        let verdict = check(target);
         let extra = environment.filter(|_| verdict.is_allowed()).and_then(|env| self.extra_permission(capability, env, subject));
         let Some(extra) = extra else { return verdict };
         let check_extra = |second: &Capability| match (second, &extra.environment) {
@@ -326,6 +327,7 @@ fn connection_verdict(name: &str, evaluate: impl Fn(&str) -> Verdict) -> Verdict
         Verdict::Allowed(_) => 1,
         Verdict::Denied(_) | Verdict::OutOfScope => 2,
     };
-    let (by_name, by_path) = (evaluate(name), evaluate(&format!("{CONNECTIONS}{name}")));
+    let by_name = evaluate(name);
+    let by_path = evaluate(&format!("{CONNECTIONS}{name}"));
     if weight(&by_path) > weight(&by_name) { by_path } else { by_name }
 }

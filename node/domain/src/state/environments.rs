@@ -35,7 +35,8 @@ impl State {
         self.keys.deleted.remove(&metadata.name, &mut self.digest);
         METADATA.add(&metadata, &mut self.digest);
         self.mount_index.default_environment.invalidate();
-        let (name, environment) = (metadata.name.clone(), Environment::new(Arc::new(metadata)));
+        let name = metadata.name.clone();
+        let environment = Environment::new(Arc::new(metadata));
         self.environments.insert(name, environment).map_or(Ok(()), |_| Err("its environment exists already"))
     }
 

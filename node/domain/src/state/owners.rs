@@ -54,7 +54,8 @@ impl State {
         }
         let mut items = Vec::new();
         for environment in self.environments.keys() {
-            let (stores, rotation) = (self.areas.stores.of(environment), self.rotation.environment(environment));
+            let stores = self.areas.stores.of(environment);
+            let rotation = self.rotation.environment(environment);
             match kind {
                 ItemKind::Route => items.extend(stores.routes.values().map(|route| Item {
                     id: ItemId::within(kind, environment, &route.name),

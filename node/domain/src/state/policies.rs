@@ -46,7 +46,8 @@ impl State {
         let mut token = synthetic_token(grants.policies.clone(), grants.roles.clone(), self.stamp).ok()?;
         if let Some(principal) = principal {
             // Every kind of login has the entity of its principal.
-            (token.principal, token.login) = (principal.clone(), Login::Password);
+            token.principal = principal.clone();
+            token.login = Login::Password;
         }
         token.terms.networks.clone_from(&grants.networks);
         token.terms.environments.clone_from(&grants.environments);

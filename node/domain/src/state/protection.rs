@@ -93,7 +93,8 @@ fn suspension_error(principal: &PrincipalName, measure: &Measure, now: Stamp) ->
 
 /// Which measure it is, when it ends, and how it is lifted.
 fn describe_measure(measure: &Measure, now: Stamp) -> String {
-    let (id, minutes) = (measure.id, measure.ends.as_ms().saturating_sub(now.as_ms()).div_ceil(60_000));
+    let id = measure.id;
+    let minutes = measure.ends.as_ms().saturating_sub(now.as_ms()).div_ceil(60_000);
     format!(
         "by protective measure {id}, which ends in {minutes}m; an administrator can lift it with `holdfast protect lift {id}`"
     )

@@ -80,12 +80,14 @@ impl Receipts {
 
     /// Takes over the lookup map of another list of the same receipts, instead of building it again.
     pub(crate) fn take_index(&mut self, same: &mut Receipts) {
-        (self.index, self.evicted) = (same.index.take(), same.evicted);
+        self.index = same.index.take();
+        self.evicted = same.evicted;
     }
 
     /// Adds a receipt, and evicts those beyond the count and age limits.
     pub(crate) fn remember(&mut self, receipt: Receipt) {
-        let (now, request) = (receipt.stamp, receipt.request);
+        let now = receipt.stamp;
+        let request = receipt.request;
         if let Some(index) = &mut self.index {
             Arc::make_mut(index).insert(request, self.evicted + self.order.len());
         }

@@ -25,7 +25,8 @@ impl State {
         }
         self.revision = Revision(seq.0.saturating_sub(1));
         let folded = self.fold(event, seq, stamp, actor);
-        (self.revision, self.stamp) = (seq, stamp);
+        self.revision = seq;
+        self.stamp = stamp;
         folded.map_err(|what| ApplyError { at: seq, what })
     }
 

@@ -86,7 +86,8 @@ impl State {
         };
         let environments = self.environments.values().flat_map(|environment| {
             let name = environment.metadata.name.clone();
-            let (vacated, reserved) = (environment.vacated.iter(), environment.reserved.iter());
+            let vacated = environment.vacated.iter();
+            let reserved = environment.reserved.iter();
             std::iter::once(StateRow::Environment(environment.metadata.clone()))
                 .chain(environment.secrets.values().map(move |secret| StateRow::Secret(name.clone(), secret.clone())))
                 .chain(

@@ -69,7 +69,8 @@ impl State {
             secret.about.apply(metadata);
             return self.create_secret(environment, path, secret);
         }
-        let (writer, level) = (self.areas.entities.all_logins_of(&added.created_by), self.members.level());
+        let writer = self.areas.entities.all_logins_of(&added.created_by);
+        let level = self.members.level();
         self.update_secret(environment, path, |secret| {
             if secret.id != *id || *version != first.max(secret.newest + 1) {
                 return Err("its version is not the next of its secret");

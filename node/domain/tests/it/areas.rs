@@ -87,7 +87,8 @@ node_domain::areas! {
 #[test]
 fn an_area_is_asked_folded_and_brought_back_by_its_line_in_the_list() {
     let at = RecordContext { seq: Revision(1), stamp: Stamp(1), actor: None, level: 0 };
-    let (mut areas, mut digest) = (Areas::default(), Digest::default());
+    let mut areas = Areas::default();
+    let mut digest = Digest::default();
     let mut event = AreaEvent::Others(Said("a word".to_owned()));
     event.recorded_mut().texts().into_iter().for_each(|text| text.push('!'));
     assert_eq!((event.recorded().audit_target().subject, event.recorded().varying_bytes()), ("a word!", 0));

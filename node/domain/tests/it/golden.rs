@@ -230,9 +230,11 @@ fn events() -> Vec<(String, Event)> {
         let name = kinds::event::name(&event);
         examples.push((if detail.is_empty() { name.to_owned() } else { format!("{name}/{detail}") }, event));
     };
-    let (secret, versions) = (SecretId(70_000), vec![1, 2, 300]);
+    let secret = SecretId(70_000);
+    let versions = vec![1, 2, 300];
     add("", Event::ClusterFounded { cluster: CLUSTER });
-    let (name, description) = (environment(), "where it counts".to_owned());
+    let name = environment();
+    let description = "where it counts".to_owned();
     add("", Event::environment_created(name, [0xE1; 16], description, vec![0xDD; 6].into()));
     for cause in causes() {
         add(kinds::cause::name(&cause), added(cause, MetadataPatch::default()));
@@ -255,7 +257,9 @@ fn events() -> Vec<(String, Event)> {
     add("", Event::SecretRenamed { environment, from, to: self::path("db/new"), secret });
     let (environment, path, _) = place();
     add("", Event::SecretRead { environment, path, secret, version: 12 });
-    let (environment, path, destination) = (self::environment(), self::path("db/password"), "store/aws".to_owned());
+    let environment = self::environment();
+    let path = self::path("db/password");
+    let destination = "store/aws".to_owned();
     add("", Event::SecretForwarded { environment, path, secret, version: 12, destination, unlisted: 3 });
     examples.extend(events_of_access());
     examples.extend(events_of_looking());
@@ -318,12 +322,14 @@ fn events_of_looking() -> Vec<(String, Event)> {
     }
     let event = Event::Observed { operation: Operation::SecretList, environment: Some(environment()), subject: "db/".into() };
     examples.push(("Observed/in-an-environment".into(), event));
-    let (place, subject) = ("production".to_owned(), "db/password".to_owned());
+    let place = "production".to_owned();
+    let subject = "db/password".to_owned();
     let again = Event::AnsweredAgain { operation: Operation::SecretPut, first: Revision(300), environment: place, subject };
     examples.push(("AnsweredAgain".into(), again));
     for rejection in rejections() {
         let name = format!("Refused/{}", kinds::rejection::name(&rejection));
-        let (environment, subject) = ("production".into(), "db/password".into());
+        let environment = "production".into();
+        let subject = "db/password".into();
         examples.push((name, Event::Refused { operation: Operation::SecretPut, environment, subject, rejection }));
     }
     examples

@@ -198,7 +198,9 @@ pub(crate) fn leaves_say_what_was_decided(step: &Step<'_>) {
 }
 
 fn leaves<'a>(step: &Step<'a>) -> impl Iterator<Item = Vec<u8>> + use<'a> {
-    let (decision, cluster, first) = (step.decision, *step.after.cluster(), step.before.revision().0 + 1);
+    let decision = step.decision;
+    let cluster = *step.after.cluster();
+    let first = step.before.revision().0 + 1;
     (0..decision.events.len()).map(move |at| decision.leaf(at, Revision(first + at as u64), &cluster, 1))
 }
 

@@ -180,7 +180,8 @@ fn patterns_meet_where_one_path_fits_both() {
     }
     for one in patterns {
         for two in patterns {
-            let (first, second) = (PathPattern::parse(one).unwrap(), PathPattern::parse(two).unwrap());
+            let first = PathPattern::parse(one).unwrap();
+            let second = PathPattern::parse(two).unwrap();
             let tried = paths.iter().any(|path| first.matches(path) && second.matches(path));
             assert_eq!(first.overlaps(&second), tried, "{one} and {two}");
         }

@@ -78,7 +78,8 @@ pub(super) fn text(name: &str, value: &Value) -> String {
             let v1::Rule { environment, path, mut capabilities, deny, conditions } = rule.transcode_to().unwrap_or_default();
             capabilities.sort();
             let conditions = conditions.map(conditions_text).unwrap_or_default();
-            let (effect, when) = (if deny { "deny" } else { "allow" }, if conditions.is_empty() { "" } else { " when " });
+            let effect = if deny { "deny" } else { "allow" };
+            let when = if conditions.is_empty() { "" } else { " when " };
             format!("{effect} {environment}:{path}:{}{when}{conditions}", capabilities.join(","))
         }
         Value::Message(marker) if marker.descriptor().fields().len() == 0 => "true".to_owned(),

@@ -9,7 +9,8 @@ use node_services::request::Transition;
 const NAMED_MAX: usize = 10;
 
 pub(super) fn risk(transition: &Transition) -> Option<String> {
-    let (before, after) = (transition.before(), transition.after());
+    let before = transition.before();
+    let after = transition.after();
     let now = after.stamp();
     let active = before.areas().leases.all().filter(|lease| before.revocation_reason(lease, now).is_none());
     let revoked: Vec<_> = active.filter(|lease| after.revocation_reason(lease, now).is_some()).collect();

@@ -173,7 +173,8 @@ fn check_credentials(
     merged: &DynamicMessage,
     updates: &[v1::FieldUpdate],
 ) -> Result<(), Rejection> {
-    let (old, new) = (fields::flatten(stored), fields::flatten(merged));
+    let old = fields::flatten(stored);
+    let new = fields::flatten(merged);
     let has_changed = |path: &str| old.get(path).map(|field| &field.items) != new.get(path).map(|field| &field.items);
     let is_given =
         |path: &str| updates.iter().any(|update| update.field == path || path.starts_with(&format!("{}.", update.field)));

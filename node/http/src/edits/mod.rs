@@ -87,7 +87,8 @@ impl Edits for EditsService {
         let (requester, request) = self.receive(request)?;
         let requester = requester.with_request_hash(&[&request.encode_to_vec()]);
         let (object, read, write) = find_updatable(&request.kind)?;
-        let (schema, mut key) = (Schema::for_kind(object.kind), ObjectKey(request.key));
+        let schema = Schema::for_kind(object.kind);
+        let mut key = ObjectKey(request.key);
         // The read checks the permission before anything about the object is revealed, and brings this node up to date.
         let reader = requester.clone().with_request_id(uuid::Uuid::new_v4());
         let (found, _) = read.unary(reader, schema.request(&read.method, &key)).await.map_err(|mut status| {
@@ -101,7 +102,8 @@ impl Edits for EditsService {
             key.0.insert("name".to_owned(), name.to_owned());
         }
         for _ in 0..MERGES_MAX {
-            let (view, mut message) = (self.services.view(), schema.request(&write.method, &key));
+            let view = self.services.view();
+            let mut message = schema.request(&write.method, &key);
             let stored = (self.catalog.find)(&self.services, &view.state, object.kind, &key).and_then(fields::decode);
             let stored = stored.ok_or_else(|| Rejection::not_found(object.word, schema.name(&key)));
             let merged = schema
@@ -133,7 +135,8 @@ impl EditsService {
             return Err(crate::limits::grpc::refusal(oversized.clone()));
         }
         let (mut parts, ()) = http::Request::new(()).into_parts();
-        (parts.headers, parts.extensions) = (metadata.into_headers(), extensions);
+        parts.headers = metadata.into_headers();
+        parts.extensions = extensions;
         Ok((self.in_process.requester(&parts).with_timeouts_of(&parts), message))
     }
 
@@ -145,7 +148,8 @@ impl EditsService {
         merged_with: Option<Arc<View>>,
         updates: &[v1::FieldUpdate],
     ) -> Arc<Edit> {
-        let (services, catalog) = (self.services.clone(), self.catalog);
+        let services = self.services.clone();
+        let catalog = self.catalog;
         Arc::new(Edit {
             options: options.unwrap_or_default(),
             merged_with,

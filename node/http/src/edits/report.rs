@@ -21,7 +21,8 @@ pub(super) fn describe(
     (object, key): (&ObjectMethods, &ObjectKey),
     transition: &Transition,
 ) -> v1::EditReport {
-    let (schema, states) = (Schema::for_kind(object.kind), [transition.before(), transition.after()]);
+    let schema = Schema::for_kind(object.kind);
+    let states = [transition.before(), transition.after()];
     let [old, new] = states.map(|state| (catalog.find)(services, state, object.kind, key).and_then(fields::decode));
     let action = match (&old, &new) {
         (None, Some(_)) => "create",
@@ -55,8 +56,10 @@ pub(super) fn describe(
 }
 
 fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>, report: &mut v1::EditReport) {
-    let (schema, empty) = (Schema::for_kind(kind), Field::default());
-    let (before, after) = (fields::flatten(old), new.map(fields::flatten).unwrap_or_default());
+    let schema = Schema::for_kind(kind);
+    let empty = Field::default();
+    let before = fields::flatten(old);
+    let after = new.map(fields::flatten).unwrap_or_default();
     let paths: BTreeSet<&str> = before.keys().chain(after.keys()).map(String::as_str).collect();
     for path in paths.into_iter().filter(|path| !schema.key.contains(path)) {
         let values = (before.get(path).unwrap_or(&empty), after.get(path).unwrap_or(&empty));
@@ -81,8 +84,10 @@ fn field_change(schema: &Schema, path: &str, (old, new): (&Field, &Field)) -> Op
         let others: BTreeSet<&String> = other.items.iter().collect();
         field.items.iter().filter(|item| !others.contains(item)).map(|item| display_value(schema, path, item)).collect()
     };
-    let (removed, added) = (only_in(old, new), only_in(new, old));
-    let (was, now) = (removed.join(", "), added.join(", "));
+    let removed = only_in(old, new);
+    let added = only_in(new, old);
+    let was = removed.join(", ");
+    let now = added.join(", ");
     let text = match (removed.is_empty(), added.is_empty(), old.is_list || new.is_list) {
         (true, true, _) => return None,
         (false, true, true) => format!("removed {was}"),

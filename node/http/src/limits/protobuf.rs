@@ -130,7 +130,8 @@ fn next_field<'a>(message: &mut &'a [u8]) -> Option<(usize, Option<&'a [u8]>)> {
 }
 
 fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let (mut value, mut shift) = (0, 0);
+    let mut value = 0;
+    let mut shift = 0;
     while let [byte, rest @ ..] = *bytes
         && shift < u64::BITS
     {
@@ -187,10 +188,12 @@ mod tests {
 
     #[test]
     fn no_damaged_message_that_passes_decodes_to_more_than_the_limit() {
-        let (put, dice) = (schema("PutRequest"), SeededEntropy::new(35));
+        let put = schema("PutRequest");
+        let dice = SeededEntropy::new(35);
         let whole = tagged(ITEMS_MAX + 8);
         for _ in 0..500 {
-            let ([at, byte], mut damaged) = (random::<2>(&dice), whole.clone());
+            let [at, byte] = random::<2>(&dice);
+            let mut damaged = whole.clone();
             damaged[usize::from(at) % 32] = byte;
             put.names_only(&damaged);
             let decoded = v1::PutRequest::decode(&*damaged).ok().and_then(|put| put.metadata?.tags);

@@ -102,7 +102,8 @@ fn parse_message(text: &str, target: &mut DynamicMessage) -> ParseResult<()> {
 }
 
 fn parse_field(field: &FieldDescriptor, text: &str) -> ParseResult<Value> {
-    let (kind, format) = (field.kind(), json_mapping::format(field));
+    let kind = field.kind();
+    let format = json_mapping::format(field);
     match &kind {
         Kind::Message(entry) if field.is_map() => {
             let map_limits = JsonLimits { members: limits::items_max(field), ..limits::BATCH };

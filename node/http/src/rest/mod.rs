@@ -371,7 +371,8 @@ mod tests {
     #[test]
     fn any_key_is_an_id_and_always_the_same() {
         let (parts, ()) = axum::http::Request::new(()).into_parts();
-        let (asker, id) = (InProcess::new(tonic::service::Routes::default(), None).requester(&parts), Uuid::new_v4());
+        let asker = InProcess::new(tonic::service::Routes::default(), None).requester(&parts);
+        let id = Uuid::new_v4();
         assert_eq!(asker.idempotent_id(format!("\"{id}\"").as_bytes()), id);
         assert_eq!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 17"));
         assert_ne!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 18"));

@@ -135,7 +135,8 @@ const IF_MATCH: &str = r#"^(\*|("*\+?[0-9]+"*|(W/)?"[^",]*")( *, *("*\+?[0-9]+"*
 /// The headers that an operation takes. A generated client has no other way to send them.
 fn headers(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
     let has = |field| input.get_field_by_name(field).is_some();
-    let (is_change, has_condition) = (operation.method != Method::GET, has("expect"));
+    let is_change = operation.method != Method::GET;
+    let has_condition = has("expect");
     let all = [
         (
             is_change,

@@ -18,7 +18,8 @@ pub(super) fn elements(text: &str) -> Option<Vec<&str>> {
 
 /// Removes whitespace outside strings.
 pub(super) fn compact(text: &str) -> String {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let keep = |character: &char| {
         let was_quoted = is_quoted;
         is_quoted ^= *character == '"' && !is_escaped;

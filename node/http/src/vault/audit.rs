@@ -118,7 +118,8 @@ impl Vault {
 
     /// Returns the denial if this node's state does not give the caller the capability.
     fn local_denial(&self, call: &Call, capability: &str, environment: &str, path: &str) -> Option<Denial> {
-        let ((credential, address), view) = (call.token_and_ip(), self.services.view());
+        let (credential, address) = call.token_and_ip();
+        let view = self.services.view();
         let now = view.state.stamp().max(call.now);
         let token = view.state.authenticate(credential.as_ref(), address, now).ok()?;
         let env = (!environment.is_empty()).then(|| EnvironmentName::parse(environment)).transpose().ok()?;
@@ -145,11 +146,13 @@ impl Vault {
 
     fn to_rejection(&self, call: &Call, target: &mut RequestSummary, denial: Denial) -> Rejection {
         let Denial { capability, environment, subject, why } = denial;
-        let (view, (credential, _)) = (self.services.view(), call.token_and_ip());
+        let view = self.services.view();
+        let (credential, _) = call.token_and_ip();
         let token = credential.and_then(|hash| view.state.token(&hash));
         let principal = token.map(|token| token.principal.to_string()).unwrap_or_default();
         if !subject.is_empty() {
-            (target.environment, target.subject) = (environment, subject);
+            target.environment = environment;
+            target.subject = subject;
         }
         let scope = match target.environment.as_str() {
             "" => "the system".to_owned(),

@@ -162,7 +162,8 @@ impl Vault {
 
     /// Returns `None` unless Vault policies allow the request, and otherwise whether they grant `sudo`.
     pub(super) fn acl_sudo(&self, call: &Call) -> Option<bool> {
-        let (token, view) = (self.token_with_acl(call)?, self.services.view());
+        let token = self.token_with_acl(call)?;
+        let view = self.services.view();
         let delegation = view.state.delegation(&call.access(&token, call.now));
         delegation.map(|Delegation { has_sudo, .. }| has_sudo)
     }
@@ -178,14 +179,16 @@ impl Vault {
     }
 
     fn token_with_acl(&self, call: &Call) -> Option<Arc<Token>> {
-        let ((credential, address), view) = (call.token_and_ip(), self.services.view());
+        let (credential, address) = call.token_and_ip();
+        let view = self.services.view();
         let token = view.state.authenticate(credential.as_ref(), address, view.state.stamp()).ok()?;
         (view.state.has_acl(token) && !view.state.has_root(token)).then(|| token.clone())
     }
 
     /// Builds the ACL request, with the constraints that the parameters satisfy, and evaluates it against this node's state.
     fn evaluate_acl(&self, call: &Call) -> Option<(AclRequest, AclDecision)> {
-        let (token, view) = (self.token_with_acl(call)?, self.services.view());
+        let token = self.token_with_acl(call)?;
+        let view = self.services.view();
         let mut request = self.acl_request(call)?;
         let acl = view.state.acl(&token, &request)?;
         // A secret consists of the body alone, so the query of a write cannot supply a required parameter.
@@ -259,7 +262,8 @@ impl Vault {
                 .then(|| name.clone()),
             // For a token that is bound to one environment, `secret/` leads there.
             (None, Some((mount, _))) => {
-                let (environment, engine) = (&mount.location.environment, mount.engine().unwrap_or("secret"));
+                let environment = &mount.location.environment;
+                let engine = mount.engine().unwrap_or("secret");
                 (environment == VAULT_ENV || !view.state.built_in_mounts(environment, engine).contains(&mount.path))
                     .then(|| environment.clone())
             }
@@ -323,8 +327,8 @@ impl Vault {
             (("sys", _), _) => false,
             (("auth", rest), _) => auth::would_create(self, call, rest),
             (("cubbyhole", path), _) => {
-                let (token, path) =
-                    (call.token_and_ip().0.as_ref().map(Accessor::from_hash), SecretPath::parse(&to_holdfast(path)));
+                let token = call.token_and_ip().0.as_ref().map(Accessor::from_hash);
+                let path = SecretPath::parse(&to_holdfast(path));
                 token.zip(path.ok()).is_none_or(|(token, path)| view.state.identity().cubbyhole_entry(token, &path).is_none())
             }
             (_, Some((mount, rest))) => match mount.engine() {
@@ -367,7 +371,8 @@ impl Call {
     /// A request of the same caller in the same namespace, for another path.
     pub(super) fn with_path(&self, verb: Verb, path: &str) -> Call {
         let mut call = self.with_body(Map::new());
-        (call.verb, call.path) = (verb, path.to_owned());
+        call.verb = verb;
+        call.path = path.to_owned();
         call
     }
 }

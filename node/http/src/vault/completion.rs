@@ -70,7 +70,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn abandoned_work_is_completed_within_the_limits_while_the_gate_is_open() {
-        let (completion, short) = (Completion::new(Gate::new(1)), Duration::from_secs(1));
+        let completion = Completion::new(Gate::new(1));
+        let short = Duration::from_secs(1);
         let all: Vec<_> = (0..ABANDONED_REQUESTS_MAX).map(|_| abandon(&completion, short)).collect();
         assert!(abandon(&completion, short).await.is_err(), "one too many");
         futures::future::try_join_all(all).await.unwrap();

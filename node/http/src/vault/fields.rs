@@ -44,7 +44,8 @@ impl Call {
     /// [`Call::with_body`].
     pub(super) fn rewritten(&self, body: Map<String, Value>) -> Call {
         let mut call = self.with_body(body);
-        (call.query, call.usage) = (self.query.clone(), self.usage.clone());
+        call.query = self.query.clone();
+        call.usage = self.usage.clone();
         call
     }
 

@@ -165,7 +165,8 @@ impl Vault {
     }
 
     async fn serve_call(&self, mut call: Call) -> Result<Reply, Refusal> {
-        let (full_path, namespace) = (call.qualify(&call.path), call.namespace.clone());
+        let full_path = call.qualify(&call.path);
+        let namespace = call.namespace.clone();
         let auth_namespace = namespace.clone().filter(|_| call.path.starts_with("auth/"));
         let refused = self.attach_acl(&mut call);
         self.qualify_path(&mut call);
@@ -279,7 +280,8 @@ impl Vault {
     }
 
     fn is_denied(&self, call: &Call, environment: &str, permissions: &[(&str, String)]) -> bool {
-        let ((credential, _), view) = (call.token_and_ip(), self.services.view());
+        let (credential, _) = call.token_and_ip();
+        let view = self.services.view();
         let token = credential.and_then(|hash| view.state.token(&hash));
         token.zip(EnvironmentName::parse(environment).ok()).is_some_and(|(token, env)| {
             let access = call.access(token, call.now);
@@ -302,8 +304,10 @@ impl Vault {
     /// Whether this node's state gives the caller the capability on anything under `prefix`. Use it only to choose which service
     /// to call, never to authorize a response.
     fn is_allowed_under(&self, call: &Call, capability: Capability, environment: &str, prefix: &str) -> bool {
-        let ((credential, address), view) = (call.token_and_ip(), self.services.view());
-        let (now, env) = (view.state.stamp(), EnvironmentName::parse(environment));
+        let (credential, address) = call.token_and_ip();
+        let view = self.services.view();
+        let now = view.state.stamp();
+        let env = EnvironmentName::parse(environment);
         let authenticated = view.state.authenticate(credential.as_ref(), address, now).ok().zip(env.ok());
         authenticated.is_some_and(|(token, env)| {
             view.state.authorize_under(&call.access(token, now), capability, &env, prefix.to_owned()).is_ok()
@@ -399,7 +403,8 @@ impl Vault {
             && !ssh::is_public(self, &call.path)
             && self.is_unauthenticated(call)
         {
-            (call.namespace, call.path) = (Some(first.to_owned()), rest.to_owned());
+            call.namespace = Some(first.to_owned());
+            call.path = rest.to_owned();
         }
         if let Some((first, rest)) = call.path.split_once('/')
             && call.namespace.is_none()
@@ -408,7 +413,8 @@ impl Vault {
                 .any(|start| rest.starts_with(start))
             && self.has_namespace(first)
         {
-            (call.namespace, call.path) = (Some(first.to_owned()), rest.to_owned());
+            call.namespace = Some(first.to_owned());
+            call.path = rest.to_owned();
         }
         // An existing namespace has been resolved to its environment's name by now.
         if call.namespace.as_ref().is_some_and(|name| name.split('/').any(|part| EnvironmentName::parse(part).is_err())) {

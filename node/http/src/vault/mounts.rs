@@ -77,7 +77,8 @@ impl Mount {
     /// Whether two user-created mounts share storage. This happens during a remount, or if an entry was written through another
     /// API.
     pub(super) fn overlaps(&self, other: &Mount) -> bool {
-        let (left, right) = (&self.location.folder, &other.location.folder);
+        let left = &self.location.folder;
+        let right = &other.location.folder;
         if !self.is_user_created()
             || !other.is_user_created()
             || left.is_empty()

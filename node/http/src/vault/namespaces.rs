@@ -59,9 +59,11 @@ impl Vault {
             let child = path.map_or_else(|| first.to_owned(), |path| format!("{path}/{first}"));
             let Some(found) = self.namespace_at(&child) else { return };
             if found != child {
-                (call.namespace, call.path) = (Some(found), after.to_owned());
+                call.namespace = Some(found);
+                call.path = after.to_owned();
             }
-            (path, rest) = (Some(child), after);
+            path = Some(child);
+            rest = after;
         }
     }
 
@@ -95,7 +97,8 @@ impl Vault {
             entries.iter().any(|(_, entry)| entry.contains_key(FOLDER) && !entry.contains_key(UNMOUNTED))
         };
         let is_auth_mount = |path: &str| auth::is_in_namespace(self, &namespace, path);
-        let (path, is_write) = (call.path.clone(), call.verb == Verb::Write);
+        let path = call.path.clone();
+        let is_write = call.verb == Verb::Write;
         let is_new = |path: &str| is_write && !path.is_empty() && !path.ends_with("/tune");
         let parts: Vec<&str> = path.splitn(3, '/').collect();
         let qualified = match parts.as_slice() {
@@ -112,7 +115,8 @@ impl Vault {
             _ if is_mount(&path) => format!("{namespace}/{path}"),
             _ => return,
         };
-        (call.namespace, call.path) = (None, qualified);
+        call.namespace = None;
+        call.path = qualified;
         if path.starts_with("auth/") {
             self.qualify_policies(call, &namespace, true);
         }

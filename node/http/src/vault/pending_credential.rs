@@ -72,7 +72,8 @@ impl PendingCredential {
     }
 
     async fn undo(&self, vault: &Vault, call: &Call, is_rejected: bool) -> Result<(), Status> {
-        let (environment, path) = (self.environment.clone(), self.path.clone());
+        let environment = self.environment.clone();
+        let path = self.path.clone();
         let request = v1::VersionsRequest { environment, path, versions: vec![self.version], all: false };
         if self.is_deletion {
             if is_rejected {

@@ -225,7 +225,8 @@ impl Counters {
     /// Counts a request against the most specific matching quota.
     fn take(&self, quotas: &Quotas, request: &QuotaRequest, source: Network, now: Instant) -> Result<(), Duration> {
         let Some((name, quota)) = quotas.best_match(request) else { return Ok(()) };
-        let (all, mut counters) = (&quotas.all, self.0.lock());
+        let all = &quotas.all;
+        let mut counters = self.0.lock();
         if counters.len() > all.len() {
             counters.retain(|name, _| all.iter().any(|(known, _)| known == name));
         }
@@ -281,7 +282,8 @@ mod tests {
 
     /// The environment that keeps this quota.
     fn home(quota: &Quota) -> Environment {
-        let (name, mut state) = (EnvironmentName::parse(VAULT_ENV).unwrap(), State::empty([1; 16]));
+        let name = EnvironmentName::parse(VAULT_ENV).unwrap();
+        let mut state = State::empty([1; 16]);
         let made = Event::environment_created(name.clone(), [1; 16], String::new(), Bytes::new());
         state.apply(&system_decision(Stamp(1), made)).unwrap();
         let payload = Payload { wrapped_key: Bytes::new(), ciphertext: Bytes::new() };
@@ -303,8 +305,11 @@ mod tests {
 
     #[test]
     fn quotas_are_parsed_again_only_when_something_changes_beside_them() {
-        let (slow, fast) = (quota("", "", 1.0), quota("", "", 9.0));
-        let (parsed, before, after) = (QuotaCache::default(), home(&slow), home(&fast));
+        let slow = quota("", "", 1.0);
+        let fast = quota("", "", 9.0);
+        let parsed = QuotaCache::default();
+        let before = home(&slow);
+        let after = home(&fast);
         let first = parsed.current(&before);
         assert_eq!(first.all, [("all".to_owned(), slow)]);
         assert!(Arc::ptr_eq(&first, &parsed.current(&before.clone())), "nothing has changed");
@@ -341,7 +346,8 @@ mod tests {
             (login("CI "), 5),
             (login("web"), 1),
         ] {
-            let (counters, now) = (Counters::default(), Instant::now());
+            let counters = Counters::default();
+            let now = Instant::now();
             let passed = (0..10).take_while(|_| counters.take(&all, &asked, None, now).is_ok()).count();
             assert_eq!(passed, allowed, "{}", asked.path);
         }
@@ -357,9 +363,12 @@ mod tests {
 
     #[test]
     fn an_address_that_asks_too_much_waits_and_others_do_not() {
-        let (now, blocking) = (Instant::now(), Quota { block_ms: 60_000, ..quota("", "", 1.0) });
-        let (one, other) = (Some(IpAddr::from([192u8, 0, 2, 1])), Some(IpAddr::from([192u8, 0, 2, 2])));
-        let (asked, counters) = (asked("a", None), Counters::default());
+        let now = Instant::now();
+        let blocking = Quota { block_ms: 60_000, ..quota("", "", 1.0) };
+        let one = Some(IpAddr::from([192u8, 0, 2, 1]));
+        let other = Some(IpAddr::from([192u8, 0, 2, 2]));
+        let asked = asked("a", None);
+        let counters = Counters::default();
         let take = |quota: &Quota, from, at| {
             counters.take(&Quotas::new(vec![("all".to_owned(), quota.clone())], Settings::default()), &asked, from, at)
         };

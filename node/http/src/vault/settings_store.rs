@@ -110,7 +110,8 @@ impl Vault {
 
     /// Returns an entry's recorded authors and its last writer, except the caller.
     pub(super) fn other_authors(&self, call: &Call, kind: &str, name: &str) -> BTreeSet<String> {
-        let (view, stored) = (self.services.view(), self.entry(kind, name).unwrap_or_default());
+        let view = self.services.view();
+        let stored = self.entry(kind, name).unwrap_or_default();
         let (credential, _) = call.token_and_ip();
         let caller = credential.and_then(|hash| view.state.token(&hash)).map(|token| token.principal.to_string());
         let last = self.last_write(kind, name).map(|(writer, _)| writer.to_string());
@@ -125,7 +126,9 @@ impl Vault {
     /// The entries of this kind whose name is `path` or a folder above it, the shortest first.
     pub(super) fn entries_above(&self, kind: &str, path: &str) -> Vec<(String, Entry)> {
         let Some(env) = self.environment(VAULT_ENV) else { return Vec::new() };
-        let (mut stored, mut end, mut found) = (kind.to_owned(), 0, Vec::new());
+        let mut stored = kind.to_owned();
+        let mut end = 0;
+        let mut found = Vec::new();
         for segment in path.split('/') {
             stored.extend(["/", to_holdfast(segment).as_str()]);
             // Usually ends the search right after the mount, however long the path is.
@@ -141,7 +144,8 @@ impl Vault {
 
     /// Returns when an entry of this kind was last created, changed or deleted.
     pub(super) fn last_changed(&self, kind: &str) -> Option<Stamp> {
-        let (env, folder) = (self.environment(VAULT_ENV)?, Folder::parse(kind).ok()?);
+        let env = self.environment(VAULT_ENV)?;
+        let folder = Folder::parse(kind).ok()?;
         env.under(&folder, "").map(|secret| secret.updated).max()
     }
 
@@ -220,7 +224,8 @@ impl Vault {
 
 /// Recursively lists the names under a folder that the caller may see, decoded for Vault clients.
 pub(super) async fn names_below(call: &Call, environment: &str, folder: &str) -> Result<Vec<String>, Refusal> {
-    let (environment, prefix) = (environment.to_owned(), folder.to_owned());
+    let environment = environment.to_owned();
+    let prefix = folder.to_owned();
     let request = v1::ListRequest { environment, prefix, recursive: true, names_only: true, ..Default::default() };
     let entries = list_all(call, request).await?;
     Ok(entries.iter().filter_map(|entry| entry.path.strip_prefix(folder)).filter_map(to_vault_strict).collect())

@@ -7,7 +7,9 @@ pub(super) use node_services::vault_policy::duration::parse_ms;
 
 /// Formats a duration as Go does: `30m0s`, `0s`.
 pub(super) fn go_duration(ms: u64) -> String {
-    let (hours, minutes, rest) = (ms / 3_600_000, ms / 60_000 % 60, ms % 60_000);
+    let hours = ms / 3_600_000;
+    let minutes = ms / 60_000 % 60;
+    let rest = ms % 60_000;
     let seconds = match rest % 1000 {
         0 => format!("{}s", rest / 1000),
         millis => format!("{}.{}s", rest / 1000, format!("{millis:03}").trim_end_matches('0')),
@@ -46,7 +48,8 @@ mod tests {
     #[test]
     fn a_lifetime_is_whole_although_its_record_is_stamped_in_the_next_millisecond() {
         let decided = Stamp(1_797_718_939_502_999);
-        let (created, expires) = (Stamp(decided.0 + 1), decided.plus_ms(600_000));
+        let created = Stamp(decided.0 + 1);
+        let expires = decided.plus_ms(600_000);
         assert_eq!(expires.as_ms() - created.as_ms(), 599_999);
         assert_eq!(seconds_between(created.as_ms(), expires.as_ms()), 600);
         assert_eq!(seconds_between(created.as_ms(), 0), 0, "0 stands for no expiry");

@@ -140,7 +140,8 @@ impl<'a> VerbatimSettings<'a> {
 
     /// Returns false if the caller lacks the permission.
     async fn save(&self, record: &Value) -> Result<bool, Refusal> {
-        let (vault, call) = (self.vault, self.call);
+        let vault = self.vault;
+        let call = self.call;
         if record.is_null() {
             return remove(vault, call, &self.name).await;
         }
@@ -185,7 +186,8 @@ fn entry_path(name: &str) -> String {
 fn build_record(settings: &[Setting], request: &Call, reported: &Value) -> Value {
     let is_empty = |value: &Value| *value == "" || *value == json!([]) || *value == json!({});
     let differing = |setting: &Setting| {
-        let (value, current) = (setting.value_in(request)?, &reported[setting.name]);
+        let value = setting.value_in(request)?;
+        let current = &reported[setting.name];
         (value != *current && !(current.is_null() && is_empty(&value))).then(|| (setting.name.to_owned(), value))
     };
     let fields: Map<String, Value> = settings.iter().filter_map(differing).collect();

@@ -32,7 +32,8 @@ impl Vault {
     }
 
     fn bound_environments(&self, call: &Call) -> Vec<String> {
-        let ((credential, _), view) = (call.token_and_ip(), self.services.view());
+        let (credential, _) = call.token_and_ip();
+        let view = self.services.view();
         let token = credential.and_then(|hash| view.state.token(&hash));
         token.iter().flat_map(|token| &token.terms.environments).map(ToString::to_string).collect()
     }

@@ -139,7 +139,8 @@ async fn answering_by(answer: impl Fn(&str) -> (u16, String) + Send + 'static) -
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
-            let (mut request, mut buffer) = (Vec::new(), [0; 4096]);
+            let mut request = Vec::new();
+            let mut buffer = [0; 4096];
             // The whole request first: head, and as many bytes as it announces.
             while let Ok(read @ 1..) = stream.read(&mut buffer).await {
                 request.extend_from_slice(&buffer[..read]);

@@ -14,7 +14,8 @@ use crate::conformance::{World, holds};
 async fn connect(account: &Value, field: &str) -> Box<dyn Kms> {
     let (service, key_id) = account[field].as_str().unwrap().split_once(':').unwrap();
     let now_ms = Arc::new(|| u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap());
-    let (context, patience) = (StoreContext::new(http_client::builder(), now_ms), Timeouts::default());
+    let context = StoreContext::new(http_client::builder(), now_ms);
+    let patience = Timeouts::default();
     let text = |name: &str| account[name].as_str().map(str::to_owned);
     let access = CloudAccess { endpoint: text("endpoint"), credential_file: text("credential").map(PathBuf::from) };
     match service {
@@ -36,8 +37,10 @@ async fn conforms() {
         return;
     };
     let account: Value = serde_json::from_str(&account).unwrap();
-    let (kms, again) = (connect(&account, "key").await, connect(&account, "key").await);
-    let (other_key, unknown) = (connect(&account, "other_key").await, connect(&account, "unknown_key").await);
+    let kms = connect(&account, "key").await;
+    let again = connect(&account, "key").await;
+    let other_key = connect(&account, "other_key").await;
+    let unknown = connect(&account, "unknown_key").await;
     let world = World {
         kms: &*kms,
         again: &*again,

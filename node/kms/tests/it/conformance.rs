@@ -32,7 +32,8 @@ pub(crate) async fn holds(world: &World<'_>) {
 }
 
 async fn a_seal_key_comes_back(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
+    let key = Key::generate(&OsEntropy);
+    let context = Context::for_cluster(HERE);
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
     assert!(!encrypted.windows(32).any(|window| window == key.expose()), "the ciphertext holds the key");
     assert!(!world.kms.is_rotated(&encrypted, &context).await.unwrap());
@@ -43,7 +44,8 @@ async fn a_seal_key_comes_back(world: &World<'_>) {
 }
 
 async fn nothing_else_decrypts(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
+    let key = Key::generate(&OsEntropy);
+    let context = Context::for_cluster(HERE);
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
     let elsewhere = world.kms.decrypt(&encrypted, &Context::for_cluster([2; 16])).await;
     assert!(matches!(elsewhere, Err(KmsError::Mismatch { .. })), "another cluster: {elsewhere:?}");
@@ -56,7 +58,8 @@ async fn nothing_else_decrypts(world: &World<'_>) {
 }
 
 async fn damage_is_found(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
+    let key = Key::generate(&OsEntropy);
+    let context = Context::for_cluster(HERE);
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
     let mut flipped = encrypted.clone();
     *flipped.last_mut().unwrap() ^= 1;
@@ -68,7 +71,8 @@ async fn damage_is_found(world: &World<'_>) {
 }
 
 async fn refusals_say_what_to_check(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
+    let key = Key::generate(&OsEntropy);
+    let context = Context::for_cluster(HERE);
     if let Some(kms) = world.disabled {
         let disabled = kms.encrypt(&key, &context).await.unwrap_err();
         assert!(matches!(disabled, KmsError::UnusableKey { .. }), "{disabled}");

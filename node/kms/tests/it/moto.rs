@@ -20,7 +20,8 @@ async fn aws_kms_conforms() {
         return;
     };
     let client = KmsClient::connect(None, Some(&endpoint), node_without("")).await.unwrap();
-    let (key, other) = (new_key(&client).await, new_key(&client).await);
+    let key = new_key(&client).await;
+    let other = new_key(&client).await;
     // The answer has no JSON object, which the seal's client takes for an error. `again` fails unless the alias exists.
     let _ = client.call("CreateAlias", &json!({ "AliasName": "alias/holdfast", "TargetKeyId": key })).await;
     let world = World {

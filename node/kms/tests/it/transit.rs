@@ -82,7 +82,8 @@ async fn the_transit_engine_conforms() {
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let with = |key_id: &str| client(&bao.address, &bao.root_token, key_id);
-    let (seal, derived) = (with("transit/seal"), with("transit/other"));
+    let seal = with("transit/seal");
+    let derived = with("transit/other");
     let world = World {
         kms: &seal,
         again: &with("transit/seal"),
@@ -94,7 +95,8 @@ async fn the_transit_engine_conforms() {
     };
     holds(&world).await;
 
-    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster([1; 16]));
+    let key = Key::generate(&OsEntropy);
+    let context = Context::for_cluster([1; 16]);
     assert_eq!(derived.decrypt(&derived.encrypt(&key, &context).await.unwrap(), &context).await.unwrap(), key);
     let encrypted = seal.encrypt(&key, &context).await.unwrap();
     let refused = client(&bao.address, "revoked-token", "transit/seal").decrypt(&encrypted, &context).await.unwrap_err();

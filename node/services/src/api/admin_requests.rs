@@ -38,7 +38,8 @@ pub async fn resolve_grantee(services: &ServiceContext, caller: &Caller, text: &
 
 /// The person's entity, which covers all their logins, or else their user.
 fn grantee_of_person(state: &State, name: &str) -> Result<String, Rejection> {
-    let (person, entities) = (state.person_to_trust(name)?, &state.areas().entities);
+    let person = state.person_to_trust(name)?;
+    let entities = &state.areas().entities;
     if entities.find(true, name).is_some() {
         return Err(Rejection::invalid(format!("{name} names both a person and a group: write the grantee as KIND/NAME")));
     }

@@ -167,7 +167,8 @@ async fn tail(
     from: u64,
     (sender, _permit): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
 ) -> Result<(), Refused> {
-    let (mut next, mut reader) = (from, RecordReader::new(services.clone()));
+    let mut next = from;
+    let mut reader = RecordReader::new(services.clone());
     let mut revision = services.forwarder.published().watch();
     loop {
         let applied = *revision.borrow_and_update();

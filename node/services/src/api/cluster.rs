@@ -195,7 +195,8 @@ impl ClusterService {
         let (caller, message) = self.services.receive_change(call, Operation::ClusterReplace);
         let command = Command::Cluster { operation: caller.operation, node: message.node_id };
         self.services.submit(&caller, &message, Ok(command)).await?;
-        let (old, new) = (message.node_id, message.by_node_id);
+        let old = message.node_id;
+        let new = message.by_node_id;
         if let Some(node) = self.health.standbys().ids().into_iter().find(|node| [old, new].contains(node)) {
             return Err(Refused::failed_precondition(format!(
                 "node {node} is a standby, which neither gives nor takes a vote: to replace a standby, add another and remove it"

@@ -176,7 +176,8 @@ pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejectio
         }
     };
     if plaintext.bytes.len() > limits::VALUE_BYTES_MAX {
-        let (found, max) = (plaintext.bytes.len(), limits::VALUE_BYTES_MAX);
+        let found = plaintext.bytes.len();
+        let max = limits::VALUE_BYTES_MAX;
         return Err(Rejection::Limit(format!("the value has {found} bytes; the limit is {max}")));
     }
     Ok(plaintext)
@@ -360,7 +361,8 @@ pub(crate) fn version_to_proto(expiry: &ExpirySettings, secret: &Secret, version
 }
 
 pub(crate) fn secret_to_proto(expiry: &ExpirySettings, secret: &Secret) -> v1::SecretSummary {
-    let (metadata, newest) = (&secret.about, secret.versions.last());
+    let metadata = &secret.about;
+    let newest = secret.versions.last();
     v1::SecretSummary {
         id: secret.id.0,
         path: secret.path.to_string(),

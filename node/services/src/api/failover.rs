@@ -69,7 +69,8 @@ impl FailoverService {
     ) -> Reply<v1::PromoteStandbysResponse> {
         let v1::PromoteStandbysRequest { current, accept_loss, without } = message;
         self.seal.verify_unseal_key(current.into_iter().map(Zeroizing::new).collect(), origin).await?;
-        let (location, view) = (self.services.archive.location(), self.services.view());
+        let location = self.services.archive.location();
+        let view = self.services.view();
         let epoch = view.state.recovery().started_epoch();
         let backup =
             BackupSurvey::preview(self.promoter.disk(), &location, self.services.barrier.clone(), &view, self.services.node_id);

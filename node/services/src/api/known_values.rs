@@ -36,7 +36,8 @@ pub async fn for_names(services: &ServiceContext, names: &BTreeSet<PrincipalName
         on_disk.extend(known.map_err(index_error)?);
     }
     // Take the view after the search, so that its summary covers records which left the disk meanwhile.
-    let (is_archived, view) = (journal_index::countable_since(&services.engine, since) > since, services.view());
+    let is_archived = journal_index::countable_since(&services.engine, since) > since;
+    let view = services.view();
     let mut all = view.state.areas().exposures.held_by(names);
     // Only the summary names the proposer of a value that someone else has applied.
     all.retain(|(value, _)| is_archived || view.state.first_written(*value).is_some_and(|written| written >= since));
@@ -58,7 +59,8 @@ pub async fn principal_names(
     principal: &PrincipalName,
     since: Stamp,
 ) -> Reply<BTreeSet<PrincipalName>> {
-    let (mut names, mut creators) = (BTreeSet::from([principal.clone()]), vec![principal.clone()]);
+    let mut names = BTreeSet::from([principal.clone()]);
+    let mut creators = vec![principal.clone()];
     while let Some(creator) = creators.pop() {
         let found = count_since(services, since, |start| journal_index::token_names(services, &creator, start)).await;
         let mut found = found.map_err(index_error)?;

@@ -80,7 +80,8 @@ impl CredentialsService {
     async fn delete_role(&self, call: Call<v1::DeleteCredentialRoleRequest>) -> Reply<v1::DeleteCredentialRoleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::CredsRoleDelete);
         let parse = || {
-            let (environment, name) = (EnvironmentName::parse(&message.environment)?, CredsRoleName::parse(&message.name)?);
+            let environment = EnvironmentName::parse(&message.environment)?;
+            let name = CredsRoleName::parse(&message.name)?;
             Ok::<_, Rejection>(leases(LeasesCommand::DeleteRole { environment, name }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
@@ -113,7 +114,8 @@ impl LeasesService {
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = parsed?;
-        let (state, token) = (&done.view.state, caller.token_for_reply(&done.view)?);
+        let state = &done.view.state;
+        let token = caller.token_for_reply(&done.view)?;
         let logins = match message.principal.as_str() {
             "" => None,
             name if people::may_look_up(state, &caller.access(&done.view, token), name) => {

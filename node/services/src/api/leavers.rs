@@ -28,7 +28,8 @@ pub fn known_logins(state: &State) -> BTreeSet<PrincipalName> {
 /// One login of each person who is disabled or deleted, or whose provider or disabled entity was removed.
 pub fn all(state: &State) -> Vec<PrincipalName> {
     let known = known_logins(state);
-    let (identity, areas) = (state.identity(), state.areas());
+    let identity = state.identity();
+    let areas = state.areas();
     let disabled = identity.users().filter(|user| user.disabled).map(|user| user_principal(&user.name));
     let recorded = areas.credentials.rows().map(|history| history.user.clone());
     let deleted = recorded.filter(|name| IdentityName::parse(name.as_str()).is_ok_and(|name| identity.user(&name).is_none()));
@@ -87,7 +88,8 @@ pub(crate) fn reuse_warnings(
     name: &PrincipalName,
     is_visible: impl Fn(&Item) -> bool,
 ) -> Vec<String> {
-    let (person, mut warnings) = (state.leaver(name), Vec::new());
+    let person = state.leaver(name);
+    let mut warnings = Vec::new();
     match summary(&state.items_of_kind(&person, ItemKind::Entity), &is_visible) {
         Some(entity) => warnings.push(format!(
             "the name {name} was already linked, so the new user gets the policies and groups of {entity}. If that is someone else, \

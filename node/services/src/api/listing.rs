@@ -10,7 +10,8 @@ use proto::v1;
 
 /// Rejects a search for more tags or custom metadata than a secret can have.
 pub(crate) fn check_search(search: &v1::SearchRequest) -> Result<(), Rejection> {
-    let (tags, entries) = (limits::TAGS_MAX, limits::CUSTOM_ENTRIES_MAX);
+    let tags = limits::TAGS_MAX;
+    let entries = limits::CUSTOM_ENTRIES_MAX;
     if search.tags.len() > tags || search.custom.len() > entries {
         return Err(Rejection::invalid(format!(
             "a search can have at most {tags} tags and {entries} entries of custom metadata"

@@ -74,7 +74,8 @@ pub fn user(state: &State, key: &ObjectKey) -> Option<v1::User> {
 
 pub fn machine(state: &State, key: &ObjectKey) -> Option<v1::Machine> {
     let machine = state.identity().machine(&key.identity()?)?;
-    let (secret_id_ttl_ms, secret_id_uses) = (machine.secret_ttl_ms, machine.secret_uses);
+    let secret_id_ttl_ms = machine.secret_ttl_ms;
+    let secret_id_uses = machine.secret_uses;
     Some(v1::Machine { grants: Some(grants_to_proto(&machine.grants)), secret_id_ttl_ms, secret_id_uses, ..Default::default() })
 }
 
@@ -111,18 +112,20 @@ pub fn alert_sink(services: &ServiceContext, state: &State, key: &ObjectKey) -> 
 }
 
 pub fn connection(state: &State, key: &ObjectKey) -> Option<v1::Connection> {
-    let (environment, name) = (key.environment()?, ConnectionName::parse(key.get("name")).ok()?);
+    let environment = key.environment()?;
+    let name = ConnectionName::parse(key.get("name")).ok()?;
     Some(connections::to_proto(state, &environment, state.rotation().environment(&environment).connections.get(&name)?))
 }
 
 pub fn schedule(state: &State, key: &ObjectKey) -> Option<v1::Schedule> {
-    let (environment, target) =
-        (key.environment()?, schedules::parse_target(key.get("path"), key.get("folder"), key.get("type")).ok()?);
+    let environment = key.environment()?;
+    let target = schedules::parse_target(key.get("path"), key.get("folder"), key.get("type")).ok()?;
     Some(schedules::to_proto(&environment, state.rotation().environment(&environment).schedules.get(&target)?))
 }
 
 pub fn credential_role(state: &State, key: &ObjectKey) -> Option<v1::CredentialRole> {
-    let (environment, name) = (key.environment()?, CredsRoleName::parse(key.get("name")).ok()?);
+    let environment = key.environment()?;
+    let name = CredsRoleName::parse(key.get("name")).ok()?;
     Some(leases::to_proto::role(&environment, state.areas().leases.role(&environment, &name)?))
 }
 
@@ -144,7 +147,8 @@ pub fn pki_authority(state: &State, key: &ObjectKey) -> Option<v1::ConfigurePkiR
 }
 
 pub fn transit_key(state: &State, key: &ObjectKey) -> Option<v1::TransitKey> {
-    let (environment, name) = (key.environment()?, convert::path(key.get("name")).ok()?);
+    let environment = key.environment()?;
+    let name = convert::path(key.get("name")).ok()?;
     let message = transit::to_proto::key(&environment, &name, state.areas().transit.key(&environment, &name)?, 0);
     Some(v1::TransitKey { versions: Vec::new(), ..message })
 }

@@ -94,7 +94,8 @@ pub fn literal_login(caller: &Caller, name: &str) -> Result<Logins, Rejection> {
 /// of them could be searched.
 pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, depth: SearchDepth) -> Option<bool> {
     let filter = RecordFilter { actor: Some(principal.to_string()), ..RecordFilter::default() };
-    let (index, on_disk) = (services.index.clone(), filter.clone());
+    let index = services.index.clone();
+    let on_disk = filter.clone();
     let local = offload_read(move || {
         let mut search = Search::new(index, on_disk, 1..u64::MAX, false);
         while let Some(page) = search.next_page(1)? {
@@ -111,7 +112,8 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, dep
     if services.view().state.areas().exposures.has_holder(principal) {
         return Some(true);
     }
-    let (archive, deadline) = (&services.archive, Instant::now() + ARCHIVE_SEARCH_MAX);
+    let archive = &services.archive;
+    let deadline = Instant::now() + ARCHIVE_SEARCH_MAX;
     let in_time = || (Instant::now() <= deadline).then_some(());
     let mut archived =
         ArchiveSearch::new(archive.clone(), vec![filter.clone()], (archive.first_seq()..first_local, 0..u64::MAX), false);
@@ -207,7 +209,8 @@ pub fn one_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> 
     if let Some(exact) = exact_login(state, name) {
         return Ok(exact);
     }
-    let (all, wanted) = (state.person_named(name)?.principals, name.trim().to_lowercase());
+    let all = state.person_named(name)?.principals;
+    let wanted = name.trim().to_lowercase();
     if let Some(literal) = all.iter().find(|login| login.as_str() == name) {
         return Ok(literal.clone());
     }

@@ -48,7 +48,8 @@ impl PoliciesService {
 
     /// The command that stores this policy: `PutPolicy`, unless it is an unchanged Vault policy.
     async fn put_command(&self, caller: &Caller, policy: &v1::Policy) -> Result<Command, Rejection> {
-        let (rules, name) = (policy_rules::parse(&policy.rules)?, PolicyName::parse(&policy.name)?);
+        let rules = policy_rules::parse(&policy.rules)?;
+        let name = PolicyName::parse(&policy.name)?;
         if policy.vault_text.is_empty() {
             return Ok(Command::PutPolicy { name, rules });
         }
@@ -93,7 +94,9 @@ impl PoliciesService {
         let done = self.0.submit(&caller, &message, command).await?;
         let query = parsed?;
         let own_token = caller.token(&done.view)?.clone();
-        let (view, request, clock) = (done.view.clone(), caller.vault.clone(), self.0.authn.clock.now());
+        let view = done.view.clone();
+        let request = caller.vault.clone();
+        let clock = self.0.authn.clock.now();
         let logins = match message.principal.as_str() {
             "" => None,
             name => Some(people::resolve_logins(&self.0, &caller, &done.view.state, name, SearchDepth::Disk).await?),
@@ -259,7 +262,8 @@ impl RolesService {
     async fn put(&self, call: Call<v1::PutRoleRequest>) -> Reply<v1::Role> {
         let (caller, message) = self.0.receive_change(call, Operation::RolePut);
         let parse = || {
-            let (name, policies) = (RoleName::parse(&message.name)?, convert::policies(&message.policies)?);
+            let name = RoleName::parse(&message.name)?;
+            let policies = convert::policies(&message.policies)?;
             Ok::<_, Rejection>(Command::PutRole { name, description: message.description.clone(), policies })
         };
         let command = with_expectation(&self.0, parse(), message.expect.as_ref());

@@ -30,7 +30,8 @@ impl PoliciesService {
     pub(crate) async fn check_upgrade(&self, call: Call<v1::CheckPolicyUpgradeRequest>) -> Reply<v1::CheckPolicyUpgradeResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyList);
         let view = self.0.submit(&caller, &message, Ok(Command::ListPolicies)).await?.view;
-        let (mut response, mut upgraded) = (v1::CheckPolicyUpgradeResponse::default(), Vec::new());
+        let mut response = v1::CheckPolicyUpgradeResponse::default();
+        let mut upgraded = Vec::new();
         for stored in view.state.translated_policies() {
             match self.parse_stored(&caller, &stored).await? {
                 Ok(policy) => upgraded.push(policy),
@@ -69,7 +70,8 @@ impl PoliciesService {
         }
         let mut confirmed = Vec::new();
         for stored in view.state.translated_policies().filter(|stored| names.contains(&stored.policy.name)) {
-            let (name, version) = (&stored.policy.name, stored.policy.version);
+            let name = &stored.policy.name;
+            let version = stored.policy.version;
             let command = match self.parse_stored(&caller, &stored).await? {
                 Ok(policy) => {
                     Ok(Command::Area(Box::new(AreaCommand::Acl(AclCommand::Confirm { policy: Arc::new(policy), version }))))
@@ -96,7 +98,8 @@ impl PoliciesService {
             _ => None,
         };
         let Some(text) = text else { return Ok(Err("its text cannot be read".to_owned())) };
-        let (name, namespace) = (stored.policy.name.clone(), stored.namespace.clone());
+        let name = stored.policy.name.clone();
+        let namespace = stored.namespace.clone();
         Ok(parse(&text).map(|rules| AclPolicy { name, namespace, rules, text }))
     }
 }

@@ -69,7 +69,8 @@ impl PromotionsService {
         let command = guard_command(GuardCommand::ListPromotions);
         let done = self.0.submit(&caller, &message, Ok(command)).await?;
         let token = caller.token(&done.view)?;
-        let (state, access) = (&done.view.state, caller.access(&done.view, token));
+        let state = &done.view.state;
+        let access = caller.access(&done.view, token);
         let plans = state.guard().promotions.plans();
         let visible = plans.filter(|plan| state.may_see_promotion(&access, plan));
         let wanted = visible.filter(|plan| !message.open_only || plan.is_open(state.stamp()));
@@ -145,7 +146,10 @@ impl ServiceContext {
         let (from, _) = self.environment(caller, &message.from).await?;
         let (to, _) = self.environment(caller, &message.to).await?;
         let view = self.view();
-        let (state, actor, envs, request) = (view.clone(), caller.clone(), (from.clone(), to.clone()), message.clone());
+        let state = view.clone();
+        let actor = caller.clone();
+        let envs = (from.clone(), to.clone());
+        let request = message.clone();
         // This scans all secrets under the prefixes, so it runs on a blocking thread.
         let scanned = tokio::task::spawn_blocking(move || map_paths(&state, &actor, &envs.0, &envs.1, &request)).await;
         let mapping =
@@ -269,7 +273,8 @@ fn map_paths(
     }
     let mut mapping = BTreeMap::new();
     for item in &message.items {
-        let (source, target) = (convert::path(&item.from)?, convert::path(&item.to)?);
+        let source = convert::path(&item.from)?;
+        let target = convert::path(&item.to)?;
         authorize_promotion(view, caller, (from, &source), (to, &target))?;
         check_unsealed(view, from, to)?;
         if mapping.insert(target, source).is_some() {

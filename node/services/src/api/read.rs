@@ -39,7 +39,8 @@ impl ServiceContext {
         let mut readables = readable_versions(done.reply)?;
         let readable = readables.pop().ok_or_else(|| Refused::internal("the read returned no version"))?;
         let readable = readable.map_err(|rejection| name_missing_environment(rejection, &done.view.state))?;
-        let (secret, version) = (readable.secret, readable.version.number);
+        let secret = readable.secret;
+        let version = readable.version.number;
         let response = self.read_version(&done.view, &environment, readable).await?;
         Ok((response, (environment, secret, version)))
     }
@@ -53,7 +54,8 @@ impl ServiceContext {
         paths: &[SecretPath],
     ) -> Result<Result<(), Rejection>, Refused> {
         for batch in paths.chunks(limits::READ_MANY_MAX) {
-            let (environment, items) = (environment.clone(), batch.iter().map(|path| (path.clone(), None)).collect());
+            let environment = environment.clone();
+            let items = batch.iter().map(|path| (path.clone(), None)).collect();
             let request = v1::GetManyRequest { environment: environment.to_string(), ..Default::default() };
             let command = Command::ReadMany { environment, items };
             let done =
@@ -131,7 +133,9 @@ impl ServiceContext {
         environment: &EnvironmentName,
         readable: Readable,
     ) -> Reply<v1::GetResponse> {
-        let (secret, version, index) = (readable.secret, &readable.version, readable.index);
+        let secret = readable.secret;
+        let version = &readable.version;
+        let index = readable.index;
         let decrypted = match self.decrypt_local(view, environment, &readable).await {
             Ok(decrypted) => decrypted,
             Err(LocalReadError::Damaged(why)) => {
@@ -187,7 +191,8 @@ impl ServiceContext {
         environment: &EnvironmentName,
         readable: &Readable,
     ) -> Result<SecretBytes, LocalReadError> {
-        let (secret, key) = (readable.secret, (readable.secret, readable.version.number));
+        let secret = readable.secret;
+        let key = (readable.secret, readable.version.number);
         let payload = self.load_payload(environment, key).await?;
         let env = view.state.environment(environment)?;
         if let Ok(decrypted) = self.barrier.open(&env.metadata, readable.clearance(), &payload) {
@@ -216,7 +221,8 @@ impl ServiceContext {
         if let Some(payload) = self.values.find_in_memory(key) {
             return Ok(payload);
         }
-        let (values, env) = (self.values.clone(), environment.clone());
+        let values = self.values.clone();
+        let env = environment.clone();
         let found = raft::offload(move || values.find(&env, key)).await;
         match found.map_err(|error| Refused::fault("read a value", &error))? {
             Ok(Some(payload)) => Ok(payload),

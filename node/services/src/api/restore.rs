@@ -124,7 +124,8 @@ pub(crate) async fn restore(
 fn visible_changes(services: &ServiceContext, caller: &Caller, spec: &RestoreSpec, past: &State) -> Result<Vec<Change>, Refused> {
     let view = services.view();
     let token = caller.token_for_reply(&view)?;
-    let (access, environment) = (caller.access(&view, token), &spec.environment);
+    let access = caller.access(&view, token);
+    let environment = &spec.environment;
     // As in a listing, secrets that the caller may neither list nor write are hidden.
     let may = |capability, path: &SecretPath| view.state.authorize(&access, capability, Some(environment), path.as_str()).is_ok();
     let changes = diff(past, &view.state, spec, |path| may(Capability::Read, path));

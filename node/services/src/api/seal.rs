@@ -84,7 +84,8 @@ impl SealService {
     }
 
     async fn init(&self, call: Call<v1::InitRequest>) -> Reply<v1::InitResponse> {
-        let (origin, mut request) = (call.address, call.message);
+        let origin = call.address;
+        let mut request = call.message;
         let setup_code = Zeroizing::new(std::mem::take(&mut request.setup_code));
         let cluster = self.offload(move |manager| manager.begin_init(&setup_code, origin)).await?;
         let seal = SealSpec::for_init(request)?.create(self.manager.kms(), cluster).await?;
@@ -92,7 +93,8 @@ impl SealService {
     }
 
     async fn adopt(&self, call: Call<v1::AdoptRequest>) -> Reply<v1::SealStatusResponse> {
-        let (origin, v1::AdoptRequest { seal_file, setup_code }) = (call.address, call.message);
+        let origin = call.address;
+        let v1::AdoptRequest { seal_file, setup_code } = call.message;
         let setup_code = Zeroizing::new(setup_code);
         self.offload(move |manager| manager.adopt(&seal_file, &setup_code, origin)).await?;
         self.current_status().await

@@ -98,8 +98,10 @@ impl SecretsService {
             .get(message.path.as_str())
             .is_some_and(|secret| secret.live().is_none());
         let warning = warnings::for_change(&done.view.state, &message.environment, &message.path).filter(|_| is_gone);
-        let (location, versions) = ((message.environment.as_str(), message.path.as_str()), versions(&done));
-        let (is_destroy, has_backup) = (operation == Operation::SecretDestroy, self.0.archive.has_location());
+        let location = (message.environment.as_str(), message.path.as_str());
+        let versions = versions(&done);
+        let is_destroy = operation == Operation::SecretDestroy;
+        let has_backup = self.0.archive.has_location();
         let copies = if is_destroy { copies::for_destroyed(&caller, &done, location, &versions, has_backup) } else { Vec::new() };
         Ok(v1::VersionsResponse { versions, index: done.index, warning, copies })
     }
@@ -235,7 +237,8 @@ impl SecretsService {
             let is_visible = |secret: &Secret| all || visible.allows(secret.path.as_str());
             let filter = |secret: &Secret| (message.include_deleted || secret.live().is_some()) && is_visible(secret);
             let to_entry: listing::EntryFn = if message.names_only { listing::path_entry } else { listing::full_entry };
-            let (cursor, size) = (&cursor::decode(&message.cursor), listing::page_size(message.limit));
+            let cursor = &cursor::decode(&message.cursor);
+            let size = listing::page_size(message.limit);
             let query = listing::PageQuery { env, folder, cursor, size, filter, to_entry, expiry };
             if message.recursive { query.list_recursive() } else { query.list_children() }
         };
@@ -247,7 +250,8 @@ impl SecretsService {
         let (caller, message) = self.0.receive(call, Operation::SecretSearch);
         let page = |env: &Environment, folder: &Folder, visible: &ListFilter<'_>, expiry: &ExpirySettings| {
             let filter = |secret: &Secret| listing::matches(&message, secret) && visible.allows(secret.path.as_str());
-            let (cursor, size) = (&cursor::decode(&message.cursor), listing::page_size(message.limit));
+            let cursor = &cursor::decode(&message.cursor);
+            let size = listing::page_size(message.limit);
             listing::PageQuery { env, folder, cursor, size, filter, to_entry: listing::full_entry, expiry }.list_recursive()
         };
         let target = listing::check_search(&message).and_then(|()| parse_folder(&message.environment, &message.prefix));
@@ -263,7 +267,8 @@ impl SecretsService {
                 let is_named = path.strip_prefix(folder.as_str()).is_some_and(|name| names.contains(&listing::normalize(name)));
                 is_named && secret.live().is_some() && visible.allows(path)
             };
-            let (cursor, size) = (&cursor::decode(&message.cursor), listing::page_size(u32::MAX));
+            let cursor = &cursor::decode(&message.cursor);
+            let size = listing::page_size(u32::MAX);
             listing::PageQuery { env, folder, cursor, size, filter, to_entry: listing::full_entry, expiry }.list_recursive()
         };
         self.list_page(&caller, &message, parse_folder(&message.environment, &message.prefix), page).await
@@ -339,7 +344,8 @@ impl SecretsService {
         let (caller, message) = self.0.receive_change(call, Operation::SecretTransact);
         let parse = || self.0.parse_transact_many(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        let (mut versions, mut results) = (versions(&done).into_iter(), Vec::new());
+        let mut versions = versions(&done).into_iter();
+        let mut results = Vec::new();
         for part in &message.transactions {
             let result = transact_response(&done, part, versions.by_ref().take(part.items.len()).collect());
             result.warnings.iter().for_each(|warning| caller.warn(format!("{}: {warning}", part.environment)));

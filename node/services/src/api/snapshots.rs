@@ -56,7 +56,8 @@ impl SnapshotsService {
         self.services.check_live()?;
         let after = message.after.map(parse_base).transpose()?;
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-        let (manager, gate) = (self.manager.clone(), self.services.gate.clone());
+        let manager = self.manager.clone();
+        let gate = self.services.gate.clone();
         tokio::spawn(async move {
             let redirect = gate.refusal();
             let sent = tokio::select! {
@@ -75,7 +76,8 @@ impl SnapshotsService {
         let (caller, message) = self.services.receive_change(call, Operation::SnapshotRestore);
         let spec = restore::authorize(&self.services, &caller, &message).await?;
         let (sender, receiver) = mpsc::channel(restore::QUEUE_MAX);
-        let (manager, services) = (self.manager.clone(), self.services.clone());
+        let manager = self.manager.clone();
+        let services = self.services.clone();
         tokio::spawn(async move {
             // A restore that is interrupted between two transactions resumes when the request is repeated.
             let restored = tokio::select! {
@@ -106,7 +108,8 @@ impl SnapshotsService {
         self.services.backup.check().await;
         let progress = self.services.backup.progress();
         let view = self.services.view();
-        let (recovery, now) = (view.state.recovery(), view.state.stamp());
+        let recovery = view.state.recovery();
+        let now = view.state.stamp();
         let age = |at: node_domain::ids::Stamp| now.as_ms().saturating_sub(at.as_ms());
         let (set, names, location) = match self.manager.store().await {
             Ok(store) => {

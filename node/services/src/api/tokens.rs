@@ -83,7 +83,8 @@ impl TokensService {
             let accessor = own_accessor.map_or_else(|| Accessor::parse(&message.accessor), Ok)?;
             Ok::<_, Rejection>(Command::RevokeToken { accessor })
         };
-        let (before, command) = (self.0.view(), parse());
+        let before = self.0.view();
+        let command = parse();
         let token =
             if let Ok(Command::RevokeToken { accessor }) = &command { before.state.token_by_accessor(accessor) } else { None };
         let committed = self.0.submit(&caller, &message, command).await?;
@@ -117,7 +118,8 @@ pub async fn create_token(
         let shared = markers
             .first()
             .map(|_| TokenAttributes { holder: Some(principal.clone()), ..TokenAttributes::new(Accessor::from_hash(&hash)) });
-        let (policies, attributes) = (convert::policies(&policy_names)?, attributes.or(shared));
+        let policies = convert::policies(&policy_names)?;
+        let attributes = attributes.or(shared);
         let spec = TokenSpec {
             roles: convert::roles(&message.roles)?,
             renewal_ms: message.renewal_ms,
@@ -143,7 +145,8 @@ pub async fn create_token(
         )
     })?;
     let details = convert::token_to_proto(&committed.view.state, token);
-    let (warnings, details) = (super::warnings::for_new_token(&message, &details), Some(details));
+    let warnings = super::warnings::for_new_token(&message, &details);
+    let details = Some(details);
     let response =
         v1::CreateTokenResponse { token: text.to_string(), details: details.clone(), wrapped: None, warnings: warnings.clone() };
     if message.wrap_ttl_ms == 0 {

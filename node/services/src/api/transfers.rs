@@ -113,7 +113,10 @@ impl Transfer<'_> {
             }
             return Err(failure);
         }
-        let (caller, message, plan, after) = (self.caller.clone(), self.message.clone(), plan.clone(), runner.view);
+        let caller = self.caller.clone();
+        let message = self.message.clone();
+        let plan = plan.clone();
+        let after = runner.view;
         let report = tokio::task::spawn_blocking(move || effects::report(&caller, &message, &plan, &after.state)).await;
         let report = report.map_err(|error| Refused::fault("describing a transfer", &error))?;
         report.map_err(TransferError::from)

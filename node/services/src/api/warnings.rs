@@ -14,7 +14,8 @@ const TOLERANCE_MS: u64 = 2_000;
 pub fn shorter_lifetime(requested_ms: u64, (from_ms, expires_at_ms): (u64, u64), limit: &str) -> Option<String> {
     let granted_ms = expires_at_ms.saturating_sub(from_ms);
     (expires_at_ms > 0 && granted_ms.saturating_add(TOLERANCE_MS) < requested_ms).then(|| {
-        let (granted, requested) = (duration::rounded(granted_ms), duration::rounded(requested_ms));
+        let granted = duration::rounded(granted_ms);
+        let requested = duration::rounded(requested_ms);
         format!("it expires in {granted}, not in the requested {requested}: its lifetime is limited by {limit}")
     })
 }
@@ -33,7 +34,8 @@ pub(super) fn for_renewed_token(increment_ms: u64, now_ms: u64, token: &v1::Toke
 pub(super) fn for_secret_id(requested: &v1::IssueSecretIdRequest, secret: &v1::SecretId) -> Vec<String> {
     let lifetime = (secret.created_at_ms, secret.expires_at_ms);
     let shorter = shorter_lifetime(requested.ttl_ms, lifetime, "the machine's TTL for secret ids");
-    let (requested, granted) = (requested.uses, secret.uses_left);
+    let requested = requested.uses;
+    let granted = secret.uses_left;
     let fewer = (1..requested).contains(&granted);
     let fewer =
         fewer.then(|| format!("its number of uses is {granted}, not the requested {requested}: the machine allows no more"));
@@ -68,7 +70,8 @@ pub(super) fn check_environment(caller: &Caller, state: &State, name: &str) {
 
 pub(super) fn check_grants(caller: &Caller, grants: Option<&v1::Grants>) {
     if let Some(grants) = grants.filter(|grants| (1..grants.ttl_ms).contains(&grants.ttl_ms_max)) {
-        let (max, ttl) = (duration::exact(grants.ttl_ms_max), duration::exact(grants.ttl_ms));
+        let max = duration::exact(grants.ttl_ms_max);
+        let ttl = duration::exact(grants.ttl_ms);
         caller.warn(format!("a login lasts {max}, because its maximum TTL is shorter than its TTL ({ttl})"));
     }
 }

@@ -112,7 +112,8 @@ impl Watch {
         let mut is_progress_due = false;
         let mut announced = BTreeSet::new();
         // The watcher may have cached values since `after`, and its access may have changed before this watch began.
-        let (mut access, began) = (self.read_access(), self.services.view().state.revision().0);
+        let mut access = self.read_access();
+        let began = self.services.view().state.revision().0;
         let mut has_missed_change = access.is_none();
         loop {
             let mut is_behind = true;
@@ -240,7 +241,8 @@ impl Watch {
     /// Returns the events in `records` that are in scope and that the watcher's current permissions allow.
     fn visible_events(&self, records: &[StoredRecord]) -> Result<Vec<v1::WatchEvent>, Refused> {
         let view = self.services.view();
-        let (filter, mut events) = (self.list_filter(&view)?, Vec::new());
+        let filter = self.list_filter(&view)?;
+        let mut events = Vec::new();
         for record in records {
             events.extend(self.events(record, &view, &filter)?);
         }
@@ -270,7 +272,9 @@ impl Watch {
             } else if listed != Some(path) {
                 continue;
             }
-            let (stamp_ms, path, versions) = (leaf.stamp_us / 1000, path.to_owned(), versions.clone());
+            let stamp_ms = leaf.stamp_us / 1000;
+            let path = path.to_owned();
+            let versions = versions.clone();
             events.push(v1::WatchEvent {
                 index: record.seq,
                 stamp_ms,

@@ -107,7 +107,8 @@ impl ServiceContext {
 
     pub(crate) async fn parse_copy(&self, caller: &Caller, message: &v1::CopyRequest) -> Result<Command, Rejection> {
         self.check_authenticated(caller).await?;
-        let (from, to) = (convert::path(&message.from)?, convert::path(&message.to)?);
+        let from = convert::path(&message.from)?;
+        let to = convert::path(&message.to)?;
         let (environment, _) = self.environment(caller, &message.environment).await?;
         let base = (Capability::Read, BaseVersion::Newest { expected: None });
         let (_, mut sealed, decrypted) = self.load_base_version(caller, &environment, &from, base).await?;
@@ -134,7 +135,8 @@ impl ServiceContext {
         self.check_feature(RECOVERY_LEVEL, "a transaction across environments")?;
         let count = message.transactions.iter().map(|part| part.items.len().max(1)).sum();
         convert::check_count("transaction items", count, limits::TRANSACTION_ITEMS_MAX)?;
-        let (mut parts, request_bytes) = (Vec::new(), message.encoded_len());
+        let mut parts = Vec::new();
+        let request_bytes = message.encoded_len();
         for part in &message.transactions {
             parts.push(self.parse_items(caller, part, request_bytes).await?);
         }
@@ -167,7 +169,8 @@ impl ServiceContext {
                 v1::transact_item::Change::Put(put) => {
                     let plaintext = convert::plaintext(put.value.as_ref())?;
                     let change = convert::metadata_patch(put.metadata.as_ref())?;
-                    let (view, path) = (self.view(), convert::path(&item.path)?);
+                    let view = self.view();
+                    let path = convert::path(&item.path)?;
                     let kind = change.kind.unwrap_or_else(|| secret_type(&view, &environment, &path));
                     let target = WriteTarget { environment: &environment, path: &path, kind, structured: plaintext.structured };
                     let sealed = self.seal_checked(&view, &metadata, &target, &plaintext.bytes)?;
@@ -187,7 +190,8 @@ impl ServiceContext {
         if message.expect.is_some() {
             return Err(Rejection::invalid("a move always requires that its target does not exist: omit expect"));
         }
-        let (from, to) = (convert::path(&message.from)?, convert::path(&message.to)?);
+        let from = convert::path(&message.from)?;
+        let to = convert::path(&message.to)?;
         let environment = EnvironmentName::parse(&message.environment)?;
         let needed = [Capability::Delete, Capability::Read];
         let check =
@@ -288,7 +292,8 @@ impl ServiceContext {
         clearance: Clearance<'_>,
     ) -> Result<(Sealed, SecretBytes), Rejection> {
         let values = self.values.clone();
-        let (env, key) = (environment.clone(), (secret, version.number));
+        let env = environment.clone();
+        let key = (secret, version.number);
         let payload = raft::offload(move || values.find(&env, key)).await;
         let io_error = match &payload {
             Ok(Err(error @ MaterializedError::Io { .. })) => Some(error.to_string()),

@@ -36,7 +36,8 @@ impl<'a> ParsedCert<'a> {
     }
 
     fn has_signed(&self, other: &ParsedCert<'_>) -> bool {
-        let (signer, signed) = (&self.certificate, &other.certificate);
+        let signer = &self.certificate;
+        let signed = &other.certificate;
         signer.subject().as_raw() == signed.issuer().as_raw() && crate::pki::is_signed_by(signed, signer.public_key())
     }
 
@@ -147,7 +148,8 @@ mod tests {
     }
 
     fn new_authority() -> (CertificateDer<'static>, Issuer<'static, KeyPair>) {
-        let (params, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let params = of_authorities();
+        let key = KeyPair::generate().unwrap();
         let certificate = params.self_signed(&key).unwrap().der().clone();
         (certificate, Issuer::new(params, key))
     }
@@ -158,42 +160,51 @@ mod tests {
 
     /// The certificate of a client, signed by this issuer.
     fn client(issuer: &Issuer<'_, KeyPair>) -> CertificateDer<'static> {
-        let (params, key) = (CertificateParams::new(vec!["ana".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let params = CertificateParams::new(vec!["ana".to_owned()]).unwrap();
+        let key = KeyPair::generate().unwrap();
         params.signed_by(&key, issuer).unwrap().der().clone()
     }
 
     #[test]
     fn a_certificate_is_of_the_authority_that_has_signed_it_and_of_no_other_with_the_same_name() {
-        let ((ours, issuer), (other, _)) = (new_authority(), new_authority());
+        let (ours, issuer) = new_authority();
+        let (other, _) = new_authority();
         let own = KeyPair::generate().unwrap();
         let own = CertificateParams::new(vec!["ci".to_owned()]).unwrap().signed_by(&own, &issuer).unwrap().der().clone();
         let trusted = [other.clone(), ours.clone()];
         assert_eq!(found(std::slice::from_ref(&own), &trusted), [ca_name(&ours)]);
         assert!(found(&[own, ours.clone()], &[other]).is_empty());
-        let (client, key) = (CertificateParams::new(vec!["ci".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let client = CertificateParams::new(vec!["ci".to_owned()]).unwrap();
+        let key = KeyPair::generate().unwrap();
         let shown = client.signed_by(&key, &issuer).unwrap().der().clone();
-        let (client, key) = (Issuer::new(client, key), KeyPair::generate().unwrap());
+        let client = Issuer::new(client, key);
+        let key = KeyPair::generate().unwrap();
         let below = CertificateParams::new(vec!["ana".to_owned()]).unwrap().signed_by(&key, &client).unwrap().der().clone();
         assert!(found(&[below, shown], &[ours]).is_empty(), "who is no authority signs nobody");
     }
 
     #[test]
     fn an_authority_is_not_named_by_what_it_has_signed_and_ended() {
-        let ((partners, by_partners), (people, by_people)) = (new_authority(), new_authority());
-        let (mut between, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let (partners, by_partners) = new_authority();
+        let (people, by_people) = new_authority();
+        let mut between = of_authorities();
+        let key = KeyPair::generate().unwrap();
         let lasting = between.signed_by(&key, &by_people).unwrap().der().clone();
         between.not_after = date_time_ymd(2020, 1, 1);
         let ended = between.signed_by(&key, &by_partners).unwrap().der().clone();
         let own = client(&Issuer::new(between, key));
-        let (chain, trusted) = ([own, ended, lasting], [partners, people.clone()]);
+        let chain = [own, ended, lasting];
+        let trusted = [partners, people.clone()];
         assert_eq!(found(&chain, &trusted), [ca_name(&people)]);
         assert!(authority_names(&chain, &trusted, |_| false).is_empty(), "nor by what it has revoked");
     }
 
     #[test]
     fn what_one_authority_has_revoked_counts_by_another_that_has_signed_it_too() {
-        let ((partners, by_partners), (people, by_people)) = (new_authority(), new_authority());
-        let (between, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let (partners, by_partners) = new_authority();
+        let (people, by_people) = new_authority();
+        let between = of_authorities();
+        let key = KeyPair::generate().unwrap();
         let [revoked, lasting] = [&by_partners, &by_people].map(|by| between.signed_by(&key, by).unwrap().der().clone());
         let chain = [client(&Issuer::new(between, key)), revoked.clone(), lasting];
         let names = authority_names(&chain, &[partners, people.clone()], |way| !way.contains(&revoked));
@@ -202,7 +213,8 @@ mod tests {
 
     #[test]
     fn an_authority_that_was_renewed_with_the_same_key_is_known_by_each_certificate_with_the_same_limits() {
-        let (mut params, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let mut params = of_authorities();
+        let key = KeyPair::generate().unwrap();
         let [old, new] = [2050, 2100].map(|year| {
             params.not_after = date_time_ymd(year, 1, 1);
             params.self_signed(&key).unwrap().der().clone()

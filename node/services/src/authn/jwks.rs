@@ -127,7 +127,8 @@ impl KeySets {
             return result;
         }
         // The result applies to all logins, so a caller's deadline can only extend the time limit.
-        let (has_fallback, limit) = (entry.cached.lock().usable_set(key, now, STALE_AGE_MAX).is_some(), Instant::now() + TIMEOUT);
+        let has_fallback = entry.cached.lock().usable_set(key, now, STALE_AGE_MAX).is_some();
+        let limit = Instant::now() + TIMEOUT;
         let fetched = self.get(url, ca_pem, if has_fallback { limit } else { limit.max(deadline) }).await;
         let fetched = fetched.and_then(|json| parse(&json).map_err(RequestError::Failed));
         let mut cached = entry.cached.lock();
@@ -280,7 +281,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_last_set_goes_on_counting_for_an_hour_while_the_issuer_does_not_answer() {
-        let (sets, start) = (KeySets::new(Outgoing::default()), Instant::now());
+        let sets = KeySets::new(Outgoing::default());
+        let start = Instant::now();
         let url = issuer(&[503, 200, 200]).await;
         let fetch = async |key, seconds| {
             sets.fetch_at((&url, ""), Some(key), start + Duration::from_secs(seconds), start).await.map(drop)
@@ -298,7 +300,9 @@ mod tests {
 
     #[tokio::test]
     async fn an_unknown_key_is_fetched_at_once_after_a_successful_fetch() {
-        let (sets, url, now) = (KeySets::new(Outgoing::default()), issuer(&[200, 200]).await, Instant::now());
+        let sets = KeySets::new(Outgoing::default());
+        let url = issuer(&[200, 200]).await;
+        let now = Instant::now();
         let first = sets.fetch_at((&url, ""), Some("one"), now, now).await.unwrap();
         assert!(!Arc::ptr_eq(&first, &sets.fetch_at((&url, ""), Some("new"), now, now).await.unwrap()));
     }

@@ -154,7 +154,8 @@ fn decode_with_key(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, 
     }
     validation.set_required_spec_claims(&required);
     // These are checked later against this node's clock, not the library's.
-    (validation.validate_exp, validation.validate_nbf) = (false, false);
+    validation.validate_exp = false;
+    validation.validate_nbf = false;
     let claims = jsonwebtoken::decode::<Map<String, Value>>(jwt, &decoding, &validation);
     claims.map(|signed| signed.claims).map_err(|error| {
         let by_claims = matches!(

@@ -93,7 +93,8 @@ impl Cluster {
         now: ClockTime,
         waiter: Waiter,
     ) -> Result<VerifiedJwt, Failure> {
-        let (key, claims) = (jwt::key_id(jwt)?, jwt::unverified_claims(jwt));
+        let key = jwt::key_id(jwt)?;
+        let claims = jwt::unverified_claims(jwt);
         // The API server would also accept tokens that never expire.
         jwt::check_time(jwt, now)?;
         if self.checks_issuer && claims.get("iss").and_then(Value::as_str) != Some(issuer.url.as_str()) {

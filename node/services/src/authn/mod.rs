@@ -62,7 +62,9 @@ pub struct Authn {
 
 impl Authn {
     pub fn new(config: &LoginConfig, outgoing: Outgoing, clock: Arc<dyn Clock>) -> Authn {
-        let (passwords, key_sets, ldap) = (Passwords::new(config), KeySets::new(outgoing), LdapAuth::new());
+        let passwords = Passwords::new(config);
+        let key_sets = KeySets::new(outgoing);
+        let ldap = LdapAuth::new();
         let oidc = OidcAuth::new();
         Authn { passwords, key_sets, ldap, oidc, clock, client_tls: OnceLock::new(), own_keys: OnceLock::new() }
     }

@@ -74,8 +74,10 @@ impl PendingLogin {
         max_age: u64,
         hash: KeyedHash<'_>,
     ) -> String {
-        let (state, max_age) = (self.state(hash), max_age.to_string());
-        let (nonce, challenge) = (nonce(&state, hash), challenge(&verifier(&state, hash)));
+        let state = self.state(hash);
+        let max_age = max_age.to_string();
+        let nonce = nonce(&state, hash);
+        let challenge = challenge(&verifier(&state, hash));
         let others = scopes.iter().map(String::as_str).filter(|scope| *scope != "openid");
         let scopes = iter::once("openid").chain(others).collect::<Vec<_>>().join(" ");
         let mut params = vec![
@@ -218,7 +220,8 @@ mod tests {
 
     #[test]
     fn a_login_that_began_at_one_node_is_known_at_all_for_a_while_and_nobody_writes_one() {
-        let (own, at) = (begun(), |seconds: u64| ClockTime(seconds * 1_000_000));
+        let own = begun();
+        let at = |seconds: u64| ClockTime(seconds * 1_000_000);
         let state = own.state(&hash);
         assert_eq!(PendingLogin::from_state(&state, at(1_599), &hash), Some(own.clone()));
         assert_eq!(PendingLogin::from_state(&state, at(1_600), &hash), None, "he took too long");
@@ -283,7 +286,8 @@ mod tests {
                 .unwrap()
                 .clone()
         };
-        let (issuer, place) = ("https://idp.example.org", "https://idp.example.org/authorize");
+        let issuer = "https://idp.example.org";
+        let place = "https://idp.example.org/authorize";
         for (methods, method) in [
             (Value::Null, AUTH_METHODS[0]),
             (json!(["x", AUTH_METHODS[1]]), AUTH_METHODS[1]),

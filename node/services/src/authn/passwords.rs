@@ -34,7 +34,8 @@ pub struct Passwords {
 
 impl Passwords {
     pub fn new(config: &LoginConfig) -> Passwords {
-        let (queue, by_network) = (LoginQueues::new(config.passwords_at_once), LoginQueues::new(PER_NETWORK_MAX));
+        let queue = LoginQueues::new(config.passwords_at_once);
+        let by_network = LoginQueues::new(PER_NETWORK_MAX);
         Passwords { costs: config.costs(), queue, by_network, allows_weak: config.weak_passwords }
     }
 

@@ -91,7 +91,8 @@ impl Providers {
         build: impl Fn(&Client) -> RequestBuilder + Send + Sync,
     ) -> impl Future<Output = Result<HttpReply, RequestError>> + Send {
         async move {
-            let (began, mut is_first) = (Instant::now(), true);
+            let began = Instant::now();
+            let mut is_first = true;
             let reply = loop {
                 let (pool, client, is_reused) = self.client(url, ca_pem).await.map_err(RequestError::Failed)?;
                 let failure = match tokio::time::timeout_at(deadline, Box::pin(exchange(build(&client)))).await {

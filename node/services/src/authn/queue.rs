@@ -139,7 +139,8 @@ impl LoginQueues {
     /// Waits for a slot, in order of arrival. A full queue evicts the oldest login of the network that has the most.
     pub(super) async fn wait(&self, name: &str, waiter: Waiter) -> Result<QueuePermit, Busy> {
         let queue = self.queue(name);
-        let (entry, slots) = (queue.waiting.acquire(waiter.network), queue.slots.clone());
+        let entry = queue.waiting.acquire(waiter.network);
+        let slots = queue.slots.clone();
         tokio::select! {
             biased;
             Ok(permit) = slots.acquire_owned() => Ok(QueuePermit { _permit: permit, _queue: queue }),
@@ -170,7 +171,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_provider_that_does_not_answer_holds_up_no_other() {
-        let (turns, waiter) = (LoginQueues::new(1), waiter_at(None));
+        let turns = LoginQueues::new(1);
+        let waiter = waiter_at(None);
         let _held = turns.wait("away", waiter).await.unwrap();
         assert!(turns.wait("other", waiter).await.is_ok());
         assert!(turns.wait("away", waiter).await.is_err());

@@ -149,7 +149,8 @@ impl LoginLimiter {
         waiter: Waiter,
         credential: Option<(&str, &str)>,
     ) -> Result<AttemptPermit, AttemptError> {
-        let (from, slot) = (waiter.network, self.queues.wait(server, waiter).await?);
+        let from = waiter.network;
+        let slot = self.queues.wait(server, waiter).await?;
         let credential = credential.map(|credential| credential_tag(server, from, credential));
         let taken = self.state.lock().take(from, credential.as_ref(), Instant::now());
         let charged_network = taken.map_err(|exhausted| self.throttled_error(exhausted.wait()))?;
@@ -158,7 +159,8 @@ impl LoginLimiter {
 
     /// Refunds an attempt that the server was too busy to check.
     pub(super) fn refund(&self, attempt: &AttemptPermit) {
-        let (now, mut state) = (Instant::now(), self.state.lock());
+        let now = Instant::now();
+        let mut state = self.state.lock();
         if let Some((user, _)) = &attempt.credential {
             state.names.refund(user, 1.0, now);
         }
@@ -169,7 +171,8 @@ impl LoginLimiter {
 
     /// Refunds a successful attempt, and remembers the user.
     pub(super) fn record_success(&self, attempt: &AttemptPermit) {
-        let (now, mut state) = (Instant::now(), self.state.lock());
+        let now = Instant::now();
+        let mut state = self.state.lock();
         if let Some(credential) = attempt.credential {
             state.remember_user(credential, now);
         }
@@ -228,7 +231,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn whoever_has_logged_in_by_ldap_does_so_again_while_strangers_at_his_address_try_passwords() {
-        let (tries, balancer) = (LoginLimiter::new("too many"), Some(IpAddr::from([192, 0, 2, 1])));
+        let tries = LoginLimiter::new("too many");
+        let balancer = Some(IpAddr::from([192, 0, 2, 1]));
         let take = async |name: &str, password: &str| tries.acquire("ldap.", waiter_at(balancer), Some((name, password))).await;
         tries.record_success(&take("ana", "right").await.unwrap());
         for number in 0..100 {
@@ -247,7 +251,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn nobody_tries_many_passwords_of_somebody_without_his_directory() {
-        let (tries, balancer) = (LoginLimiter::new("too many"), Some(IpAddr::from([192, 0, 2, 1])));
+        let tries = LoginLimiter::new("too many");
+        let balancer = Some(IpAddr::from([192, 0, 2, 1]));
         let take = async |name: &str, password: &str| tries.acquire("ldap.", waiter_at(balancer), Some((name, password))).await;
         tries.record_success(&take("ana", "right").await.unwrap());
         for number in 0..100 {
@@ -263,7 +268,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_program_with_an_old_password_leaves_tries_for_others_at_its_address() {
-        let (tries, office) = (LoginLimiter::new("too many"), Some(IpAddr::from([192, 0, 2, 1])));
+        let tries = LoginLimiter::new("too many");
+        let office = Some(IpAddr::from([192, 0, 2, 1]));
         for _ in 0..1000 {
             drop(tries.acquire("ldap.", waiter_at(office), Some(("ci", "old"))).await);
             tokio::time::advance(Duration::from_secs(1)).await;

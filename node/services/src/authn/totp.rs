@@ -130,7 +130,8 @@ mod tests {
 
     #[test]
     fn a_code_fits_its_own_step_even_where_the_doors_clock_is_an_hour_off() {
-        let (sealing, ana) = (sealing(), IdentityName::parse("ana").unwrap());
+        let sealing = sealing();
+        let ana = IdentityName::parse("ana").unwrap();
         let new = generate(&sealing, &ana).unwrap();
         let theirs = Totp::from_url(new.uri.as_str()).unwrap();
         let now = 1_790_000_000_u64;

@@ -114,7 +114,8 @@ impl<S> Admission<S> {
         let responses = Mutex::new(NetworkLimiter::new(RESPONSES, Instant::now()));
         // A sealed node has no authenticated traffic to prioritize.
         let pollers = PollLimiter::new(if services.is_some() { 1 } else { CALLS_MAX });
-        let (calls, streams) = (slot_pool(CALLS_MAX), slot_pool(STREAMS_MAX));
+        let calls = slot_pool(CALLS_MAX);
+        let streams = slot_pool(STREAMS_MAX);
         Admission { inner, shared: Arc::new(AdmissionState { services, calls, streams, responses, pollers }) }
     }
 }
@@ -171,7 +172,8 @@ where
         let path = request.uri().path();
         let is_expensive = EXPENSIVE_PATHS.iter().any(|prefix| path.starts_with(prefix));
         let pool = if is_expensive { self.shared.streams.clone() } else { self.shared.calls.clone() };
-        let (guard, is_login) = (pool.acquire(client.network()), protocol.authenticates(path));
+        let guard = pool.acquire(client.network());
+        let is_login = protocol.authenticates(path);
         let call = Call { protocol, is_login, client, auth, address, pool, guard };
         // Takes the instance that `poll_ready` was called on.
         let spare = self.inner.clone();
@@ -350,7 +352,8 @@ mod tests {
 
     #[tokio::test]
     async fn calls_that_are_given_up_count_as_those_that_are_answered() {
-        let (received, visitor) = (Admission::new((), None), ClientState::for_test());
+        let received = Admission::new((), None);
+        let visitor = ClientState::for_test();
         let give_up = || drop(CancelGuard(Some((received.shared.clone(), visitor.clone()))));
         (0..TOKENLESS_CALLS_MAX).for_each(|_| give_up());
         assert!(!visitor.was_closed().await);
@@ -367,7 +370,9 @@ mod tests {
             std::future::ready(Ok::<_, Infallible>(Response::new(Body::empty())))
         });
         let places = slot_pool(1);
-        let (place, visitor, shown) = (places.acquire(None), visitor.clone(), TokenStatus::default());
+        let place = places.acquire(None);
+        let visitor = visitor.clone();
+        let shown = TokenStatus::default();
         let call = Call {
             protocol: Protocol::Grpc,
             is_login: false,
@@ -383,7 +388,8 @@ mod tests {
 
     #[tokio::test]
     async fn calls_on_a_connection_that_was_closed_are_not_worked_on() {
-        let (desk, visitor) = (Admission::new((), None).shared, ClientState::for_test());
+        let desk = Admission::new((), None).shared;
+        let visitor = ClientState::for_test();
         assert!(is_served(&desk, &visitor).await);
         visitor.close();
         assert!(!is_served(&desk, &visitor).await);
@@ -391,7 +397,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn many_calls_at_once_close_a_connection_once_its_network_has_no_answers_left() {
-        let (desk, visitor) = (Admission::new((), None).shared, ClientState::for_test());
+        let desk = Admission::new((), None).shared;
+        let visitor = ClientState::for_test();
         let _halves: Vec<_> = (0..=TOKENLESS_CALLS_MAX).map(|_| visitor.begin()).collect();
         assert!(is_served(&desk, &visitor).await);
         while desk.try_charge(&visitor) {}

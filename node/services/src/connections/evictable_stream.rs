@@ -161,7 +161,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn who_is_still_sending_gets_the_last_answer() {
-        let (places, (mut far, near)) = (slot_pool(1), tokio::io::duplex(1 << 10));
+        let places = slot_pool(1);
+        let (mut far, near) = tokio::io::duplex(1 << 10);
         let place = places.acquire(None);
         let mut near = EvictableStream::new(near, place.slot().clone(), ());
         let ending = tokio::spawn(async move {
@@ -202,7 +203,8 @@ mod tests {
     async fn a_stranger_is_read_in_short_turns_and_a_caller_at_once() {
         let place = slot_pool(1).acquire(None);
         let (mut far, near) = tokio::io::duplex(64 << 10);
-        let (mut near, mut buffer) = (EvictableStream::new(near, place.slot().clone(), ()), [0; 8 << 10]);
+        let mut near = EvictableStream::new(near, place.slot().clone(), ());
+        let mut buffer = [0; 8 << 10];
         far.write_all(&buffer).await.unwrap();
         assert_eq!(near.read(&mut buffer).await.unwrap(), YIELD_BYTES);
         place.slot().mark_authenticated();

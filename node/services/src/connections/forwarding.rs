@@ -95,7 +95,9 @@ where
         if forwarder.is_none() && route == Route::Any {
             return Either::Left(self.inner.call(request));
         }
-        let (node, protocol, spare) = (self.node.clone(), Protocol::detect(&request), self.inner.clone());
+        let node = self.node.clone();
+        let protocol = Protocol::detect(&request);
+        let spare = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, spare);
         Either::Right(Box::pin(async move {
             let link = match forwarder {

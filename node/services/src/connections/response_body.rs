@@ -56,7 +56,8 @@ struct UnsentBytes {
 /// Wraps `bytes` so that an unauthenticated connection is closed if they are not sent before the timeout or the eviction of their
 /// slot.
 fn track_until_sent(bytes: Bytes, client: &Arc<ClientState>, pool: &Arc<SlotPool>) -> Bytes {
-    let (client, guard) = (client.clone(), pool.acquire(client.network()));
+    let guard = pool.acquire(client.network());
+    let client = client.clone();
     // Marked busy, so that idle slots are evicted first.
     guard.slot().stay_busy();
     let watchdog = tokio::spawn(async move {

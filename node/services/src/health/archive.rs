@@ -18,7 +18,8 @@ pub(super) struct ArchiveHealth {
 
 impl ArchiveHealth {
     pub(super) fn new(archive: &Archive, newest: u64) -> ArchiveHealth {
-        let (is_enabled, has_store) = (archive.archives_by_age(), archive.has_location());
+        let is_enabled = archive.archives_by_age();
+        let has_store = archive.has_location();
         ArchiveHealth { is_enabled, has_store, newest, error: archive.last_error(), faults: archive.faults() }
     }
 

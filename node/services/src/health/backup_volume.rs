@@ -38,7 +38,9 @@ impl BackupVolume {
     pub(super) async fn watch(&self, disk: Arc<dyn Disk>) {
         let Some(directory) = &self.directory else { return };
         loop {
-            let (disk, data, directory) = (disk.clone(), self.data.clone(), directory.clone());
+            let disk = disk.clone();
+            let data = self.data.clone();
+            let directory = directory.clone();
             if let Ok(warning) = raft::offload(move || check(&*disk, &data, &directory)).await {
                 *self.warning.lock() = warning;
             }
@@ -49,7 +51,8 @@ impl BackupVolume {
 
 fn check(disk: &dyn Disk, data: &Path, directory: &Path) -> Option<String> {
     let is_separate = directory.metadata().ok()?.dev() != data.metadata().ok()?.dev();
-    let (marker, name) = (data.join(MARKER), directory.as_os_str().as_bytes());
+    let marker = data.join(MARKER);
+    let name = directory.as_os_str().as_bytes();
     let was_separate = std::fs::read(&marker).is_ok_and(|stored| stored == name);
     if is_separate && !was_separate {
         // The next check tries again, and other indicators report a data directory that cannot be written.
@@ -72,7 +75,8 @@ mod tests {
     #[test]
     fn only_a_directory_that_was_on_another_volume_warns_until_it_is_back() {
         let home = tempfile::tempdir().unwrap();
-        let (data, other_volume) = (home.path(), Path::new("/dev"));
+        let data = home.path();
+        let other_volume = Path::new("/dev");
         let directory = data.join("backups");
         let warns_on = |volume: &Path| {
             let _ = std::fs::remove_file(&directory);

@@ -55,14 +55,16 @@ impl FillRate {
             self.samples.pop_front();
         }
         let (since, before) = self.samples.front()?;
-        let (elapsed, used) = (now.duration_since(*since), before.checked_sub(free).filter(|used| *used > 0)?);
+        let elapsed = now.duration_since(*since);
+        let used = before.checked_sub(free).filter(|used| *used > 0)?;
         (elapsed >= RATE_WINDOW_MIN).then(|| free as f64 / used as f64 * elapsed.as_secs_f64() / 86_400.0)
     }
 }
 
 impl DiskMonitor {
     pub(super) fn new(config: &Config) -> DiskMonitor {
-        let (data, private) = (config.node.data.clone(), file_permissions::private_paths(config));
+        let data = config.node.data.clone();
+        let private = file_permissions::private_paths(config);
         let newest = Mutex::new(take_sample(&data, &private));
         DiskMonitor { data, private, newest, fill_rate: Mutex::default() }
     }
@@ -97,7 +99,8 @@ mod tests {
 
     #[test]
     fn the_days_left_follow_from_the_pace_of_the_last_day() {
-        let (mut filling, start) = (FillRate::default(), Instant::now());
+        let mut filling = FillRate::default();
+        let start = Instant::now();
         let hours = |hours: u64| start + Duration::from_secs(hours * 3600);
         assert_eq!(filling.days_left(start, 100 << 30), None);
         assert_eq!(filling.days_left(start + Duration::from_secs(60), 1 << 30), None, "a minute tells nothing");

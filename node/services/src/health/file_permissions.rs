@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 /// Returns the paths that only the node's own user should be able to access.
 pub fn private_paths(config: &Config) -> Vec<PathBuf> {
-    let (seal, tls) = (&config.seal, &config.tls);
+    let seal = &config.seal;
+    let tls = &config.tls;
     let paths = [&config.node.data, &seal.file, &seal.key_file, &tls.peer_key, &tls.client_key];
     paths.into_iter().cloned().chain(tls.public_files().map(|[_, key]| key)).collect()
 }
@@ -16,7 +17,8 @@ pub fn is_world_readable(path: &Path) -> bool {
     // A missing file exposes nothing.
     let Ok(path) = path.canonicalize() else { return false };
     let allows = |path: &Path, bit: u32| path.metadata().is_ok_and(|found| found.permissions().mode() & bit != 0);
-    let (enter, read) = (0o001, 0o004);
+    let enter = 0o001;
+    let read = 0o004;
     allows(&path, if path.is_dir() { enter } else { read }) && path.ancestors().skip(1).all(|ancestor| allows(ancestor, enter))
 }
 
@@ -27,7 +29,8 @@ mod tests {
     #[test]
     fn a_file_is_open_to_all_where_everybody_may_read_it_and_enter_every_directory_above() {
         let top = tempfile::tempdir().unwrap();
-        let (home, file) = (top.path().join("home"), top.path().join("home/seal.json"));
+        let home = top.path().join("home");
+        let file = top.path().join("home/seal.json");
         std::fs::create_dir(&home).unwrap();
         std::fs::write(&file, "x").unwrap();
         let is_open = |modes: [u32; 3]| {

@@ -33,7 +33,8 @@ impl Health {
     /// Sets the membership, log and state metrics of the running node.
     pub(super) fn export_metrics(&self) {
         let HealthSources { engine, replica, wal, .. } = &self.sources;
-        let (status, log) = (replica.status(), wal.stats());
+        let status = replica.status();
+        let log = wal.stats();
         let members = replica.members();
         metrics::gauge!("holdfast_members").set(members.len() as f64);
         metrics::gauge!("holdfast_read_nodes").set(members.keys().filter(|id| raft::is_read_node(**id)).count() as f64);

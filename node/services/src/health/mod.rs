@@ -203,7 +203,8 @@ pub struct Health {
 impl Health {
     pub fn new(sources: HealthSources, config: &Config) -> Health {
         let disk_monitor = Arc::new(DiskMonitor::new(config));
-        let (zone, backup) = (config.node.zone.clone(), config.backup.clone());
+        let zone = config.node.zone.clone();
+        let backup = config.backup.clone();
         let backup_volume = BackupVolume::new(config);
         Health {
             sources,

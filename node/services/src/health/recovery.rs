@@ -62,7 +62,8 @@ impl RecoveryHealth {
 
     /// Adds the results of the leader's check of the backup location to the indicator.
     fn with_location(&self, mut indicator: Indicator, now: Stamp) -> Indicator {
-        let (restorable, failure) = (self.progress.restorable.as_ref(), self.progress.failure());
+        let restorable = self.progress.restorable.as_ref();
+        let failure = self.progress.failure();
         let failure = failure.or_else(|| self.progress.location_warning.clone()).or_else(|| self.progress.owner_warning.clone());
         let unconfirmed = self.progress.is_unconfirmed.then(|| "the leader does not report the state of the backup".to_owned());
         if failure.is_some() || unconfirmed.is_some() || restorable.is_some_and(|restorable| restorable.problem.is_some()) {

@@ -41,7 +41,8 @@ impl IssuerIdentity {
 fn exact_name(name: &X509Name<'_>) -> Option<DistinguishedName> {
     let mut exact = DistinguishedName::new();
     for attribute in name.iter_attributes() {
-        let (oid, text): (Vec<u64>, _) = (attribute.attr_type().iter()?.collect(), attribute.as_str().ok()?);
+        let oid: Vec<u64> = attribute.attr_type().iter()?.collect();
+        let text = attribute.as_str().ok()?;
         let value = match attribute.attr_value().header.tag() {
             Tag::PrintableString => DnValue::PrintableString(text.try_into().ok()?),
             Tag::Ia5String => DnValue::Ia5String(text.try_into().ok()?),

@@ -180,7 +180,8 @@ fn signer<'a>(issuer: &Issuer, key: &'a Key) -> PkiResult<rcgen::Issuer<'static,
 /// If the draft contains characters that a certificate cannot encode.
 pub(crate) fn create_csr(draft: &CertificateDraft, key: &Key) -> PkiResult<Vec<u8>> {
     let mut params = CertificateParams::default();
-    (params.distinguished_name, params.subject_alt_names) = (subject_name(&draft.subject)?, alt_names(draft)?);
+    params.distinguished_name = subject_name(&draft.subject)?;
+    params.subject_alt_names = alt_names(draft)?;
     Ok(params.serialize_request(key.pair()).map_err(sign_error)?.der().to_vec())
 }
 
@@ -201,7 +202,8 @@ pub(crate) fn check_issuer(issuer: &Issuer, key: &Key) -> PkiResult<()> {
     };
     let signed = sign(&draft, key.pair(), (issuer, key), &PkiSettings::default(), &issuer.serial)?;
     let parse = |der| X509Certificate::from_der(der).map_err(|_| "the certificate is damaged".to_owned());
-    let ((_, signed), (_, ca)) = (parse(&signed[..])?, parse(&issuer.certificate[..])?);
+    let (_, signed) = parse(&signed[..])?;
+    let (_, ca) = parse(&issuer.certificate[..])?;
     if signed.issuer().as_raw() != ca.subject().as_raw() {
         return Err("the subject of the certificate has a part more than once, which is not supported here".to_owned());
     }
@@ -213,7 +215,8 @@ pub(crate) fn check_issuer(issuer: &Issuer, key: &Key) -> PkiResult<()> {
 /// # Errors
 /// If the issuer may not sign CRLs.
 pub(crate) fn sign_crl(authority: &Authority, issuer: &Issuer, key: &Key) -> PkiResult<Bytes> {
-    let (settings, epoch) = (authority.settings(), date_time_ymd(1970, 1, 1));
+    let settings = authority.settings();
+    let epoch = date_time_ymd(1970, 1, 1);
     let revoked = authority.certificates.values().filter(|signed| signed.issuer == issuer.id && !settings.crl_off);
     let revoked = revoked.filter_map(|signed| {
         Some(RevokedCertParams {
@@ -251,9 +254,11 @@ fn key_identifier(certificate: &[u8]) -> KeyIdMethod {
 fn base_params(draft: &CertificateDraft, settings: &PkiSettings, serial: &SerialNumber) -> PkiResult<CertificateParams> {
     let epoch = date_time_ymd(1970, 1, 1);
     let mut params = CertificateParams::default();
-    (params.not_before, params.not_after) = (epoch + seconds(draft.not_before), epoch + seconds(draft.not_after));
+    params.not_before = epoch + seconds(draft.not_before);
+    params.not_after = epoch + seconds(draft.not_after);
     params.serial_number = Some(rcgen_serial(serial));
-    (params.distinguished_name, params.subject_alt_names) = (subject_name(&draft.subject)?, alt_names(draft)?);
+    params.distinguished_name = subject_name(&draft.subject)?;
+    params.subject_alt_names = alt_names(draft)?;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = select_by_mask(&KEY_USAGES, draft.usages.key);
     params.extended_key_usages = select_by_mask(&PURPOSES, draft.usages.purposes);

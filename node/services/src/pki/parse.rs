@@ -48,7 +48,8 @@ fn normalize_pem(text: &str) -> zeroize::Zeroizing<String> {
 /// # Errors
 /// If the PEM or a key is invalid, or there is neither a certificate nor a key. The error never quotes the input.
 pub(crate) fn parse_bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
-    let (mut certificates, mut keys) = (Vec::new(), Vec::new());
+    let mut certificates = Vec::new();
+    let mut keys = Vec::new();
     let text = normalize_pem(text);
     for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()) {
         let (kind, der) = section.map_err(|error| describe_error(&error).to_owned())?;

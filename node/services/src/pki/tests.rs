@@ -25,7 +25,8 @@ fn a_request_is_signed_for_its_key_and_names_and_its_revocation_is_on_the_list()
     let any = CertificateKind::Authority { path_length: None, domains: Vec::new() };
     for family in [KeyFamily::Ec, KeyFamily::Ed25519, KeyFamily::Rsa] {
         let kind = PkiKeyKind { family, bits: family.sizes()[0] };
-        let (root_key, own_key) = (Key::generate(kind).unwrap(), Key::generate(kind).unwrap());
+        let root_key = Key::generate(kind).unwrap();
+        let own_key = Key::generate(kind).unwrap();
         assert_eq!((root_key.kind(), Key::from_der(root_key.der()).unwrap().id()), (Ok(kind), root_key.id()));
         let boundless = PkiRole::unrestricted(None);
         let crl_urls = vec!["http://a/{{issuer_id}}/crl".into()];

@@ -84,7 +84,9 @@ impl Caller {
         caller.meta.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
         caller.deadline = Instant::now() + DEADLINE_DEFAULT;
         caller.auth.is_valid = false;
-        (caller.edit, caller.attempt, caller.revision_at_arrival) = (None, Attempt::default(), None);
+        caller.edit = None;
+        caller.attempt = Attempt::default();
+        caller.revision_at_arrival = None;
         caller
     }
 
@@ -262,7 +264,8 @@ mod tests {
         let AppliedState { state, chain } = AppliedState::genesis(State::empty([1; 16]));
         let view = View { state, chain };
         let limits = LimitsConfig { requests_per_second: 1, streams_per_principal: Some(1), ..LimitsConfig::default() };
-        let (throttle, streams) = (Throttle::new(&limits), Streams::new(&limits));
+        let throttle = Throttle::new(&limits);
+        let streams = Streams::new(&limits);
         let [one, other, elsewhere] = ["2001:db8:0:7::1", "2001:db8:0:7::2", "2001:db8:0:8::1"].map(stranger);
         assert!(throttle.check(&view, &one, &Question).is_ok());
         assert!(throttle.check(&view, &other, &Question).is_err() && throttle.check(&view, &elsewhere, &Question).is_ok());
@@ -272,7 +275,8 @@ mod tests {
 
     #[test]
     fn a_request_that_does_not_parse_is_recorded_by_the_path_of_its_area() {
-        let (authority, name) = ("web".to_owned(), "no name".to_owned());
+        let authority = "web".to_owned();
+        let name = "no name".to_owned();
         let encrypt = v1::EncryptRequest { name: name.clone(), ..Default::default() };
         assert_eq!(encrypt.recorded_subject(Operation::TransitEncrypt), "transit/encrypt/no name");
         let role = v1::SshRoleRequest { name: name.clone(), ..Default::default() };

@@ -177,7 +177,9 @@ mod tests {
 
     #[tokio::test]
     async fn many_watches_share_one_read_and_a_failed_read_skips_nothing() {
-        let (feed, revision, reads) = (ChangeFeed::default(), watch::Sender::new(0), Arc::new(AtomicUsize::new(0)));
+        let feed = ChangeFeed::default();
+        let revision = watch::Sender::new(0);
+        let reads = Arc::new(AtomicUsize::new(0));
         let subscribe = |_| {
             let reads = reads.clone();
             let applied = Subscription::new(revision.subscribe(), revision.subscribe(), std::time::Duration::ZERO);

@@ -104,7 +104,8 @@ impl ServiceContext {
     /// Like `receive`, but ignores any token: a login needs none, and must not consume one of its uses.
     pub fn receive_login<T: RequestScope>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
         let (mut caller, message) = self.split_call(call, operation);
-        (caller.meta.credential, caller.vault) = (None, None);
+        caller.meta.credential = None;
+        caller.vault = None;
         caller.auth = TokenStatus::default();
         (self.apply_rate_limit(caller, &message), message)
     }
@@ -318,7 +319,8 @@ impl ServiceContext {
         operation: Operation,
         command: Command,
     ) -> Result<Result<Committed, Rejection>, Refused> {
-        let (started_at, command) = (Instant::now(), caller.with_attempt(&self.view().state, command));
+        let started_at = Instant::now();
+        let command = caller.with_attempt(&self.view().state, command);
         let submitted = match self.submit_for(caller, command).await {
             Ok(submitted) => submitted,
             Err(rejection) => return Ok(Err(rejection)),
@@ -387,7 +389,8 @@ impl ServiceContext {
     pub fn catch_up(&self, caller: &Caller) -> impl Future<Output = Arc<View>> + Send {
         async move {
             let mut caller = caller.clone().with_operation(Operation::CatchUp);
-            (caller.meta.request, caller.attempt) = (uuid::Uuid::new_v4().into_bytes(), Attempt::default());
+            caller.meta.request = uuid::Uuid::new_v4().into_bytes();
+            caller.attempt = Attempt::default();
             match self.submit_for(&caller, Command::CatchUp).await {
                 Ok(Ok((_, view))) => view,
                 _ => self.view(),

@@ -76,8 +76,8 @@ impl std::fmt::Debug for Edit {
 impl Edit {
     /// Builds the report on a blocking thread, because it compares the access of every identity.
     async fn report(self: &Arc<Edit>, caller: &Caller, before: &Arc<View>, after: &Arc<View>) -> Result<v1::EditReport, Refused> {
-        let (edit, transition) =
-            (self.clone(), Transition { before: before.clone(), after: after.clone(), caller: caller.clone() });
+        let edit = self.clone();
+        let transition = Transition { before: before.clone(), after: after.clone(), caller: caller.clone() };
         let report = tokio::task::spawn_blocking(move || (edit.describe)(&transition)).await;
         report.map_err(|error| Refused::fault("describing an edit", &error))
     }
@@ -101,8 +101,8 @@ impl ServiceContext {
         before: &Arc<View>,
         after: Arc<View>,
     ) -> Result<Vec<String>, Refused> {
-        let (report_access, transition) =
-            (self.report_access, Transition { before: before.clone(), after, caller: caller.clone() });
+        let report_access = self.report_access;
+        let transition = Transition { before: before.clone(), after, caller: caller.clone() };
         let risks = tokio::task::spawn_blocking(move || {
             let mut report = v1::EditReport::default();
             report_access(&transition, &mut report);

@@ -53,10 +53,12 @@ impl Warnings {
 impl<T> From<Request<T>> for Call<T> {
     fn from(request: Request<T>) -> Call<T> {
         let address = request.remote_addr().map(|address| address.ip().to_canonical());
-        let (certificates, auth) = (request.peer_certs(), request.extensions().get().copied());
+        let certificates = request.peer_certs();
+        let auth = request.extensions().get().copied();
         let has_one_address = request.extensions().get::<OneAddress>().is_some();
         let (metadata, mut extensions, message) = request.into_parts();
-        let (oversized, vault) = (extensions.remove(), extensions.remove());
+        let oversized = extensions.remove();
+        let vault = extensions.remove();
         Call {
             message,
             headers: metadata.into_headers(),

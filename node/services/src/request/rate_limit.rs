@@ -50,7 +50,8 @@ pub struct Throttle {
 impl Throttle {
     pub fn new(limits: &LimitsConfig) -> Throttle {
         let limit = |rate: u32, burst: u32| {
-            let (per_second, capacity) = (f64::from(rate), f64::from(if burst == 0 { rate } else { burst }));
+            let per_second = f64::from(rate);
+            let capacity = f64::from(if burst == 0 { rate } else { burst });
             (rate > 0).then_some(Rate { burst: capacity, per_second })
         };
         let principals = limit(limits.requests_per_second, limits.burst);

@@ -164,7 +164,8 @@ impl ServiceContext {
         caller: &Caller,
         command: Command,
     ) -> Result<Result<(Decided, Arc<View>), SubmitError>, Rejection> {
-        let (network, cost) = (caller.network(), cost(&command));
+        let network = caller.network();
+        let cost = cost(&command);
         let charged = self.refusals.budget.lock().take(network, cost, Instant::now());
         if let Err(exhausted) = charged {
             let has_waited = match self.await_token(caller).await {
@@ -251,11 +252,14 @@ impl ServiceContext {
     /// multiply it.
     async fn record_interception(&self, caller: &Caller, command: &Command, rejection: &Rejection) -> bool {
         let Some(hash) = reused_wrapping(command, rejection) else { return false };
-        let (intercepted, now) = (self.refusals.intercepted.clone(), Instant::now());
+        let intercepted = self.refusals.intercepted.clone();
+        let now = Instant::now();
         if intercepted.lock().take(&hash, 1.0, now).is_err() {
             return false;
         }
-        let (engine, meta, command) = (self.engine.clone(), caller.meta.clone(), command.clone());
+        let engine = self.engine.clone();
+        let meta = caller.meta.clone();
+        let command = command.clone();
         let recording = tokio::spawn(async move {
             let submit =
                 || engine.forwarder.submit_for_caller(meta.clone(), command.clone(), (now + COMMIT_TIMEOUT, COMMIT_TIMEOUT));

@@ -14,7 +14,8 @@ pub struct Warnings(Arc<Mutex<Vec<String>>>);
 
 impl Warnings {
     pub(super) fn add(&self, text: String) {
-        let (mut all, text) = (self.0.lock(), limits::truncate(text, ONE_BYTES_MAX));
+        let mut all = self.0.lock();
+        let text = limits::truncate(text, ONE_BYTES_MAX);
         if !all.contains(&text) {
             all.push(text);
         }
@@ -22,7 +23,8 @@ impl Warnings {
 
     /// Passes each warning to `append`. Those beyond the size limit are replaced by a final warning with their count.
     pub(super) fn for_each(&self, mut append: impl FnMut(&str)) {
-        let (all, mut bytes) = (self.0.lock(), 0);
+        let all = self.0.lock();
+        let mut bytes = 0;
         for (at, text) in all.iter().enumerate() {
             bytes += text.len();
             if bytes > ALL_BYTES_MAX {

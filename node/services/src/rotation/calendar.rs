@@ -113,7 +113,8 @@ impl Calendar {
     fn next_opening(&self, window: Window, at: Stamp) -> Option<Stamp> {
         let now = self.local(at)?;
         let minute = |minute: u16| Time::new(i8::try_from(minute / 60).ok()?, i8::try_from(minute % 60).ok()?, 0, 0).ok();
-        let (from, to) = (minute(window.from)?, minute(window.to)?);
+        let from = minute(window.from)?;
+        let to = minute(window.to)?;
         // The window that began yesterday may be open still.
         for ahead in -1..=7 {
             let day = now.date().checked_add(i64::from(ahead).days()).ok()?;
@@ -122,8 +123,10 @@ impl Calendar {
                 continue;
             }
             let last = if to <= from { day.tomorrow().ok()? } else { day };
-            let (opens, closes) = (day.to_datetime(from), last.to_datetime(to));
-            let (opens, closes) = (opens.to_zoned(self.zone.clone()).ok()?, closes.to_zoned(self.zone.clone()).ok()?);
+            let opens = day.to_datetime(from);
+            let closes = last.to_datetime(to);
+            let opens = opens.to_zoned(self.zone.clone()).ok()?;
+            let closes = closes.to_zoned(self.zone.clone()).ok()?;
             if now < closes {
                 return Some(to_stamp(&opens)?.max(at));
             }
@@ -187,7 +190,8 @@ pub(super) mod tests {
 
     #[test]
     fn a_change_that_failed_is_tried_again_within_its_window() {
-        let (nights, noon) = (Some(Window { days: 0x7F, from: 22 * 60, to: 4 * 60 }), at("2026-01-05T12:00:00+01:00"));
+        let nights = Some(Window { days: 0x7F, from: 22 * 60, to: 4 * 60 });
+        let noon = at("2026-01-05T12:00:00+01:00");
         assert_eq!(calendar(When::Monthly, None).earliest_start(noon), noon);
         assert_eq!(calendar(When::Monthly, nights).earliest_start(noon), at("2026-01-05T22:00:00+01:00"));
     }

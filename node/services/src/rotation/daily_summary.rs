@@ -41,7 +41,8 @@ pub(crate) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Cl
     loop {
         tokio::time::sleep(std::mem::replace(&mut wait, SCAN_INTERVAL)).await;
         let view = engine.view();
-        let (now, leads) = (clock.log_time(&view.state), replica.is_leader());
+        let now = clock.log_time(&view.state);
+        let leads = replica.is_leader();
         // There may be a million secrets to walk.
         let scanned = raft::offload(move || {
             let alerts = if leads { summary_alerts(&view.state, now) } else { Vec::new() };
@@ -75,7 +76,8 @@ fn count_unchanged(state: &State, now: Stamp) -> [(&'static str, usize); AGES_DA
 /// Returns an alert for each environment that has rotations to report and no summary for today yet.
 fn summary_alerts(state: &State, now: Stamp) -> Vec<GuardSystemCommand> {
     let alert = |env: &Environment| {
-        let (name, kind) = (&env.metadata.name, AlertKind::Rotation);
+        let name = &env.metadata.name;
+        let kind = AlertKind::Rotation;
         let subject = format!("{name} on {}", date(now)?);
         let is_raised = state.guard().outbox.alerts().any(|alert| alert.kind == kind && alert.subject == subject);
         let text = if is_raised { None } else { Summary::new(state, env, now).text(name) };
@@ -90,8 +92,10 @@ fn date(now: Stamp) -> Option<String> {
 
 impl Summary {
     fn new(state: &State, env: &Environment, now: Stamp) -> Summary {
-        let (rotation, expiry) = (state.rotation().environment(&env.metadata.name), state.areas().posture.expiry());
-        let (mut summary, mut calendars) = (Summary::default(), HashMap::new());
+        let rotation = state.rotation().environment(&env.metadata.name);
+        let expiry = state.areas().posture.expiry();
+        let mut summary = Summary::default();
+        let mut calendars = HashMap::new();
         if rotation.is_idle() && rotation.generated.is_empty() {
             return summary;
         }
@@ -136,9 +140,8 @@ mod tests {
 
     #[test]
     fn a_day_on_which_nothing_changes_is_not_told() {
-        let (production, due) = (EnvironmentName::parse("production").unwrap(), |count: usize| {
-            (0..count).map(|at| (Stamp(0), SecretPath::parse(&format!("db/{at}")).unwrap())).collect()
-        });
+        let production = EnvironmentName::parse("production").unwrap();
+        let due = |count: usize| (0..count).map(|at| (Stamp(0), SecretPath::parse(&format!("db/{at}")).unwrap())).collect();
         let text = |changed, count| Summary { changed, due: due(count) }.text(&production);
         assert_eq!(text(0, 0), None);
         let told = text(3, 2).unwrap();

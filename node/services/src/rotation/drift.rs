@@ -74,7 +74,8 @@ impl Rotator {
     ) -> Vec<&'a StoredValue> {
         let Some(kind) = values.first().map(|value| value.connection.kind) else { return Vec::new() };
         let mut is_sampling = !kind.issues_keys() && round.is_multiple_of(SAMPLE_ROUNDS);
-        let (mut rejected, mut tested) = (Vec::new(), 0);
+        let mut rejected = Vec::new();
+        let mut tested = 0;
         for value in values {
             let status = statuses.entry(version_of(value)).or_insert(Status::Untested);
             let (is_due, next_delay) = match *status {
@@ -107,7 +108,8 @@ impl Rotator {
     /// Raises the alert for one of [`alert_groups`], unless an earlier leader has. Returns whether it is recorded.
     async fn report_rejected(&self, state: &State, environment: &EnvironmentName, group: &[&StoredValue]) -> bool {
         let Some(newest) = group.first() else { return true };
-        let (path, connection) = (&newest.secret.path, &newest.connection.name);
+        let path = &newest.secret.path;
+        let connection = &newest.connection.name;
         let (subject, text) = if is_rotated_password(newest) {
             let paths: Vec<String> = group.iter().map(|value| value.secret.path.to_string()).collect();
             (format!("{environment}:{connection}"), alert_text(environment, connection, &paths))
@@ -119,7 +121,8 @@ impl Rotator {
             );
             (format!("{environment}:{path} {what} rejected"), text)
         };
-        let (subject, named) = (limits::truncate(subject, limits::ALERT_SUBJECT_BYTES_MAX), format!(" {path} "));
+        let subject = limits::truncate(subject, limits::ALERT_SUBJECT_BYTES_MAX);
+        let named = format!(" {path} ");
         let is_raised = state
             .guard()
             .outbox
@@ -158,8 +161,8 @@ fn is_rotated_password(value: &StoredValue) -> bool {
 
 fn alert_text(environment: &EnvironmentName, connection: &ConnectionName, paths: &[String]) -> String {
     let (named, others) = paths.split_at(paths.len().min(NAMED_MAX));
-    let (named, others) =
-        (named.join(" "), if others.is_empty() { String::new() } else { format!(" and {} others", others.len()) });
+    let named = named.join(" ");
+    let others = if others.is_empty() { String::new() } else { format!(" and {} others", others.len()) };
     format!(
         "{connection} in {environment} rejects the passwords stored in {named}{others}: it may have been restored from a \
          backup. `holdfast rotate now {named} -e {environment}` sets new ones"
@@ -170,7 +173,8 @@ fn alert_text(environment: &EnvironmentName, connection: &ConnectionName, paths:
 fn values_by_target(state: &State) -> BTreeMap<(EnvironmentName, ConnectionName), Vec<StoredValue>> {
     let mut found: BTreeMap<_, Vec<StoredValue>> = BTreeMap::new();
     for env in state.unsealed_environments() {
-        let (name, rotation) = (&env.metadata.name, state.rotation().environment(&env.metadata.name));
+        let name = &env.metadata.name;
+        let rotation = state.rotation().environment(&env.metadata.name);
         if rotation.connections.is_empty() {
             continue;
         }

@@ -45,7 +45,8 @@ impl ValueGenerator {
         if rule.length_max > 0 {
             self.length = self.length.min(rule.length_max.saturating_sub(prefix));
         }
-        let (classes, wanted) = (&mut self.classes, rule.classes);
+        let classes = &mut self.classes;
+        let wanted = rule.classes;
         classes.lower |= wanted.lower;
         classes.upper |= wanted.upper;
         classes.digit |= wanted.digit;
@@ -86,7 +87,8 @@ impl ValueGenerator {
             GeneratorKind::Tls => {
                 let missing = "a generated certificate needs a CA secret with the fields certificate and private_key";
                 let field = |name| authority.and_then(|authority| authority.field(name)).ok_or(missing);
-                let (certificate, key) = (field("certificate")?, field("private_key")?);
+                let certificate = field("certificate")?;
+                let key = field("private_key")?;
                 let signer = tls::Authority { certificate_pem: certificate.to_string(), key_pem: key.as_bytes().to_vec().into() };
                 let days = if self.generator.valid_days == 0 { DAYS_DEFAULT } else { self.generator.valid_days };
                 let issued = tls::issue_certificate(&signer, names, days, times_unix)?;
@@ -204,7 +206,8 @@ mod tests {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let (ca_pem, ca_key) = (issuer.pem(), issuer.key().serialize_pem());
+        let ca_pem = issuer.pem();
+        let ca_key = issuer.key().serialize_pem();
         let authority = fields(&[("certificate", ca_pem.as_str()), ("private_key", ca_key.as_str())]);
         let generator = Generator { names: vec!["db.example.com".to_owned()], valid_days: 30, ..Generator::default() };
         let recipe = ValueGenerator::new(&generator, SecretType::Tls, std::iter::empty());
@@ -213,7 +216,8 @@ mod tests {
         let issued = field(&next, "certificate");
         let (_, pem) = parse_x509_pem(issued.as_bytes()).unwrap();
         let (_, ca) = parse_x509_pem(ca_pem.as_bytes()).unwrap();
-        let (certificate, ca) = (pem.parse_x509().unwrap(), ca.parse_x509().unwrap());
+        let certificate = pem.parse_x509().unwrap();
+        let ca = ca.parse_x509().unwrap();
         certificate.verify_signature(Some(ca.public_key())).unwrap();
         assert_eq!(certificate.subject().to_string(), "CN=db.example.com");
         assert_eq!(certificate.validity().not_after.timestamp(), i64::try_from(NOW + 30 * 24 * 60 * 60).unwrap());

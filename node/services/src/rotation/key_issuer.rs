@@ -53,7 +53,8 @@ fn connect(
     let is_aws = connection.kind == SystemKind::AwsIam;
     let needed = if is_aws { "the fields access_key_id and secret_access_key" } else { "a password to sign requests with" };
     let key = key_in(connection.kind, admin).ok_or_else(|| format!("the connection's admin secret needs {needed}"))?;
-    let (login, tls) = (Login { user: key.id, password: key.secret }, tls(connection));
+    let login = Login { user: key.id, password: key.secret };
+    let tls = tls(connection);
     let connected = if is_aws {
         node_adapters::connect_aws_iam(&connection.address, &tls, &login, webhooks)
     } else {

@@ -49,7 +49,8 @@ impl Rotator {
         observed: &mut TargetObservations,
         term: &LeaderTerm,
     ) -> StepOutcome {
-        let (KeyRotation { job, run, .. }, now) = (ctx, self.log_time());
+        let KeyRotation { job, run, .. } = ctx;
+        let now = self.log_time();
         if run.phase == Phase::Grace && !facts.is_urgent && !facts.is_read_by_all {
             self.warn_of_readers(job, run, now).await;
         }
@@ -85,7 +86,9 @@ impl Rotator {
 
     /// Raises one alert in the last quarter of the grace period if a reader still has only the old key.
     async fn warn_of_readers(&self, job: &Job<'_>, run: &Run, now: Stamp) {
-        let (environment, path, grace_ms) = (&job.item.environment, &job.secret.path, run.beginning.grace_ms.1);
+        let environment = &job.item.environment;
+        let path = &job.secret.path;
+        let grace_ms = run.beginning.grace_ms.1;
         if grace_ms == 0 || now.plus_ms(grace_ms / 4) < run.grace_ends() {
             return;
         }
@@ -144,8 +147,8 @@ impl Rotator {
     /// Refuses to request a key that could not be stored, or whose predecessor others depend on.
     async fn check_request(&self, ctx: KeyRotation<'_>, ledger: &KeyLedger) -> Result<(), String> {
         check_unshared(ctx, ledger)?;
-        let (current, trial) =
-            (self.current_value(ctx.job).await?, Key { id: "id".to_owned(), secret: "value".to_owned().into() });
+        let current = self.current_value(ctx.job).await?;
+        let trial = Key { id: "id".to_owned(), secret: "value".to_owned().into() };
         with_key(ctx.connection.kind, (&current, ledger.current.is_some()), &trial).map(drop)
     }
 
@@ -161,7 +164,8 @@ impl Rotator {
         observed: &mut ObservedKeys,
     ) -> Result<StepOutcome, StepError> {
         let KeyRotation { job, run, account, connection } = ctx;
-        let (path, user) = (job.secret.path.as_str(), account.user.as_str());
+        let path = job.secret.path.as_str();
+        let user = account.user.as_str();
         let issuer = self.issuer(job, connection).await.map_err(StepError::Unsent)?;
         match action {
             KeyAction::List => {
@@ -186,7 +190,8 @@ impl Rotator {
                     self.back_up_new_key(job, run).await?;
                 }
                 self.send(("rotation: revoking", path), issuer.revoke(user, &id)).await?;
-                (observed.revoked, observed.listing) = (Some(id), None);
+                observed.revoked = Some(id);
+                observed.listing = None;
                 fault::hold("rotation: revoked", path).await;
             }
         }
@@ -207,7 +212,8 @@ impl Rotator {
     async fn issue(&self, ctx: KeyRotation<'_>, issuer: &dyn KeyIssuer) -> Result<StepOutcome, StepError> {
         let KeyRotation { job, run, account, .. } = ctx;
         let ledger = job.rotation.ledgers.get(&run.secret).ok_or_else(|| StepError::Unsent("no key was requested".to_owned()))?;
-        let (path, label) = (job.secret.path.as_str(), ledger.label());
+        let path = job.secret.path.as_str();
+        let label = ledger.label();
         let current = self.current_value(job).await.map_err(StepError::Unsent)?;
         let key = self.send(("rotation: issuing", path), issuer.issue(&account.user, &label)).await?;
         fault::hold("rotation: issued", path).await;
@@ -229,7 +235,8 @@ impl Rotator {
 
     /// Records the value of the issued key, or why it has to be revoked.
     async fn store_key(&self, ctx: KeyRotation<'_>, view: &Arc<View>, sealed: Result<Sealed, String>) -> StepOutcome {
-        let (job, account) = (ctx.job, ctx.account.clone());
+        let job = ctx.job;
+        let account = ctx.account.clone();
         let run = view.state.rotation().environment(&job.item.environment).runs.get(&job.secret.id);
         let Some(run) = run.filter(|run| run.id == ctx.run.id && run.phase == Phase::Setting) else {
             return StepOutcome::Recorded(view.clone(), TargetObservations::default());
@@ -247,7 +254,8 @@ impl Rotator {
     }
 
     fn seal_key(&self, ctx: KeyRotation<'_>, view: &View, (current, key): (&Credential, &Key)) -> Result<Sealed, String> {
-        let (environment, secret) = (&ctx.job.item.environment, ctx.job.secret);
+        let environment = &ctx.job.item.environment;
+        let secret = ctx.job.secret;
         let is_key = ctx.job.rotation.ledgers.get(&secret.id).is_some_and(|ledger| ledger.current.is_some());
         let (plaintext, structured) = with_key(ctx.connection.kind, (current, is_key), key)?;
         let stored = key_in(ctx.connection.kind, &Credential::parse(plaintext.to_vec().into(), structured)?);
@@ -317,6 +325,7 @@ pub(super) fn issuing_account(job: &Job<'_>, schedule: &Schedule) -> Option<Acco
 }
 
 pub(super) fn step_command(job: &Job<'_>, run: &Run, step: RunStep) -> RotationSystemCommand {
-    let (environment, newest) = (job.item.environment.clone(), job.secret.newest);
+    let environment = job.item.environment.clone();
+    let newest = job.secret.newest;
     RotationSystemCommand::Step { environment, secret: run.secret, run: run.id, turn: run.turn, newest, step }
 }

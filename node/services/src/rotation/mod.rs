@@ -128,8 +128,12 @@ impl Rotator {
         while self.replica.is_leader() && self.replica.read_barrier().await.is_err() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        let (mut queue, mut busy, mut in_flight) = (Queue::default(), HashSet::new(), FuturesUnordered::new());
-        let (mut waiting, mut next_count, mut synced_to) = (0, Instant::now(), None);
+        let mut queue = Queue::default();
+        let mut busy = HashSet::new();
+        let mut in_flight = FuturesUnordered::new();
+        let mut waiting = 0;
+        let mut next_count = Instant::now();
+        let mut synced_to = None;
         let mut drift_check = pin!(self.detect_drift());
         while role.borrow().is_leader() {
             let revision = Some(self.engine.view().state.revision());
@@ -152,7 +156,8 @@ impl Rotator {
             }
             // Counting is expensive when many are due, and the number is only informational.
             if Instant::now() >= next_count {
-                (waiting, next_count) = (queue.due_count(now), Instant::now() + COUNT_INTERVAL);
+                waiting = queue.due_count(now);
+                next_count = Instant::now() + COUNT_INTERVAL;
             }
             self.heartbeat.beat(waiting);
             tokio::select! {

@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn a_schedule_vouches_for_the_users_that_it_names_and_for_no_others() {
-        let (one, two) = (account("app", ""), account("app", "app_next"));
+        let one = account("app", "");
+        let two = account("app", "app_next");
         assert!(is_named(&schedule("app", ""), &one) && is_named(&schedule("app", ""), &two));
         assert!(is_named(&schedule("app", "blue"), &account("blue", "app")));
         for (named, account) in [
@@ -196,7 +197,8 @@ mod tests {
     #[tokio::test]
     async fn nobody_takes_turns_with_a_user_whose_name_is_like_his() {
         let (_twin, outside) = administered(&["app", "app_next"]);
-        let (two, current) = (account("app_next", "app"), value("app", "of app"));
+        let two = account("app_next", "app");
+        let current = value("app", "of app");
         assert!(check_ownership(&*outside, &schedule("", ""), &two, &current).await.is_err());
         assert_eq!(check_ownership(&*outside, &schedule("app", ""), &two, &current).await, Ok(()), "the schedule says so");
         outside.lock_user("app_next").await.unwrap();

@@ -103,7 +103,9 @@ impl Queue {
 
 impl EnvironmentQueue {
     fn new(env: &Environment, rotation: &EnvironmentRotations, expiry: &ExpirySettings, is_unsealed: bool) -> EnvironmentQueue {
-        let (due, due_at, calendars) = (BTreeSet::new(), HashMap::new(), HashMap::new());
+        let due = BTreeSet::new();
+        let due_at = HashMap::new();
+        let calendars = HashMap::new();
         let mut queue = EnvironmentQueue {
             env: env.clone(),
             rotation: rotation.clone(),
@@ -124,7 +126,9 @@ impl EnvironmentQueue {
             self.calendars.remove(target);
             changed.extend(matching_secrets(env, target));
         }
-        (self.env, self.rotation, self.is_unsealed) = (env.clone(), rotation.clone(), is_unsealed);
+        self.env = env.clone();
+        self.rotation = rotation.clone();
+        self.is_unsealed = is_unsealed;
         changed.into_iter().for_each(|secret| self.reschedule(secret));
     }
 
@@ -224,7 +228,8 @@ mod tests {
         world.put("production", "a", "value");
         let home = world.state.environment(&EnvironmentName::parse("production").unwrap()).unwrap();
         let scheduled = |when| {
-            let (mut rotation, schedule) = (EnvironmentRotations::default(), schedule(when, None));
+            let mut rotation = EnvironmentRotations::default();
+            let schedule = schedule(when, None);
             rotation.schedules.insert(schedule.target.clone(), Arc::new(schedule));
             rotation
         };

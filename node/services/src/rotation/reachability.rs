@@ -29,7 +29,8 @@ impl Reachability {
 
     /// Returns the cached entry. On a miss, marks a probe as in progress, which the caller must then run.
     fn lookup_or_claim(&self, target: &TargetKey) -> Option<Option<bool>> {
-        let (mut cached, now) = (self.0.lock(), Instant::now());
+        let mut cached = self.0.lock();
+        let now = Instant::now();
         cached.retain(|_, (probed_at, _)| now < *probed_at + CACHE_TTL);
         let found = cached.get(target).map(|(_, is_reachable)| *is_reachable);
         if found.is_none() {
@@ -47,7 +48,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_system_is_asked_once_a_minute_for_all_who_want_to_know() {
         let system = || (EnvironmentName::parse("production").unwrap(), ConnectionName::parse("orders-db").unwrap());
-        let (answering, asked) = (Reachability::default(), Cell::new(0));
+        let answering = Reachability::default();
+        let asked = Cell::new(0);
         let ask = || async {
             asked.set(asked.get() + 1);
             tokio::task::yield_now().await;

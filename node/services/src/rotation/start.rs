@@ -30,7 +30,8 @@ const GENERATE_ATTEMPTS: usize = 16;
 
 impl Rotator {
     pub(super) async fn begin(&self, job: &Job<'_>, term: &LeaderTerm) -> StepOutcome {
-        let (environment, secret) = (job.item.environment.clone(), job.item.secret);
+        let environment = job.item.environment.clone();
+        let secret = job.item.secret;
         let queued = job.rotation.queued.get(&secret);
         let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule_on_request(job.secret)) else {
             if queued.is_none() {
@@ -142,7 +143,9 @@ impl Rotator {
 
     /// Returns the target of a connection, for rotating the job's secret.
     pub(super) async fn target(&self, job: &Job<'_>, connection: &Connection) -> Result<Box<dyn RotationTarget>, String> {
-        let (environment, outgoing, clock) = (&job.item.environment, &self.outgoing, &self.clock);
+        let environment = &job.item.environment;
+        let outgoing = &self.outgoing;
+        let clock = &self.clock;
         if connection.admin.as_ref() == Some(&job.secret.path) {
             let system = (environment, connection, &**job.secret);
             return open_for_admin_rotation(&self.engine, job.view, system, outgoing, clock).await;
@@ -175,7 +178,8 @@ impl Rotator {
         let user = account.as_ref().filter(|account| !account.other.is_empty()).map(|account| account.user.as_str());
         let kind = job.secret.about.kind;
         let rules = &job.view.state.guard().rules;
-        let (environment, path) = (&job.item.environment, &job.secret.path);
+        let environment = &job.item.environment;
+        let path = &job.secret.path;
         let applicable = rules.rules_for(environment, path, kind).map(|rule| &**rule);
         let mut generator = ValueGenerator::new(&schedule.generator, kind, applicable);
         if account.is_some() && !generator.is_password() {
@@ -223,7 +227,8 @@ impl Rotator {
         current: &Credential,
     ) -> Result<(), String> {
         let (Some(binding), Some(account)) = (&schedule.outside, account) else { return Ok(()) };
-        let (is_named, is_single_user) = (is_named(binding, account), account.other.is_empty());
+        let is_named = is_named(binding, account);
+        let is_single_user = account.other.is_empty();
         // With two users, the active one is untouched until the other has logged in.
         if is_named && !is_single_user {
             return Ok(());
@@ -252,7 +257,8 @@ impl Rotator {
     /// Refuses a scheduled rotation of a login that another secret also holds, because that secret's readers would be locked out.
     /// A requested rotation proceeds.
     async fn check_shared(&self, job: &Job<'_>, account: Option<&Account>, current: &Credential) -> Result<(), String> {
-        let (run, is_queued) = (job.rotation.runs.get(&job.secret.id), job.rotation.queued.contains_key(&job.secret.id));
+        let run = job.rotation.runs.get(&job.secret.id);
+        let is_queued = job.rotation.queued.contains_key(&job.secret.id);
         let is_requested = is_queued || run.is_some_and(|run| run.beginning.asked.is_some());
         let Some(account) = account.filter(|_| !is_requested) else { return Ok(()) };
         let is_of_another_system = |other: &Secret| {

@@ -76,7 +76,8 @@ impl Rotator {
         if !item.has_priority {
             tokio::time::sleep(PACING_DELAY).await;
         }
-        let (mut view, mut observed) = (self.engine.view(), TargetObservations::default());
+        let mut view = self.engine.view();
+        let mut observed = TargetObservations::default();
         loop {
             let outcome = {
                 let Ok(env) = view.state.environment(&item.environment) else { return (item, None) };
@@ -89,7 +90,10 @@ impl Rotator {
                 }
             };
             match outcome {
-                StepOutcome::Recorded(next, initial) => (view, observed) = (next, initial),
+                StepOutcome::Recorded(next, initial) => {
+                    view = next;
+                    observed = initial;
+                }
                 StepOutcome::Observed => {}
                 StepOutcome::Wait(retry_at) => return (item, retry_at),
             }
@@ -211,7 +215,8 @@ impl Rotator {
                     self.back_up_password(job, run).await?;
                 }
                 self.send(("rotation: setting", path), target.set_password(&login, template)).await?;
-                (observed.was_set, observed.works) = (true, None);
+                observed.was_set = true;
+                observed.works = None;
                 fault::hold("rotation: set", path).await;
             }
             Action::DisableUser(user) => {
@@ -240,7 +245,8 @@ impl Rotator {
     /// Backs up the new value before it takes effect, because a restored cluster would otherwise be locked out. If the backup
     /// fails, a scheduled rotation is postponed, but a requested or emergency one proceeds.
     pub(super) async fn back_up_password(&self, job: &Job<'_>, run: &Run) -> Result<(), StepError> {
-        let (backup, stamp) = (&self.engine.backup, job.view.state.stamp());
+        let backup = &self.engine.backup;
+        let stamp = job.view.state.stamp();
         let is_urgent = run.is_emergency() || job.rotation.is_urgent(run.secret);
         let is_saved = if is_urgent { backup.save_through(stamp).await } else { backup.save_within(stamp, COMMIT_TIMEOUT).await };
         if is_saved {
@@ -406,7 +412,8 @@ impl Rotator {
     }
 
     pub(super) async fn finish(&self, job: &Job<'_>, run: &Run, sealed: Option<Box<Sealed>>) -> StepOutcome {
-        let (environment, secret) = (job.item.environment.clone(), run.secret);
+        let environment = job.item.environment.clone();
+        let secret = run.secret;
         let command = RotationSystemCommand::Finish { environment, secret, run: run.id, turn: run.turn, sealed };
         let outcome = self.record(command, TargetObservations::default()).await;
         if matches!(outcome, StepOutcome::Recorded(..)) {
@@ -478,7 +485,8 @@ mod tests {
     fn run(phase: Phase, other: &str) -> Run {
         let connection = ConnectionName::parse("orders-db").unwrap();
         let account = Some(Account { connection, user: "app".into(), other: other.into() });
-        let (now, last_failure) = (Stamp(0), String::new());
+        let now = Stamp(0);
+        let last_failure = String::new();
         Run {
             id: 1,
             secret: SecretId(1),
@@ -517,7 +525,8 @@ mod tests {
 
     #[test]
     fn a_password_from_an_earlier_attempt_has_to_be_saved() {
-        let (found, set) = (TargetObservations::default(), TargetObservations { was_set: true, ..TargetObservations::default() });
+        let found = TargetObservations::default();
+        let set = TargetObservations { was_set: true, ..TargetObservations::default() };
         assert!(may_be_unsaved(&run(Phase::Setting, ""), &found));
         assert!(!may_be_unsaved(&run(Phase::Setting, ""), &set));
         for phase in [Phase::Undoing, Phase::Ending] {

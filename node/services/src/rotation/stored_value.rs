@@ -29,7 +29,8 @@ pub(crate) struct StoredValue {
 impl StoredValue {
     /// `None` without a value or a target, and while a rotation is replacing the value.
     pub(crate) fn new(rotation: &EnvironmentRotations, secret: &Arc<Secret>) -> Option<StoredValue> {
-        let (version, schedule) = (secret.live()?, rotation.schedule(secret)?);
+        let version = secret.live()?;
+        let schedule = rotation.schedule(secret)?;
         let target = schedule.outside.as_ref()?;
         let connection = rotation.connections.get(&target.connection)?;
         let signs_requests = rotation.administered_by(&secret.path).any(|other| other.kind.is_webhook());
@@ -58,7 +59,8 @@ impl StoredValue {
         clock: &Arc<dyn Clock>,
     ) -> Result<bool, String> {
         let env = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
-        let (connection, path) = (&*self.connection, self.secret.path.as_str());
+        let connection = &*self.connection;
+        let path = self.secret.path.as_str();
         let version = self.secret.live().ok_or("the secret has no value")?;
         let value = read_for(connection, engine, &env.metadata, self.secret.id, version).await?;
         if connection.kind.issues_keys() {

@@ -128,7 +128,8 @@ pub(super) async fn read_for(
     if !connection.kind.is_webhook() {
         return decrypt(engine, metadata, (secret, version), Purpose::Login.clearance(&version.seal)).await;
     }
-    let (environment, connection) = (metadata.name.clone(), connection.name.clone());
+    let environment = metadata.name.clone();
+    let connection = connection.name.clone();
     let disclose = RotationSystemCommand::Disclose { environment, secret, version: version.number, connection };
     let command = Command::System(Box::new(SystemCommand::Rotation(Box::new(disclose))));
     // A follower gets here through `connection check`.
@@ -145,7 +146,9 @@ async fn decrypt(
     (secret, version): (SecretId, &Version),
     clearance: Clearance<'_>,
 ) -> Result<Credential, String> {
-    let (values, name, key) = (engine.values.clone(), metadata.name.clone(), (secret, version.number));
+    let values = engine.values.clone();
+    let name = metadata.name.clone();
+    let key = (secret, version.number);
     let found = raft::offload(move || values.find(&name, key)).await.map_err(|error| error.to_string())?;
     let payload = found.map_err(|error| error.to_string())?.ok_or_else(|| format!("the value of v{} is gone", version.number))?;
     let plaintext = engine.barrier.open(metadata, clearance, &payload).map_err(|error| error.to_string())?;
@@ -165,7 +168,8 @@ pub(crate) async fn open_target(
     clock: &Arc<dyn Clock>,
 ) -> Result<Box<dyn RotationTarget>, String> {
     let logins = admin_logins(engine, view, environment, connection).await?;
-    let (mut last, count) = (None, logins.len());
+    let mut last = None;
+    let count = logins.len();
     for login in logins {
         let probe = Login { user: login.user.clone(), password: login.password.expose().to_vec().into() };
         let target = connect(connection, login, outgoing, clock)?;

@@ -42,7 +42,8 @@ impl PublicKey {
             KeyData::Ed25519(_) | KeyData::SkEd25519(_) | KeyData::SkEcdsaSha2NistP256(_) => 256,
             _ => return Err(parse_error("SSH servers do not accept keys of this type".to_owned())),
         };
-        let (algorithm, blob) = (parsed.algorithm(), parsed.to_bytes().map_err(|error| parse_error(error.to_string()))?);
+        let algorithm = parsed.algorithm();
+        let blob = parsed.to_bytes().map_err(|error| parse_error(error.to_string()))?;
         let name = algorithm.as_str().to_owned();
         // Skips the length-prefixed algorithm name.
         let fields = blob.get(4 + name.len()..).unwrap_or_default().to_vec();

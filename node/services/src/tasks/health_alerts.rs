@@ -38,7 +38,9 @@ pub struct HealthMonitor {
 /// Runs the checks until the node stops.
 pub async fn run(monitor: HealthMonitor) {
     let engine = monitor.backups.engine.clone();
-    let (mut raised, mut snapshot_problem, mut seen) = (BTreeMap::new(), None, BTreeSet::new());
+    let mut raised = BTreeMap::new();
+    let mut snapshot_problem = None;
+    let mut seen = BTreeSet::new();
     let mut snapshots_due = Instant::now() + CHECK_INTERVAL;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
@@ -73,7 +75,8 @@ async fn check_node(health: &Health, node: u64) -> Vec<NodeAlert> {
     let problem = |(name, manual): (&'static str, &'static str)| {
         let indicator = report.indicators.iter().find(|item| item.name == name && item.status != Grade::Pass)?;
         let severity = if indicator.status == Grade::Fail { Severity::Critical } else { Severity::Warning };
-        let (subject, text) = (format!("{name} of node {node}"), indicator.full_message());
+        let subject = format!("{name} of node {node}");
+        let text = indicator.full_message();
         Some(NodeAlert { kind: AlertKind::Node, severity, subject, text, manual })
     };
     INDICATORS.into_iter().filter_map(problem).collect()

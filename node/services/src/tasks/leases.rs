@@ -71,7 +71,8 @@ impl LeaseRevoker {
 
     /// Runs until leadership is lost. Removals in flight are then dropped, and the next leader repeats them.
     async fn lead(&self, role: &mut watch::Receiver<Role>) {
-        let (mut busy, mut in_flight) = (HashSet::new(), FuturesUnordered::new());
+        let mut busy = HashSet::new();
+        let mut in_flight = FuturesUnordered::new();
         let mut next_scan = Instant::now();
         let mut changes = ChangeWatcher::new(&self.engine, &self.replica);
         while role.borrow().is_leader() {
@@ -85,7 +86,9 @@ impl LeaseRevoker {
                 next_scan = Instant::now() + SCAN_INTERVAL;
             }
             let view = self.engine.view();
-            let (snapshot, now, busy_keys) = (view.clone(), self.clock.log_time(&view.state), busy.clone());
+            let snapshot = view.clone();
+            let now = self.clock.log_time(&view.state);
+            let busy_keys = busy.clone();
             let Ok(found) = raft::offload(move || find_removable(&snapshot.state, now, &busy_keys)).await else { return };
             for lease in found {
                 busy.insert(lease_key(&lease));

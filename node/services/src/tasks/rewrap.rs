@@ -50,7 +50,8 @@ struct Progress {
 }
 
 pub(super) async fn run(ctx: KeyTaskContext) {
-    let (mut progress, mut changes) = (Progress::default(), ChangeWatcher::new(&ctx.engine, &ctx.replica));
+    let mut progress = Progress::default();
+    let mut changes = ChangeWatcher::new(&ctx.engine, &ctx.replica);
     loop {
         tokio::time::sleep(PERIOD).await;
         if !ctx.replica.is_leader() {
@@ -87,7 +88,8 @@ async fn rewrap_environment(ctx: &KeyTaskContext, progress: &mut Progress, name:
         if older.iter().all(|version| view.state.keys().uses(name, *version) == 0) {
             // A rotation's pending value is not rewrapped, because it soon becomes a version or is discarded. Areas rewrap their
             // data in their own tasks, such as `tasks/pki.rs`.
-            let (rotation, areas) = (view.state.rotation(), view.state.areas());
+            let rotation = view.state.rotation();
+            let areas = view.state.areas();
             let is_unused = |version: &u32| !rotation.needs_key(name, *version) && areas.sealed_by(name, *version).is_none();
             let unused: Vec<u32> = older.into_iter().filter(is_unused).collect();
             return retire(ctx, progress, name, &unused).await;
@@ -125,7 +127,9 @@ async fn next_batch(
     name: &EnvironmentName,
     cursor: Option<&SecretPath>,
 ) -> Result<(Vec<Rewrap>, Option<SecretPath>), String> {
-    let (engine, view, name) = (ctx.engine.clone(), view.clone(), name.clone());
+    let engine = ctx.engine.clone();
+    let view = view.clone();
+    let name = name.clone();
     let cursor = cursor.map(ToString::to_string).unwrap_or_default();
     let task = raft::offload(move || {
         let env = view.state.environment(&name).map_err(|rejection| rejection.to_string())?;

@@ -52,7 +52,8 @@ struct LatestSnapshots {
 pub async fn run(task: SnapshotTask) {
     let SnapshotTask { backups, replica, clock, config } = task;
     let Some(to) = config.to.clone() else { return };
-    let (mut backoff, mut not_before) = (RETRY, Instant::now());
+    let mut backoff = RETRY;
+    let mut not_before = Instant::now();
     let mut latest = LatestSnapshots::default();
     let mut unscheduled = Unscheduled { backoff: FULL_BACKOFF, not_before: Instant::now() };
     let mut was_unreadable = false;
@@ -69,7 +70,8 @@ pub async fn run(task: SnapshotTask) {
         let is_unreadable = backups.engine.backup.progress().check_error.is_some();
         if std::mem::replace(&mut was_unreadable, is_unreadable) && !is_unreadable {
             // The location is back, and the continuous backup may be waiting for a snapshot.
-            (not_before, unscheduled.not_before) = (Instant::now(), Instant::now());
+            not_before = Instant::now();
+            unscheduled.not_before = Instant::now();
         }
         let leads = replica.is_leader();
         if !leads || !view.state.is_initialized() || Instant::now() < not_before {
@@ -107,9 +109,11 @@ struct Unscheduled {
 
 impl Unscheduled {
     fn due(&mut self, tracker: &BackupTracker, latest: &LatestSnapshots) -> Option<DueSnapshot> {
-        let (full, any) = (*tracker.full_needed_after.lock(), *tracker.snapshot_needed_after.lock());
+        let full = *tracker.full_needed_after.lock();
+        let any = *tracker.snapshot_needed_after.lock();
         if full.is_none() {
-            (self.backoff, self.not_before) = (FULL_BACKOFF, Instant::now());
+            self.backoff = FULL_BACKOFF;
+            self.not_before = Instant::now();
         } else if latest.full <= full && Instant::now() >= self.not_before {
             self.not_before = Instant::now() + self.backoff.next_delay();
             return Some(DueSnapshot::Full);
@@ -127,10 +131,12 @@ impl LatestSnapshots {
         let recovery = state.recovery();
         let is_ours = |saved: &&RecordedSnapshot| saved.snapshot.to == location;
         if let Some(full) = recovery.last_full_snapshot().filter(is_ours) {
-            (self.full, self.saved) = (Some(full.at), self.saved.max(Some(full.at)));
+            self.full = Some(full.at);
+            self.saved = self.saved.max(Some(full.at));
         }
         if let Some(saved) = recovery.last_snapshot().filter(is_ours) {
-            (self.saved, self.retain_from) = (Some(saved.at), Some(saved.snapshot.log_index + 1));
+            self.saved = Some(saved.at);
+            self.retain_from = Some(saved.snapshot.log_index + 1);
         }
         self.is_idle =
             recovery.last_snapshot().filter(is_ours).is_some_and(|saved| saved.snapshot.revision.0 + 1 == state.revision().0);

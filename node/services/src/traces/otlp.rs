@@ -49,8 +49,8 @@ fn spans(trace: &Trace) -> [Value; 2] {
             "status": status,
         })
     };
-    let (mut outer, mut record) =
-        (span(trace.operation, SERVER, trace.duration), span("record", INTERNAL, trace.commit_duration));
+    let mut outer = span(trace.operation, SERVER, trace.duration);
+    let mut record = span("record", INTERNAL, trace.commit_duration);
     if let Some(parent) = parent {
         outer["parentSpanId"] = hex::encode(&parent).into();
     }

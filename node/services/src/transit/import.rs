@@ -154,11 +154,13 @@ mod tests {
 
     #[test]
     fn a_key_comes_in_wrapped_as_clients_of_vault_wrap_it() {
-        let (wrapping, ephemeral) = (opened(KeyKind::Rsa4096), [44; 32]);
+        let wrapping = opened(KeyKind::Rsa4096);
+        let ephemeral = [44; 32];
         let public = PublicEncryptingKey::from_der(&wrapping.version.public).unwrap();
         let public = OaepPublicEncryptingKey::new(public).unwrap();
         let wrap = |key: &[u8]| {
-            let (mut first, mut second) = (vec![0; RSA_CIPHERTEXT_BYTES], vec![0; key.len() + 15]);
+            let mut first = vec![0; RSA_CIPHERTEXT_BYTES];
+            let mut second = vec![0; key.len() + 15];
             public.encrypt(&OAEP_SHA256_MGF1SHA256, &ephemeral, &mut first, None).unwrap();
             let kek = AesKek::new(&AES_256, &ephemeral).unwrap();
             let length = kek.wrap_with_padding(key, &mut second).unwrap().len();
@@ -202,7 +204,8 @@ mod tests {
         ] {
             let pair = EcdsaKeyPair::generate(algorithm).unwrap();
             let public: PublicKeyX509Der<'_> = pair.public_key().as_der().unwrap();
-            let (public, private) = (pem("PUBLIC KEY", public.as_ref()), pair.to_pkcs8v1().unwrap());
+            let public = pem("PUBLIC KEY", public.as_ref());
+            let private = pair.to_pkcs8v1().unwrap();
             for kind in [KeyKind::EcdsaP256, KeyKind::EcdsaP384, KeyKind::EcdsaP521] {
                 let settings = KeySettings { kind, ..KeySettings::default() };
                 assert_eq!(import_public(&public, kind, &OsEntropy).is_ok(), own == Some(kind), "{algorithm:?}");

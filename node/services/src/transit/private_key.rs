@@ -100,9 +100,13 @@ fn rsa_parts(pair: &RsaKeyPair) -> Result<KeyParts, String> {
 
 /// Builds an RSA key pair, computing the CRT exponents `dP` and `dQ`, which OpenSSH omits.
 fn rsa_from_openssh(pair: &RsaKeypair) -> Result<RsaKeyPair, String> {
-    let (public, private) = (pair.public(), pair.private());
-    let (d, p, q) = (private.d().as_bytes(), private.p().as_bytes(), private.q().as_bytes());
-    let (d_p, d_q) = (remainder(d, &minus_one(p)), remainder(d, &minus_one(q)));
+    let public = pair.public();
+    let private = pair.private();
+    let d = private.d().as_bytes();
+    let p = private.p().as_bytes();
+    let q = private.q().as_bytes();
+    let d_p = remainder(d, &minus_one(p));
+    let d_q = remainder(d, &minus_one(q));
     let components = KeyPairComponents {
         public_key: PublicKeyComponents { n: public.n().as_bytes(), e: public.e().as_bytes() },
         d,
@@ -138,7 +142,8 @@ fn remainder(value: &[u8], modulus: &[u8]) -> Zeroizing<Vec<u8>> {
             for (byte, subtrahend) in rest.iter_mut().zip(modulus.iter()).rev() {
                 let (partial, first_borrow) = byte.overflowing_sub(*subtrahend);
                 let (difference, second_borrow) = partial.overflowing_sub(u8::from(borrow));
-                (*byte, borrow) = (difference, first_borrow || second_borrow);
+                *byte = difference;
+                borrow = first_borrow || second_borrow;
             }
         }
     }

@@ -30,7 +30,8 @@ fn due_commands(engine: &Engine, view: &View, now: Stamp) -> Vec<AreaSystemComma
         unsealed.flat_map(|env| view.state.areas().transit.keys(&env.metadata.name).map(move |(name, key)| (env, name, key)));
     let due = keys.filter_map(|(env, name, key)| {
         let trim = || {
-            let (environment, key) = (env.metadata.name.clone(), name.clone());
+            let environment = env.metadata.name.clone();
+            let key = name.clone();
             let oldest = view.state.areas().transit.trim_point(&environment, &key)?;
             Some(Ok(TransitSystemCommand::Trim { environment, key, oldest }))
         };
@@ -59,7 +60,8 @@ fn rewrap_command(
         let sealed = engine.barrier.rewrap(&env.metadata, &version.sealed.seal, payload);
         versions.extend(sealed.map_err(|error| error.to_string())?.map(|sealed| (version.number, sealed)));
     }
-    let (environment, key) = (env.metadata.name.clone(), name.clone());
+    let environment = env.metadata.name.clone();
+    let key = name.clone();
     Ok((!versions.is_empty()).then_some(TransitSystemCommand::Keep { environment, key, versions }))
 }
 

@@ -19,7 +19,8 @@ fn of(kind: KeyKind) -> KeySettings {
 fn what_a_key_encrypts_it_decrypts_for_the_same_context_and_data_alone() {
     let bound = CipherParams { context: b"ana", associated: b"order 7" };
     for kind in [KeyKind::Aes256Gcm96, KeyKind::Aes128Gcm96, KeyKind::ChaCha20Poly1305] {
-        let (plain, derived) = (key(of(kind)), key(KeySettings { derived: true, ..of(kind) }));
+        let plain = key(of(kind));
+        let derived = key(KeySettings { derived: true, ..of(kind) });
         for key in [&plain, &derived] {
             let sealed = encrypt(key, bound, b"4111", &Os).unwrap();
             assert_eq!(sealed.len(), 12 + 4 + 16, "as Vault has it");

@@ -134,7 +134,8 @@ fn read_paths(value: &Value, rules: &mut Vec<AclRule>) -> Result<(), String> {
 }
 
 fn parse_rule(pattern: &str, block: &Map<String, Value>) -> Result<AclRule, String> {
-    let (mut rule, mut words) = (AclRule::new(pattern, &[]), Vec::new());
+    let mut rule = AclRule::new(pattern, &[]);
+    let mut words = Vec::new();
     let constraints = &mut rule.constraints;
     for (name, value) in block {
         match name.as_str() {

@@ -13,7 +13,8 @@ pub(super) fn is_plain(text: &str) -> bool {
     if text.contains('\r') {
         return false;
     }
-    let (mut rest, mut depth) = (text.as_str(), 0_usize);
+    let mut rest = text.as_str();
+    let mut depth = 0_usize;
     while let Some(first) = rest.chars().next() {
         let after = &rest[first.len_utf8()..];
         let next = match first {

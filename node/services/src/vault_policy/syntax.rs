@@ -130,7 +130,8 @@ impl<'a> Parser<'a> {
     /// Parses a string after its opening quote. Everything between `${` and its `}` is kept verbatim, including quotes and line
     /// breaks.
     fn string(&mut self) -> Result<String, String> {
-        let (mut bytes, mut braces) = (Vec::new(), 0_usize);
+        let mut bytes = Vec::new();
+        let mut braces = 0_usize;
         loop {
             let before = self.rest;
             let next = before.chars().next().filter(|next| *next != '\n' || braces > 0).ok_or("unterminated string")?;
@@ -304,9 +305,11 @@ mod tests {
                 state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
                 (state >> 33) as usize % end
             };
-            let (mut text, mut meant) = (String::new(), Vec::new());
+            let mut text = String::new();
+            let mut meant = Vec::new();
             for _ in 0..below(4) {
-                let ((label, pattern), (written, comment)) = (TEXTS[below(3)], TEXTS[below(TEXTS.len())]);
+                let (label, pattern) = TEXTS[below(3)];
+                let (written, comment) = TEXTS[below(TEXTS.len())];
                 let [a, b, c, d] = [(); 4].map(|()| ["", ","][below(2)]);
                 let words = ["path", label, "{", "comment", "=", written, a, "capabilities", "=", "[", "\"read\"", b, "]", c];
                 for word in words.into_iter().chain(["}", d]) {

@@ -23,7 +23,8 @@ const CALLERS: usize = 64;
 const WRITE_TIME: Duration = Duration::from_secs(5);
 
 pub(super) async fn beside_writes(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
-    let (values, server) = (plan.scaled(VALUES), plan.server().await?);
+    let values = plan.scaled(VALUES);
+    let server = plan.server().await?;
     let directory = processes.directory_in(plan.directory.as_deref())?;
     let files = write_files(&directory, values)?;
     let config = cluster::start_at(&mut Ports::from(plan.port), &server, &directory, processes).await?;
@@ -43,7 +44,8 @@ pub(super) async fn beside_writes(plan: &CostsPlan, processes: &mut Processes) -
 
 /// The names are those of variables, which is the slower case: each import lists the folder first.
 fn write_files(directory: &Path, values: u64) -> Result<Vec<PathBuf>, Fault> {
-    let (mut dice, mut files) = (Dice::new(1), Vec::new());
+    let mut dice = Dice::new(1);
+    let mut files = Vec::new();
     for first in (0..values).step_by(VALUES_PER_FILE) {
         let numbers = (first..values).take(VALUES_PER_FILE);
         let lines: Vec<String> = numbers.map(|number| format!("KEY_{number:06}={}\n", seed::text(&mut dice))).collect();

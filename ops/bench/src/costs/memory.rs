@@ -18,7 +18,8 @@ const SMALL_VALUE_BYTES: usize = 64;
 
 /// Three nodes of each system, with the same keys.
 pub(super) async fn beside_etcd(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
-    let (secrets, mut ports) = (plan.scaled(SECRETS), Ports::from(plan.port));
+    let secrets = plan.scaled(SECRETS);
+    let mut ports = Ports::from(plan.port);
     let directory = processes.directory_in(plan.directory.as_deref())?;
     say(&format!("putting {secrets} secrets into etcd"));
     let etcd = Etcd::start(&plan.etcd, &directory, None, &mut ports, processes).await?;

@@ -48,7 +48,9 @@ pub(super) async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result
 pub(super) async fn log(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
     let setting = format!("replication.log_bytes_max={LOG_BYTES_MAX}");
     let node = Node::start(plan, &plan.server().await?, &[setting.as_str()], processes).await?;
-    let (directory, rewrites, mut peak) = (node.home.join("data/wal"), plan.scaled(REWRITES), 0);
+    let directory = node.home.join("data/wal");
+    let rewrites = plan.scaled(REWRITES);
+    let mut peak = 0;
     for _ in 0..rewrites {
         sow_many(&node.client, ENVIRONMENT, LARGE_SECRETS, LARGE_VALUE_BYTES, path).await?;
         peak = directory_bytes(&directory)?.max(peak);
@@ -86,7 +88,8 @@ async fn restart_seconds(node: &mut Node, secrets: u64, processes: &mut Processe
 async fn settle(node: &Node) -> Result<(), Fault> {
     let directory = node.home.join("data/snapshots");
     loop {
-        let (bytes, seconds) = (directory_bytes(&directory)?, seconds_of(&[node.pid])?);
+        let bytes = directory_bytes(&directory)?;
+        let seconds = seconds_of(&[node.pid])?;
         tokio::time::sleep(SETTLED).await;
         let cpu_share = (seconds_of(&[node.pid])? - seconds) / SETTLED.as_secs_f64();
         if directory_bytes(&directory)? == bytes && cpu_share < SETTLED_CPU_SHARE {

@@ -26,11 +26,14 @@ type Side = (VaultClient, u32);
 
 pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
     let (many, root) = start(plan, processes).await?;
-    let (count, root, settings) = (plan.scaled(MOUNTS), &root, &json!({ "type": "kv", "options": { "version": "2" } }));
+    let count = plan.scaled(MOUNTS);
+    let root = &root;
+    let settings = &json!({ "type": "kv", "options": { "version": "2" } });
     let enabled = (0..count).map(|number| async move { root.set(&format!("sys/mounts/team-{number}"), settings).await });
     seed::at_once(8, enabled).await.map_err(Fault::cluster("enable mounts"))?;
 
-    let (second_plan, mut second) = (CostsPlan { port: plan.port.map(|port| port + 2), ..plan.clone() }, Processes::default());
+    let second_plan = CostsPlan { port: plan.port.map(|port| port + 2), ..plan.clone() };
+    let mut second = Processes::default();
     let figures = match start(&second_plan, &mut second).await {
         Ok((few, _)) => compare([few, many], ["without more mounts", &format!("with {count} mounts")], 1.2).await,
         Err(fault) => Err(fault),
@@ -41,7 +44,8 @@ pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Resul
 
 pub(super) async fn rules(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
     let ((client, pid), root) = start(plan, processes).await?;
-    let (count, mut policies) = (plan.scaled(RULES), vec![seed::NAME.to_owned()]);
+    let count = plan.scaled(RULES);
+    let mut policies = vec![seed::NAME.to_owned()];
     let one = client.with_policies(&root, &policies).await?;
     let unused: Vec<String> = (1..count).map(unused_rule).collect();
     for (number, rules) in unused.chunks(RULES_PER_POLICY).enumerate() {
@@ -90,7 +94,8 @@ async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<
 }
 
 async fn cpu_per_read_us((client, pid): &Side) -> Result<f64, Fault> {
-    let (window, servers) = (Window::after_warming(SLOT), Servers { measured: Some(vec![*pid]), waiting: None });
+    let window = Window::after_warming(SLOT);
+    let servers = Servers { measured: Some(vec![*pid]), waiting: None };
     let slot = measure::finish((), client.begin_reads(IN_FLIGHT, window), 1, window, &servers).await?;
     match (slot.tally.operations(), slot.spent.servers, slot.tally.first_error) {
         (_, _, Some(why)) => Err(Fault::Cluster { doing: "read through the Vault API", why }),

@@ -43,7 +43,8 @@ mod tests {
     use super::*;
 
     fn write(writer: usize, began_ms: u64, ended_ms: u64) -> Write {
-        let (began, ended) = (Duration::from_millis(began_ms), Duration::from_millis(ended_ms));
+        let began = Duration::from_millis(began_ms);
+        let ended = Duration::from_millis(ended_ms);
         Write { writer, began, ended }
     }
 

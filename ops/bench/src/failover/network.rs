@@ -33,7 +33,8 @@ impl Network {
         ip(&format!("addr add {}/24 dev {BRIDGE}", address(OWN))).await?;
         ip(&format!("link set {BRIDGE} up")).await?;
         for node in 0..nodes {
-            let (space, end) = (space(node), end(node));
+            let space = space(node);
+            let end = end(node);
             ip(&format!("netns add {space}")).await?;
             ip(&format!("link add {end} type veth peer name eth0 netns {space}")).await?;
             ip(&format!("link set {end} master {BRIDGE} up")).await?;

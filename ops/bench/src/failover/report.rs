@@ -60,9 +60,11 @@ impl Row {
             times.sort_by(f64::total_cmp);
             times
         };
-        let (gaps, writers) = (sorted(|round| round.gap), sorted(|round| round.writer));
+        let gaps = sorted(|round| round.gap);
+        let writers = sorted(|round| round.writer);
         let comeback = sorted(|round| round.comeback);
-        let (p99_ms, target_ms) = (quantile(&gaps, 0.99), figures.kind.target_ms());
+        let p99_ms = quantile(&gaps, 0.99);
+        let target_ms = figures.kind.target_ms();
         Row {
             fault: figures.kind,
             rounds: gaps.len(),
@@ -94,7 +96,8 @@ impl Row {
         )?;
         let width = self.target_ms / 20.0;
         for (bucket, count) in buckets(&self.gaps_ms, width) {
-            let (from, to) = (bucket as f64 * width, (bucket + 1) as f64 * width);
+            let from = bucket as f64 * width;
+            let to = (bucket + 1) as f64 * width;
             let bar = "#".repeat((count * BAR).div_ceil(self.rounds.max(1)));
             writeln!(out, "  {from:>7.1} – {to:>7.1} ms {count:>4} {bar}")?;
         }

@@ -41,8 +41,10 @@ pub(super) struct Load {
 impl Load {
     /// Starts them. Writers use all nodes, each beginning with another; a reader uses one.
     pub(super) async fn start(stage: &Stage, writers: u64, readers: u64) -> Result<Load, Fault> {
-        let (writers, readers) = (writers as usize, readers as usize);
-        let (stop, history) = (Arc::new(AtomicBool::new(false)), Arc::new(History::new(writers, stage.nodes())));
+        let writers = writers as usize;
+        let readers = readers as usize;
+        let stop = Arc::new(AtomicBool::new(false));
+        let history = Arc::new(History::new(writers, stage.nodes()));
         let mut tasks = JoinSet::new();
         for writer in 0..writers {
             let client = stage.client_from(writer).await?;

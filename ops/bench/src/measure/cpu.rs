@@ -51,7 +51,9 @@ pub(crate) async fn watch(servers: &Servers, window: Window) -> Result<Spent, Fa
     let late = window.length().as_secs_f64() / (after.at - before.at).as_secs_f64();
     let tick = late / rustix::param::clock_ticks_per_second() as f64;
     let seconds = |ticks: fn(&Ticks) -> u64| ticks(&after).saturating_sub(ticks(&before)) as f64 * tick;
-    let (measured, waiting, own) = (seconds(|ticks| ticks.measured), seconds(|ticks| ticks.waiting), seconds(|ticks| ticks.own));
+    let measured = seconds(|ticks| ticks.measured);
+    let waiting = seconds(|ticks| ticks.waiting);
+    let own = seconds(|ticks| ticks.own);
     let capacity = window.length().as_secs_f64() * std::thread::available_parallelism().map_or(1.0, |cores| cores.get() as f64);
     let known = measured + waiting + own + seconds(|ticks| ticks.kernel);
     let foreign = (seconds(|ticks| ticks.busy) - known).max(0.0) / capacity;
@@ -67,7 +69,8 @@ impl Ticks {
     fn now(servers: &Servers) -> Result<Ticks, Fault> {
         let at = Instant::now();
         let sum = |ids: &Option<Vec<u32>>| ids.iter().flatten().map(|id| process(&id.to_string())).sum::<Result<u64, Fault>>();
-        let (measured, waiting) = (sum(&servers.measured)?, sum(&servers.waiting)?);
+        let measured = sum(&servers.measured)?;
+        let waiting = sum(&servers.waiting)?;
         Ok(Ticks { at, measured, waiting, own: process("self")?, kernel: kernel()?, busy: machine()? })
     }
 }

@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn quantiles_are_those_of_what_was_recorded() {
-        let (mut low, mut high) = (Histogram::default(), Histogram::default());
+        let mut low = Histogram::default();
+        let mut high = Histogram::default();
         (1..=500).for_each(|us| low.record(Duration::from_micros(us)));
         (501..=1000).for_each(|us| high.record(Duration::from_micros(us)));
         low.add(&high);

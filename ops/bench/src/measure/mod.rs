@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn every_round_has_all_rows_in_an_order_of_its_own() {
-        let (first, second) = (shuffled(15, 1), shuffled(15, 2));
+        let first = shuffled(15, 1);
+        let second = shuffled(15, 2);
         assert_ne!(first, second);
         for mut order in [first, second] {
             order.sort_unstable();

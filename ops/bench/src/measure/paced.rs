@@ -53,7 +53,8 @@ impl Answers {
 
 /// Has all callers ask for so long.
 pub(crate) async fn ask(nodes: &Nodes, length: Duration) -> Result<Answers, Fault> {
-    let (begin, mut callers) = (Instant::now(), JoinSet::new());
+    let begin = Instant::now();
+    let mut callers = JoinSet::new();
     for caller in 0..CALLERS {
         let (_, connection) = nodes.route(caller, CALLERS).remove(0);
         callers.spawn(call(connection, caller, begin, length));
@@ -69,12 +70,13 @@ pub(crate) async fn ask(nodes: &Nodes, length: Duration) -> Result<Answers, Faul
 }
 
 async fn call(mut connection: Connection, caller: usize, begin: Instant, length: Duration) -> Answers {
-    let (mut answers, mut dice) = (Answers::default(), Dice::new(caller as u64));
+    let mut answers = Answers::default();
+    let mut dice = Dice::new(caller as u64);
     // Not all at once.
     let mut due = begin + PACE.mul_f64(caller as f64 / CALLERS as f64);
     while due < begin + length {
         tokio::time::sleep_until(due.into()).await;
-        let is_write = dice.roll() % WRITES == 0;
+        let is_write = dice.roll().is_multiple_of(WRITES);
         let outcome = if is_write { put(&mut connection, &mut dice).await } else { get(&mut connection, &mut dice).await };
         match outcome {
             Ok(()) if is_write => answers.writes.record(due.elapsed()),
@@ -95,7 +97,8 @@ async fn get(connection: &mut Connection, dice: &mut Dice) -> Result<(), tonic::
 }
 
 async fn put(connection: &mut Connection, dice: &mut Dice) -> Result<(), tonic::Status> {
-    let (environment, path) = (ENVIRONMENT.to_owned(), write_path(dice.secret()));
+    let environment = ENVIRONMENT.to_owned();
+    let path = write_path(dice.secret());
     let request = v1::PutRequest { environment, path, value: Some(value()), ..v1::PutRequest::default() };
     connection.put(request).await.map(drop)
 }

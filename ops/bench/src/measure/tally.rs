@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn tallies_add_up_node_by_node_and_keep_the_first_error() {
-        let (mut sum, mut part) = (Tally::of(2), Tally::of(2));
+        let mut sum = Tally::of(2);
+        let mut part = Tally::of(2);
         sum.answered(0, Duration::from_micros(5), 1);
         part.answered(1, Duration::from_micros(7), 32);
         part.failed("refused");

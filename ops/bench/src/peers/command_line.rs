@@ -23,7 +23,8 @@ const RUNS: u64 = 5;
 
 pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Result<Findings, Fault> {
     say("measuring the command line");
-    let (stage, path) = (Stage::set_up(plan, processes).await?, read_path(0));
+    let stage = Stage::set_up(plan, processes).await?;
+    let path = read_path(0);
     let mut own = Command::from(stage.holdfast.read_command(&path)?);
     let mut other = Command::from(stage.openbao.read_command(&plan.bao, &path).await?);
     let mut pairs = Vec::new();

@@ -137,7 +137,8 @@ impl<'a> Distance<'a> {
     fn add_task(&self, report: &mut Report, task: Task, variants: &[Variant]) {
         let mut amounts = Vec::new();
         for variant in variants {
-            let (name, system) = (variant.title(task), variant.system);
+            let name = variant.title(task);
+            let system = variant.system;
             match &variant.error {
                 None => amounts.push(Amount { name, system, value: variant.median_ms(), unit: "ms", goal_max: None }),
                 Some(error) if system == Who::Holdfast => report.failures.push(format!("{name}: Holdfast: {error}")),

@@ -37,7 +37,8 @@ pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Resu
 
     let ids = SYSTEMS.map(|who| stage.servers_of(who).measured.unwrap_or_default());
     let cpu_seconds = || ids.iter().map(|ids| seconds_of(ids)).collect::<Result<Vec<f64>, Fault>>();
-    let (began, before) = (Instant::now(), cpu_seconds()?);
+    let began = Instant::now();
+    let before = cpu_seconds()?;
     tokio::time::sleep(length).await;
     let percent = |(after, before): (f64, f64)| (after - before) * 100.0 / began.elapsed().as_secs_f64();
     let cpu: Vec<f64> = cpu_seconds()?.into_iter().zip(before).map(percent).collect();
@@ -58,8 +59,8 @@ pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Resu
 
 async fn empty_node(plan: &PeersPlan, rest: Duration, processes: &mut Processes) -> Result<Amount, Fault> {
     say("measuring an empty cluster");
-    let (server, directory) =
-        (cluster::named_or_own(plan.server.as_deref()).await?, processes.directory_in(plan.directory.as_deref())?);
+    let server = cluster::named_or_own(plan.server.as_deref()).await?;
+    let directory = processes.directory_in(plan.directory.as_deref())?;
     cluster::start_at(&mut Ports::from(plan.port), &server, &directory, processes).await?;
     tokio::time::sleep(rest).await;
     let value = Watched::start(&processes.servers())?.largest()?.anonymous;

@@ -46,7 +46,8 @@ fn title(row: &Row, delay_ms: u64) -> String {
 }
 
 fn add_row(report: &mut Report, stage: &Stage, row: &Row, delay_ms: u64, rounds: &[&Round]) {
-    let (title, has_goals) = (title(row, delay_ms), delay_ms == DELAYS_MS[0]);
+    let title = title(row, delay_ms);
+    let has_goals = delay_ms == DELAYS_MS[0];
     if rounds.is_empty() {
         report.missing.push(title);
         return;
@@ -55,7 +56,8 @@ fn add_row(report: &mut Report, stage: &Stage, row: &Row, delay_ms: u64, rounds:
     for system in row.everybody() {
         let slots: Vec<_> = rounds.iter().filter_map(|round| round.of(system)).collect();
         let figures = Figures::of(&slots);
-        let (p50_ms, p99_ms) = (figures.p50_us / 1000.0, figures.p99_us / 1000.0);
+        let p50_ms = figures.p50_us / 1000.0;
+        let p99_ms = figures.p99_us / 1000.0;
         if let Some(error) = figures.first_error {
             report.failures.push(format!("{title}: {}: {error}", system.name()));
         } else if p50_ms < 2.0 * delay_ms as f64 {

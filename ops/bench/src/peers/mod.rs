@@ -125,7 +125,8 @@ async fn measure_delayed(plan: &PeersPlan, processes: &mut Processes, report: &m
         None
     };
     let directory = processes.directory_in(plan.directory.as_deref())?;
-    let (delays, mut ports) = (Delays::new(program, &directory)?, Ports::from(plan.port));
+    let delays = Delays::new(program, &directory)?;
+    let mut ports = Ports::from(plan.port);
     let stage = stage::Stage::start(plan, &directory, Some(&delays), &mut ports, processes).await?;
     if plan.measures(Part::Delays) {
         latency::measure(plan, &stage, &delays, processes, report).await?;

@@ -66,7 +66,8 @@ async fn best_route(stage: &Stage, row: &Row, who: Who) -> Result<Route, Fault> 
     if matches!(who, Who::Echo | Who::Disk) {
         return Ok(Route::AllNodes);
     }
-    let (routes, mut answered) = ([Route::AllNodes, Route::Leader], [0; 2]);
+    let routes = [Route::AllNodes, Route::Leader];
+    let mut answered = [0; 2];
     // In this order, a system that slows down over time favours neither.
     for route in [0, 1, 1, 0] {
         answered[route] += stage.measure(row, (who, routes[route]), TRIAL).await?.tally.operations();

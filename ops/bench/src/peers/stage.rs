@@ -58,7 +58,8 @@ impl Stage {
         servers.push((Who::Etcd, newest(processes, &servers)));
         let (echo, id) = echo::start(ports, processes).await?;
         servers.push((Who::Echo, vec![id]));
-        let (raw, file_system) = (RawFile::make(directory)?, file_system(directory));
+        let raw = RawFile::make(directory)?;
+        let file_system = file_system(directory);
         let delay_processes = delays.map(Delays::process_ids).transpose()?.unwrap_or_default();
         Ok(Stage { holdfast, openbao, etcd, echo, raw, servers, delay_processes, file_system })
     }
@@ -66,7 +67,9 @@ impl Stage {
     /// In a line, for people.
     pub(super) fn description(&self) -> String {
         let cores = std::thread::available_parallelism().map_or(0, usize::from);
-        let (openbao, protocol, etcd) = (&self.openbao.version, self.openbao.protocol(), &self.etcd.version);
+        let openbao = &self.openbao.version;
+        let protocol = self.openbao.protocol();
+        let etcd = &self.etcd.version;
         format!(
             "three nodes each of Holdfast, OpenBao {openbao} ({protocol}) and etcd {etcd}, {cores} cores, data on {}",
             self.file_system

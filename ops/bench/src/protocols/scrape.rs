@@ -33,7 +33,8 @@ pub(super) async fn measure(config: &ClientConfig, ways: &Ways) -> Result<Scrape
     say(&format!("/metrics, with {SECRETS} secrets"));
     let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
     sow_many(&client, ENVIRONMENT, SECRETS, VALUE_BYTES, |number| format!("bench/many/{number}")).await?;
-    let (mut times, mut bytes) = (Vec::new(), 0);
+    let mut times = Vec::new();
+    let mut bytes = 0;
     for turn in 0..SCRAPES {
         let (took, length) = ways.scrape(turn).await?;
         times.push(took);

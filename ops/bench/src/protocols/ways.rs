@@ -75,7 +75,8 @@ impl Ways {
     /// Reads `/metrics` of one node: how long that takes, and the bytes of the answer.
     pub(super) async fn scrape(&self, turn: usize) -> Result<(Duration, usize), Fault> {
         let node = turn % self.nodes();
-        let (client, address) = (&self.one[0], format!("{}/metrics", self.addresses[node]));
+        let client = &self.one[0];
+        let address = format!("{}/metrics", self.addresses[node]);
         let asked = Instant::now();
         let answer = client.get(address).header("authorization", &self.token).send().await;
         let answer = answer.and_then(reqwest::Response::error_for_status).map_err(Fault::cluster("read the metrics"))?;

@@ -61,7 +61,8 @@ async fn status(node: &Client) -> Result<v1::StatusResponse, String> {
 }
 
 pub(super) async fn all(plan: &RestorePlan, nodes: &[Client], restored: &Restored) -> Result<Findings, Fault> {
-    let (mut wrong, mut dice) = (0, Dice::new(7));
+    let mut wrong = 0;
+    let mut dice = Dice::new(7);
     let looks = LOOKS.min(plan.secrets);
     for look in 0..looks {
         let number = dice.roll() % plan.secrets;

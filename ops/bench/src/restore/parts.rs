@@ -66,7 +66,8 @@ impl Parts {
             let wanted = programs.join(name);
             wanted.canonicalize().map_err(Fault::io("find (cargo build --workspace makes it)", &wanted))
         };
-        let (server, cli) = (program("holdfastd")?, program("holdfast")?);
+        let server = program("holdfastd")?;
+        let cli = program("holdfast")?;
         Ok(Parts { directory, server, cli, secrets: plan.secrets, value_bytes: plan.value_bytes as usize })
     }
 
@@ -100,7 +101,8 @@ impl Parts {
         let what = || format!("{} {}", program.display(), arguments.join(" "));
         let mut command = Command::new(program);
         command.args(arguments).env("HOLDFAST_CONFIG", kit.join("client.toml"));
-        let (said, complaints) = (self.directory.join("said"), self.directory.join("complaints"));
+        let said = self.directory.join("said");
+        let complaints = self.directory.join("complaints");
         let file = |path: &Path| std::fs::File::create(path).map_err(Fault::io("make", path));
         command.stdin(Stdio::null()).stdout(file(&said)?).stderr(file(&complaints)?).kill_on_drop(true);
         let failed = |error: std::io::Error| Fault::Process { what: what(), why: error.to_string() };
@@ -147,7 +149,8 @@ impl Parts {
     /// Restores the first of the new nodes; the peak of that.
     pub(super) async fn restore(&self) -> Result<(Restored, f64), Fault> {
         let config = self.new_kit().join(format!("node{FIRST_NEW}/holdfast.toml")).display().to_string();
-        let (set, kit) = (self.set().display().to_string(), self.new_kit().display().to_string());
+        let set = self.set().display().to_string();
+        let kit = self.new_kit().display().to_string();
         let token = self.new_kit().join("root-token").display().to_string();
         let arguments = ["restore", "--json", "--config", &config, "--from", &set, "--kit", &kit, "--token-file", &token];
         let (said, peak) = self.run(&self.server, &self.new_kit(), &arguments).await?;

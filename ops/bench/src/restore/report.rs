@@ -108,8 +108,11 @@ impl Report {
         writeln!(out, "{:<50} {:>9} {:>12} {:>12} {:>12}", "", "seconds", "node MiB", "node peak", "own peak")?;
         let mib = |mib: Option<f64>| mib.map_or_else(String::new, |mib| format!("{mib:.0}"));
         for phase in &self.phases {
-            let (now, peak) = (phase.node_mib.map(|(now, _)| now), phase.node_mib.map(|(_, peak)| peak));
-            let (now, peak, own) = (mib(now), mib(peak), mib(phase.program_mib));
+            let now = phase.node_mib.map(|(now, _)| now);
+            let peak = phase.node_mib.map(|(_, peak)| peak);
+            let now = mib(now);
+            let peak = mib(peak);
+            let own = mib(phase.program_mib);
             writeln!(out, "{:<50} {:>9.1} {now:>12} {peak:>12} {own:>12}", phase.what, phase.seconds)?;
         }
         writeln!(out, "snapshot: {:.1} MiB", self.snapshot_bytes as f64 / f64::from(1 << 20))?;

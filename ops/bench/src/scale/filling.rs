@@ -25,7 +25,8 @@ pub(super) async fn store(root: &Client, size: Size) -> Result<(), Fault> {
     };
     seed::at_once(SOWN_AT_ONCE, (0..size.policies).map(policy)).await.map_err(Fault::cluster("write a policy"))?;
     let token = |number| async move {
-        let (principal, policies) = (format!("service-{number}"), vec![seed::team_name(number % size.policies)]);
+        let principal = format!("service-{number}");
+        let policies = vec![seed::team_name(number % size.policies)];
         // As those of logins, they are children of no other token. One token may have 100,000 children at most.
         root.tokens().create(v1::CreateTokenRequest { principal, policies, orphan: true, ..Default::default() }).await.map(drop)
     };

@@ -53,7 +53,8 @@ pub(crate) async fn start_delayed(
     delays: Option<&Delays>,
     processes: &mut Processes,
 ) -> Result<ClientConfig, Fault> {
-    let (kit, addresses) = (directory.join("kit"), ports.addresses(NODES)?);
+    let kit = directory.join("kit");
+    let addresses = ports.addresses(NODES)?;
     kit::lay_out(binary, &kit, &[], (1..).zip(addresses.clone())).await?;
     for (id, (_, peer)) in (1..).zip(&addresses) {
         let listen = delays::listen_address(delays, peer);

@@ -113,7 +113,8 @@ struct Measured {
 /// Has callers ask for so long.
 async fn measured(nodes: &Nodes, servers: &[u32], length: Duration) -> Result<Measured, Fault> {
     let watched = Watched::start(servers)?;
-    let (memory, worked) = (watched.each()?, seconds_of(servers)?);
+    let memory = watched.each()?;
+    let worked = seconds_of(servers)?;
     let (answers, grown) = tokio::join!(paced::ask(nodes, length), growth(&watched, &memory, length));
     let busy = (seconds_of(servers)? - worked) / length.as_secs_f64();
     Ok(Measured { answers: answers?, grown_mib: grown?, busy })
@@ -127,7 +128,8 @@ async fn record(client: &Client) -> Result<u64, Fault> {
 
 /// By how many MiB the memory of one server grew at most.
 async fn growth(watched: &Watched, before: &[f64], length: Duration) -> Result<f64, Fault> {
-    let (until, mut most) = (tokio::time::Instant::now() + length, 0.0_f64);
+    let until = tokio::time::Instant::now() + length;
+    let mut most = 0.0_f64;
     while tokio::time::Instant::now() < until {
         tokio::time::sleep(LOOK).await;
         let grown = watched.each()?.into_iter().zip(before).map(|(now, before)| now - before);

@@ -87,7 +87,8 @@ impl Noise {
     /// Starts them at the nodes of `config`, which were started by this run. They get the time that nobody else wants: elsewhere they would
     /// have a machine of their own.
     pub(super) async fn start(config: &ClientConfig, addresses: u32) -> Result<Noise, Fault> {
-        let (nodes, ca_pem) = (config.endpoints.clone(), config.ca_pem.clone().unwrap_or_default());
+        let nodes = config.endpoints.clone();
+        let ca_pem = config.ca_pem.clone().unwrap_or_default();
         let own = std::env::current_exe().map_err(Fault::io("find", Path::new("this executable")))?;
         let mut command = Command::new("chrt");
         command.args(["--idle", "0"]).arg(own).arg("crowd").stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -166,7 +167,8 @@ impl Stranger {
 
     /// Opens connections and says nothing on them: every other one after its handshake.
     async fn connect(self) {
-        let (mut plain, mut shaken) = (std::collections::VecDeque::new(), std::collections::VecDeque::new());
+        let mut plain = std::collections::VecDeque::new();
+        let mut shaken = std::collections::VecDeque::new();
         loop {
             match self.socket().await {
                 Ok(stream) => plain.push_back(stream),

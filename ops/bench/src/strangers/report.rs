@@ -70,7 +70,8 @@ impl Latencies {
 
 impl Report {
     pub(super) fn new(plan: &StrangersPlan, noise: Done, alone: &Measured, beside: &Measured, records: u64) -> Report {
-        let (quiet, noisy) = (Latencies::of(&alone.answers), Latencies::of(&beside.answers));
+        let quiet = Latencies::of(&alone.answers);
+        let noisy = Latencies::of(&beside.answers);
         Report {
             seconds: plan.seconds,
             addresses: plan.addresses,
@@ -90,7 +91,9 @@ impl Report {
 
     /// Each cost with what it may be, and whether it is.
     fn verdicts(&self) -> [(String, bool); 5] {
-        let (slower, memory, records) = (self.slower_by, self.memory_grown_mib, self.records);
+        let slower = self.slower_by;
+        let memory = self.memory_grown_mib;
+        let records = self.records;
         [
             (
                 format!("p99 of callers with a token {:+.0} % (at most {:.0})", slower * 100.0, SLOWER_MAX * 100.0),

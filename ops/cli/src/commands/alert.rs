@@ -87,7 +87,8 @@ async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Fail
                 (true, true) if alert.no_sink => "no sink".to_owned(),
                 (true, true) => "delivered".to_owned(),
             };
-            let (last, count) = (time::local(alert.last_at_ms), format!("×{}", alert.count));
+            let last = time::local(alert.last_at_ms);
+            let count = format!("×{}", alert.count);
             [alert.id.to_string(), last, alert.severity.clone(), alert.kind.clone(), count, alert.subject.clone(), state]
         };
         table::rows(out, &["ID", "LAST", "SEVERITY", "KIND", "COUNT", "SUBJECT", "STATE"], response.alerts.iter().map(row))

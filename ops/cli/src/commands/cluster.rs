@@ -302,7 +302,8 @@ fn write_status(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<
         };
         let lag =
             if member.standby { standby::format_lag(member) } else { member.lag.map(|lag| lag.to_string()).unwrap_or_default() };
-        let (peer, client) = (member.peer_address.clone(), member.client_address.clone());
+        let peer = member.peer_address.clone();
+        let client = member.client_address.clone();
         let role = match member.silent_ms {
             Some(silent) => format!("{role}, silent for {} s", silent / 1000),
             None => audit_copy::describe(member).map_or_else(|| role.to_owned(), |copy| format!("{role}, {copy}")),

@@ -118,7 +118,8 @@ impl Put {
         };
         let connection = client.connections().put(connection).await.context(|| format!("connect {}", self.name))?;
         connection.warnings.iter().for_each(|warning| session.out.warn(warning));
-        let (name, version) = (&connection.name, connection.version);
+        let name = &connection.name;
+        let version = connection.version;
         let message = if connection.is_paused {
             format!("connection {name} is at v{version}, and is not used until `holdfast connection check {name}` passes")
         } else {

@@ -94,7 +94,8 @@ async fn create(session: &Session, role: String, ttl: Option<u64>) -> Result<(),
         v1::CreateCredentialsRequest { environment: session.environment()?, role: role.clone(), ttl_ms: ttl.unwrap_or(0) };
     let created = session.client().await?.credentials().create(request).await;
     let created = created.context(|| format!("create credentials for {role}"))?;
-    let (password, lease) = (Zeroizing::new(created.password), created.lease.unwrap_or_default());
+    let password = Zeroizing::new(created.password);
+    let lease = created.lease.unwrap_or_default();
     if session.out.format() == Format::Raw {
         return session.out.text(&password);
     }
@@ -138,7 +139,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
     let roles: Vec<_> = response.roles.iter().map(to_json).collect();
     session.out.show(&json!({ "roles": roles, "index": response.index }), |out| {
         let row = |role: &v1::CredentialRole| {
-            let (ttl, max_ttl) = (time::span(role.ttl_ms), time::span(role.ttl_ms_max));
+            let ttl = time::span(role.ttl_ms);
+            let max_ttl = time::span(role.ttl_ms_max);
             [role.name.clone(), role.connection.clone(), role.rights_of.clone(), ttl, max_ttl]
         };
         table::rows(out, &["ROLE", "CONNECTION", "PRIVILEGES OF", "TTL", "MAX TTL"], response.roles.iter().map(row))

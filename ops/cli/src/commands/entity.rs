@@ -149,7 +149,8 @@ async fn put(
     policies: Vec<String>,
     metadata: BTreeMap<String, String>,
 ) -> Result<v1::Entity, Failure> {
-    let (client, action) = (session.client().await?, || format!("write the entity {name}"));
+    let client = session.client().await?;
+    let action = || format!("write the entity {name}");
     let existing = match client.entities().get(v1::EntityRequest { name: name.to_owned() }).await {
         // Only an entity's own name replaces it. Any other name, also an ambiguous one, creates an entity.
         Err(error) if [Code::NotFound, Code::InvalidArgument].contains(&error.code) => v1::Entity::default(),
@@ -159,7 +160,8 @@ async fn put(
         }
         found => found.context(action)?,
     };
-    let (disabled, if_version) = (existing.disabled, Some(existing.version));
+    let disabled = existing.disabled;
+    let if_version = Some(existing.version);
     client
         .entities()
         .put(v1::PutEntityRequest { name: name.to_owned(), policies, disabled, metadata, if_version })
@@ -213,7 +215,8 @@ fn profile_facts(profile: &v1::LoginProfile) -> [(&'static str, String); 9] {
 }
 
 async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
-    let (client, mut entities) = (session.client().await?, Vec::new());
+    let client = session.client().await?;
+    let mut entities = Vec::new();
     let mut request = v1::ListEntitiesRequest { prefix, ..Default::default() };
     loop {
         let page = client.entities().list(request.clone()).await.context(|| "list the entities".to_owned())?;
@@ -225,7 +228,8 @@ async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
     }
     session.out.show(&json!({ "entities": entities.iter().map(to_json).collect::<Vec<_>>() }), |out| {
         let row = |entity: &v1::Entity| {
-            let (groups, policies) = (entity.groups.join(","), entity.effective_policies.join(","));
+            let groups = entity.groups.join(",");
+            let policies = entity.effective_policies.join(",");
             [entity.name.clone(), entity.display_name.clone(), state(entity), logins(entity), groups, policies]
         };
         table::rows(out, &["NAME", "PERSON", "STATE", "LOGINS", "GROUPS", "POLICIES"], entities.iter().map(row))

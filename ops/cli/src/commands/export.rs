@@ -200,7 +200,8 @@ type ReadResults = (Vec<(String, Plain)>, Vec<Failure>);
 /// Reads the latest value at each path. Returns the values and the per-secret errors.
 async fn read(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<ReadResults, Failure> {
     let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version: 0 }).collect();
-    let (mut found, mut failed) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut failed = Vec::new();
     for (path, value) in paths.iter().zip(bulk::read(session, client, environment, &items).await?) {
         match value {
             Ok(value) => found.push((path.clone(), value)),

@@ -49,7 +49,8 @@ impl Command {
             return show(session, &client.exposures().list(request).await.context(|| "list the exposures".to_owned())?);
         };
         let (environment, path) = resolve_existing(session, &client, &path).await?;
-        let (location, mut body) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
+        let location = format!("{environment}:{path}");
+        let mut body = json!({ "environment": environment, "path": path });
         let request = v1::SignOffExposureRequest { environment, path, reason, causes: cause, version: 0 };
         body["index"] = client.exposures().sign_off(request).await.context(|| format!("sign off {location}"))?.index.into();
         session.out.done(&body, &format!("signed off the exposed value of {location}"))

@@ -154,7 +154,8 @@ async fn remove_members(
             };
         }
         let Some(index) = found else {
-            let (what, hint) = (format!("cannot remove {entity}"), format!("run `holdfast group get {}`", group.name));
+            let what = format!("cannot remove {entity}");
+            let hint = format!("run `holdfast group get {}`", group.name);
             return Err(Failure::usage(what, "it is not a direct member of the group", hint));
         };
         group.members.remove(index);
@@ -182,7 +183,8 @@ fn show(session: &Session, group: &v1::Group) -> Result<(), Failure> {
 }
 
 async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
-    let (client, mut groups) = (session.client().await?, Vec::new());
+    let client = session.client().await?;
+    let mut groups = Vec::new();
     let mut request = v1::ListGroupsRequest { prefix, ..Default::default() };
     loop {
         let page = client.groups().list(request.clone()).await.context(|| "list the groups".to_owned())?;

@@ -118,7 +118,8 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
         machine.begin(&source)?;
     }
     // The ticket works once, so its files are kept until the installation has finished.
-    let (fetched, partial) = (machine.progress_path("node"), machine.progress_path("node.partial"));
+    let fetched = machine.progress_path("node");
+    let partial = machine.progress_path("node.partial");
     if !fetched.exists() {
         let was_interrupted = partial.exists();
         remove_directory(&partial)?;
@@ -149,7 +150,8 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
 /// Installs from a node directory. Does not wait for the node, which may need others for a quorum.
 fn from_directory(machine: &Machine, directory: &Path, session: &Session) -> Result<(), Failure> {
     let source = format!("--from {}", directory.display());
-    let (resumes, node) = (machine.check_resume(&source)?, NodeDirectory::read(directory)?);
+    let resumes = machine.check_resume(&source)?;
+    let node = NodeDirectory::read(directory)?;
     let is_empty = node.is_empty();
     if is_empty && node.is_alone_in_kit() {
         let failure =
@@ -171,7 +173,8 @@ fn from_directory(machine: &Machine, directory: &Path, session: &Session) -> Res
 }
 
 fn report(node: &NodeDirectory, state: &str, session: &Session) -> Result<(), Failure> {
-    let (id, address) = (node.member.node_id, format!("https://{}", node.member.client_address));
+    let id = node.member.node_id;
+    let address = format!("https://{}", node.member.client_address);
     session.out.done(&json!({ "node_id": id, "address": address }), &format!("node {id} at {address} {state}"))
 }
 

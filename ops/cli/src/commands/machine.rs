@@ -207,7 +207,8 @@ async fn list_secret_ids(session: &Session, name: String) -> Result<(), Failure>
     session.out.show(&json!({ "secret_ids": documents }), |out| {
         let row = |secret: &v1::SecretId| {
             let uses = if secret.uses_left == 0 { "any".to_owned() } else { secret.uses_left.to_string() };
-            let (created, expires) = (time::local(secret.created_at_ms), time::expiry(secret.expires_at_ms));
+            let created = time::local(secret.created_at_ms);
+            let expires = time::expiry(secret.expires_at_ms);
             [secret.accessor.clone(), uses, expires, created, secret.created_by.clone()]
         };
         table::rows(out, &["ACCESSOR", "USES LEFT", "EXPIRES", "CREATED", "BY"], secrets.iter().map(row))

@@ -87,7 +87,8 @@ fn parse_start(text: &str) -> Result<u64, String> {
 }
 
 pub(super) fn describe(window: &v1::PlannedMaintenance) -> String {
-    let (starts, ends) = (time::local(window.starts_at_ms), time::local(window.ends_at_ms));
+    let starts = time::local(window.starts_at_ms);
+    let ends = time::local(window.ends_at_ms);
     let verb = if window.cancelled { "cancelled" } else { "planned" };
     format!("maintenance {} from {starts} to {ends} is {verb}: {}", window.id, window.text)
 }

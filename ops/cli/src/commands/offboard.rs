@@ -138,7 +138,8 @@ impl Offboard {
     /// Rejects selectors and names that match nothing. A mistyped exception would revoke what was meant to stay, and a mistyped
     /// name would look like success.
     fn check_arguments(&self, session: &Session, inventory: &v1::OffboardingInventory) -> Result<(), Failure> {
-        let (name, what) = (&self.name, "nothing was done");
+        let name = &self.name;
+        let what = "nothing was done";
         let next = format!("`holdfast offboard {name}` lists the items and their actions");
         let is_listed = |text: &String| inventory.items.iter().any(|item| matches_any(item, std::slice::from_ref(text)));
         if let Some(unknown) = self.only.iter().chain(&self.except).find(|text| !is_listed(text)) {
@@ -158,7 +159,8 @@ impl Offboard {
     }
 
     async fn check_sign_offs(&self, client: &Client, inventory: &v1::OffboardingInventory) -> Result<(), Failure> {
-        let (name, what) = (&self.name, "nothing was done");
+        let name = &self.name;
+        let what = "nothing was done";
         if self.sign_off.is_empty() {
             return Ok(());
         }

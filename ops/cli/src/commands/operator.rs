@@ -322,8 +322,8 @@ async fn drop_old(session: &Session) -> Result<(), Failure> {
         (false, true) => format!("dropped {}", dropped.join(", ")),
         (false, false) => format!("dropped {}; {}", dropped.join(", "), response.kept.join("; ")),
     };
-    let (restorable, locked) =
-        (response.restorable.map(super::snapshot::restorable::from_proto), response.snapshots_with_dropped_keys);
+    let restorable = response.restorable.map(super::snapshot::restorable::from_proto);
+    let locked = response.snapshots_with_dropped_keys;
     let document = json!({ "dropped": response.dropped, "kept": response.kept, "restorable": restorable, "snapshots_with_dropped_keys": locked });
     let backups = restorable.map(|restorable| format!("\nbackup location: {restorable}")).unwrap_or_default();
     session.out.done(&document, &format!("{message}{backups}"))?;

@@ -92,9 +92,11 @@ impl Command {
 impl Run {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (pdca, request) = (client.pdca(), v1::PlanPdcaRequest { apply: self.apply && !self.dry_run, allow: self.allow });
+        let pdca = client.pdca();
+        let request = v1::PlanPdcaRequest { apply: self.apply && !self.dry_run, allow: self.allow };
         let id = pdca.plan_phase(request).await.context(|| "plan the PDCA cycle".to_owned())?.id;
-        let (request, action) = (v1::PdcaCycleRequest { id }, |phase| move || format!("run the {phase} phase of cycle {id}"));
+        let request = v1::PdcaCycleRequest { id };
+        let action = |phase| move || format!("run the {phase} phase of cycle {id}");
         pdca.do_phase(request).await.context(action("do"))?;
         let started = Instant::now();
         // This loop needs no sleep, because the node waits a few seconds in each check phase.

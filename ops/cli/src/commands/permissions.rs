@@ -14,7 +14,9 @@ const BATCHES_IN_FLIGHT: usize = 8;
 
 /// Whether the caller has a capability on a path. An empty environment is the system scope. The check itself needs no permission.
 pub(super) async fn has_permission(client: &Client, environment: &str, path: &str, capability: &str) -> Result<bool, Failure> {
-    let (environment, path, capability) = (environment.to_owned(), path.to_owned(), capability.to_owned());
+    let environment = environment.to_owned();
+    let path = path.to_owned();
+    let capability = capability.to_owned();
     let response = client.policies().test(v1::TestPolicyRequest { capability, environment, path, ..Default::default() }).await;
     Ok(none_if_refused(response)?.is_some_and(|response| response.judgements.iter().any(|decision| decision.allowed)))
 }
@@ -48,7 +50,8 @@ pub(super) async fn may_list_below(client: &Client, environment: &str, folder: &
 pub(super) async fn listable_environments(client: &Client) -> Result<Vec<(v1::Environment, bool)>, Failure> {
     let token = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "look up your token".to_owned())?;
     let mut policies = [token.policies, token.identity_policies].concat();
-    let (role_service, policy_service) = (client.roles(), client.policies());
+    let role_service = client.roles();
+    let policy_service = client.policies();
     for role in join_all(token.roles.into_iter().map(|name| role_service.get(v1::GetRoleRequest { name }))).await {
         policies.extend(none_if_refused(role)?.unwrap_or_default().policies);
     }

@@ -147,7 +147,8 @@ async fn fetch_published(session: &Session, authority: &str) -> Result<v1::Publi
 
 async fn list_certificates(session: &Session, authority: String) -> Result<(), Failure> {
     let mut request = v1::ListCertificatesRequest { environment: session.environment()?, authority, ..Default::default() };
-    let (client, mut certificates) = (session.client().await?, Vec::new());
+    let client = session.client().await?;
+    let mut certificates = Vec::new();
     loop {
         let page = client.pki().list_certificates(request.clone()).await.context(|| "list the certificates".to_owned())?;
         certificates.extend(page.certificates);

@@ -218,7 +218,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
     let documents: Vec<_> = policies.iter().map(to_json).collect();
     session.out.show(&json!({ "policies": documents }), |out| {
         let row = |policy: &v1::Policy| {
-            let (version, rules) = (format!("v{}", policy.version), policy.rules.len().to_string());
+            let version = format!("v{}", policy.version);
+            let rules = policy.rules.len().to_string();
             [policy.name.clone(), version, rules, time::local(policy.updated_at_ms)]
         };
         table::rows(out, &["NAME", "VERSION", "RULES", "UPDATED"], policies.iter().map(row))

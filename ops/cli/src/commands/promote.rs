@@ -122,7 +122,8 @@ impl Command {
 impl Plan {
     /// Creates the plan. The outer error is from resolving the paths, and the inner one from the planning request.
     async fn submit(self, session: &Session, client: &Client) -> Result<Result<v1::Promotion, ClientError>, Failure> {
-        let (mut items, mut prefixes) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut prefixes = Vec::new();
         for text in &self.items {
             let (from, to) = text.split_once('=').map_or((text.as_str(), text.as_str()), |(from, to)| (from.trim(), to.trim()));
             let from = resolve_in(session, client, &self.from, from, Purpose::Lookup).await?;

@@ -78,7 +78,9 @@ async fn list(session: &Session, all: bool) -> Result<(), Failure> {
             other => other.to_owned(),
         };
         let state = if measure.lifted_by.is_empty() { measure.state.clone() } else { format!("lifted by {}", measure.lifted_by) };
-        let (id, ends, alert) = (measure.id.to_string(), time::relative(measure.ends_at_ms), measure.alert.to_string());
+        let id = measure.id.to_string();
+        let ends = time::relative(measure.ends_at_ms);
+        let alert = measure.alert.to_string();
         let principal = display_names::label(&measure.principal, &measure.display_name);
         [id, action, principal, measure.rule.clone(), state, ends, alert, measure.text.clone()]
     };
@@ -87,7 +89,8 @@ async fn list(session: &Session, all: bool) -> Result<(), Failure> {
 }
 
 async fn lift(session: &Session, id: Option<u64>, principal: Option<String>, reason: String) -> Result<(), Failure> {
-    let (client, mut ids) = (session.client().await?, Vec::from_iter(id));
+    let client = session.client().await?;
+    let mut ids = Vec::from_iter(id);
     if let Some(principal) = principal {
         ids.extend(fetch_for_person(&client, &principal).await?.iter().map(|measure| measure.id));
         if ids.is_empty() {

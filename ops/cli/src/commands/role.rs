@@ -88,7 +88,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
     let documents: Vec<_> = roles.iter().map(to_json).collect();
     session.out.show(&json!({ "roles": documents }), |out| {
         let row = |role: &v1::Role| {
-            let (version, policies) = (format!("v{}", role.version), role.policies.join(","));
+            let version = format!("v{}", role.version);
+            let policies = role.policies.join(",");
             [role.name.clone(), version, policies, time::local(role.updated_at_ms), role.description.clone()]
         };
         table::rows(out, &["NAME", "VERSION", "POLICIES", "UPDATED", "DESCRIPTION"], roles.iter().map(row))

@@ -84,8 +84,8 @@ impl Command {
 }
 
 async fn set_paused(session: &Session, name: String, is_paused: bool) -> Result<(), Failure> {
-    let (request, client) =
-        (v1::RouteRequest { environment: session.environment()?, name: name.clone() }, session.client().await?);
+    let request = v1::RouteRequest { environment: session.environment()?, name: name.clone() };
+    let client = session.client().await?;
     let (verb, response) = if is_paused {
         ("pause", client.routes().pause(request).await)
     } else {

@@ -111,13 +111,15 @@ impl Run {
             // `exec` replaces this process, so the program keeps direct access to its terminal, its signals and its parent.
             return Err(launch.failure(&launch.command(&selected.variables)?.exec()));
         }
-        let (stop_timeout, splay) = (self.stop_timeout.unwrap_or(STOP_TIMEOUT_DEFAULT), self.splay.unwrap_or_default());
+        let stop_timeout = self.stop_timeout.unwrap_or(STOP_TIMEOUT_DEFAULT);
+        let splay = self.splay.unwrap_or_default();
         let on_change = self.watch.then_some(OnChange { signal: self.signal, stop_timeout, splay });
         Supervisor { access: &access, selection: &selection, launch, masking, on_change }.run(selected, reader).await
     }
 
     fn selection(&self, access: &SecretAccess) -> Result<Selection, Failure> {
-        let (settings, mut selection) = (&access.settings, Selection::default());
+        let settings = &access.settings;
+        let mut selection = Selection::default();
         for text in &self.prefix {
             resolver::check_text(text)?;
             // The reader splits off the environment, because it also works offline.

@@ -101,7 +101,8 @@ async fn end(user: &Session) -> Result<(), Failure> {
 }
 
 fn show(user: &Session, session: &DevSession) -> Result<(), Failure> {
-    let (record, cache) = (&session.record, dev_session::load_cache(session)?);
+    let record = &session.record;
+    let cache = dev_session::load_cache(session)?;
     let read_at_ms = cache.as_ref().and_then(|cache| cache.oldest_read_ms());
     let cached = cache.as_ref().map_or(0, |cache| cache.secrets.len());
     let unreported = dev_session::pending_reports(session).len();

@@ -86,7 +86,8 @@ impl Command {
 
 impl Sign {
     async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (key, name) = (input::read_text_file(&self.public_key)?, self.public_key.to_string_lossy());
+        let key = input::read_text_file(&self.public_key)?;
+        let name = self.public_key.to_string_lossy();
         if key.contains("PRIVATE KEY") || key.starts_with("PuTTY-") {
             return Err(Failure::usage(
                 format!("cannot sign {name}"),

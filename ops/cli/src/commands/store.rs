@@ -154,7 +154,8 @@ impl Command {
 
 impl Put {
     async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (name, environment) = (self.name, session.environment()?);
+        let name = self.name;
+        let environment = session.environment()?;
         let options = [
             ("region", self.region),
             ("role", self.role),
@@ -179,13 +180,16 @@ impl Put {
             options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
         // The server treats an empty option as absent, which selects the public cloud, the default mount or no role.
         if let Some((flag, _)) = options.iter().find(|(_, value)| value.trim().is_empty()) {
-            let (what, why) = (format!("cannot write store {name}"), format!("--{flag} is empty"));
+            let what = format!("cannot write store {name}");
+            let why = format!("--{flag} is empty");
             return Err(Failure::usage(what, why, "check for an unset variable, or omit the flag"));
         }
         let client = session.client().await?;
         let credential =
             resolve_in(session, &client, &environment, &self.credential.unwrap_or_default(), Purpose::Lookup).await?;
-        let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
+        let kind = self.kind;
+        let node_identity = self.node_identity;
+        let endpoint = String::new();
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
         let store = client.stores().put(request).await.context(|| format!("write store {name}"));
         // Match any missing object, not only a missing `secret`: the server reports another kind when the path looks like a
@@ -274,8 +278,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
             offboard::format_owner(&store.owner, &store.owner_state),
         ]
     };
-    let (titles, documents) =
-        (["STORE", "KIND", "ADDRESS", "LOGIN", "ROUTES", "STATE", "OWNER"], stores.iter().map(to_json).collect::<Vec<_>>());
+    let titles = ["STORE", "KIND", "ADDRESS", "LOGIN", "ROUTES", "STATE", "OWNER"];
+    let documents = stores.iter().map(to_json).collect::<Vec<_>>();
     session.out.show(&json!({ "stores": documents }), |out| table::rows(out, &titles, stores.iter().map(row)))
 }
 

@@ -82,7 +82,8 @@ impl Template {
             let tokens = access.token_source();
             return Agent::new(access.settings, tokens, vec![template]).run(reload).await;
         }
-        let (mut writer, rendered) = (Writer::default(), render(&access, &template.body).await?);
+        let mut writer = Writer::default();
+        let rendered = render(&access, &template.body).await?;
         if !writer.write(&[&template], &[rendered], &session.out)? {
             session.out.note(&format!("{} is up to date", path.display()));
         }

@@ -138,8 +138,8 @@ impl Command {
 }
 
 async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option<&Path>) -> Result<(), Failure> {
-    let (principal, has_lifetime) =
-        (request.principal.clone(), request.ttl_ms > 0 || request.ttl_ms_max > 0 || request.renewal_ms > 0);
+    let principal = request.principal.clone();
+    let has_lifetime = request.ttl_ms > 0 || request.ttl_ms_max > 0 || request.renewal_ms > 0;
     // Create the file first: a token that cannot be saved would be lost.
     let file = file.map(ReservedFile::create).transpose()?;
     let client = session.client().await?;
@@ -187,7 +187,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
     let documents: Vec<_> = tokens.iter().map(to_json).collect();
     session.out.show(&json!({ "tokens": documents }), |out| {
         let row = |token: &v1::Token| {
-            let (created, expires) = (time::local(token.created_at_ms), time::expiry(token.expires_at_ms));
+            let created = time::local(token.created_at_ms);
+            let expires = time::expiry(token.expires_at_ms);
             [
                 token.accessor.clone(),
                 display_names::label(&token.principal, &token.display_name),
@@ -216,7 +217,8 @@ pub(super) async fn fetch_descendant_count(client: &Client, accessor: Option<&st
 }
 
 fn count_descendants(root: &str, tokens: &[v1::Token]) -> usize {
-    let (mut queue, mut next) = (vec![root], 0);
+    let mut queue = vec![root];
+    let mut next = 0;
     while let Some(parent) = queue.get(next).copied() {
         // Expired tokens stay in the list for a while.
         let children = tokens.iter().filter(|token| token.parent == parent && !time::has_passed(token.expires_at_ms));

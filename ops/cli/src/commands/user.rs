@@ -239,7 +239,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
     session.out.show(&json!({ "users": documents }), |out| {
         let row = |user: &v1::User| {
             let names = grants::names(user.grants.as_ref());
-            let (created, last) = (time::local(user.created_at_ms), time::local(user.last_used_at_ms));
+            let created = time::local(user.created_at_ms);
+            let last = time::local(user.last_used_at_ms);
             [user.name.clone(), names, totp_status(user).to_owned(), state(user), created, last]
         };
         table::rows(out, &["USER", "POLICIES", "TOTP", "STATE", "CREATED", "LAST USED"], users.iter().map(row))

@@ -49,7 +49,8 @@ impl Watch {
             }
             paths.push(secret);
         }
-        let (target, mut after_index) = (Target { environment, prefix: folder(&path), paths }, self.after);
+        let target = Target { environment, prefix: folder(&path), paths };
+        let mut after_index = self.after;
         let opened = target.open(&client, after_index).await;
         let mut events = opened.context(|| format!("watch {path}"))?;
         loop {
@@ -103,7 +104,8 @@ fn show(session: &Session, event: &v1::WatchEvent) -> Result<(), Failure> {
         "versions": event.versions,
     });
     let versions: Vec<_> = event.versions.iter().map(|version| format!("v{version}")).collect();
-    let (path, versions) = (sanitize(&event.path), versions.join(","));
+    let path = sanitize(&event.path);
+    let versions = versions.join(",");
     let line = format!("{} {:>8} {:<9} {path} {versions}", time::local(event.stamp_ms), event.index, event.change);
     session.out.show_item(&document, line.trim_end())
 }

@@ -85,7 +85,8 @@ impl Leases {
     /// user while the old one still works.
     pub(crate) async fn renew_next(&mut self, client: &Client) -> Result<bool, Failure> {
         let Some((key, active)) = self.0.iter_mut().min_by_key(|(_, active)| active.due_ms) else { return Ok(true) };
-        let (key, name) = (key.clone(), active.lease.name.clone());
+        let key = key.clone();
+        let name = active.lease.name.clone();
         let request =
             v1::RenewLeaseRequest { environment: active.lease.environment.clone(), lease: name.clone(), increment_ms: 0 };
         match client.leases().renew(request).await.context(|| format!("renew the lease {name}")) {

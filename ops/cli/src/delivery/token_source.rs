@@ -92,7 +92,8 @@ impl TokenSource {
         let client = settings.client().await?;
         let (client, details, skew_ms) = if let Some(method) = &self.method {
             let response = method.log_in(&client).await?;
-            let (token, details) = (Token::parse(response.token)?, response.details.unwrap_or_default());
+            let token = Token::parse(response.token)?;
+            let details = response.details.unwrap_or_default();
             let skew_ms = details.created_at_ms.checked_signed_diff(time::now_ms()).unwrap_or(0);
             if let Some(sink) = &self.sink {
                 let staged = sink.stage(token.expose().as_bytes(), None)?;

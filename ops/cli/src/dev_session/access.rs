@@ -146,7 +146,8 @@ impl SecretAccess {
     /// another environment than the file's, only the env files' references to the environment in use are kept, so that values do
     /// not cross environments.
     fn project_selection(&self, root: &Path) -> Result<Selection, Failure> {
-        let (file, used) = (ProjectFile::read(root)?, self.settings.environment()?);
+        let file = ProjectFile::read(root)?;
+        let used = self.settings.environment()?;
         // In 0.3.0 the environment had to come from another setting.
         let also_full_paths = self.settings.has_unused_legacy_project() && self.settings.without_project().environment().is_ok();
         if used == file.environment || !also_full_paths {

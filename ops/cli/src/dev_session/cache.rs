@@ -89,7 +89,8 @@ pub(super) async fn update(session: &DevSession, client: &Client, reader: &Reade
     }
     // A damaged cache is replaced.
     let mut cache = load(session).ok().flatten().unwrap_or_default();
-    let (requested, received) = (&reader.read_set, &reader.snapshot);
+    let requested = &reader.read_set;
+    let received = &reader.snapshot;
     cache.folders.retain(|folder, _| !requested.folders.contains(folder));
     cache.secrets.retain(|id, _| {
         let is_removed = |folder: &Folder| {

@@ -37,7 +37,8 @@ pub(crate) fn locate(records: &mut Vec<FileRecord>) -> Vec<FileRecord> {
 
 /// Deletes the files that still have the written contents. Every file is tried, whatever happens to the others.
 pub(super) fn delete(mut records: Vec<FileRecord>, warnings: &mut Vec<String>) -> Vec<Result<PathBuf, Failure>> {
-    let (missing, mut deleted) = (locate(&mut records), Vec::new());
+    let missing = locate(&mut records);
+    let mut deleted = Vec::new();
     for record in records.into_iter().chain(missing) {
         let path = record.path.display();
         if record.matches(&record.path) {
@@ -77,7 +78,9 @@ fn search(missing: &mut Vec<FileRecord>) -> Vec<FileRecord> {
     let old_dirs =
         missing.iter().filter_map(|record| record.path.ancestors().skip(1).find_map(|folder| folder.canonicalize().ok()));
     let mut queue: VecDeque<PathBuf> = old_dirs.chain(std::env::current_dir()).collect();
-    let (mut visited, mut found, mut entries_left) = (BTreeSet::new(), Vec::new(), ENTRIES_MAX);
+    let mut visited = BTreeSet::new();
+    let mut found = Vec::new();
+    let mut entries_left = ENTRIES_MAX;
     while let Some(folder) = queue.pop_front().filter(|_| !missing.is_empty() && entries_left > 0) {
         if !visited.insert(folder.clone()) {
             continue;

@@ -31,7 +31,8 @@ pub(crate) struct Project {
 
 impl Project {
     pub(crate) fn load(root: &Path) -> Result<Project, Failure> {
-        let (file, path) = (ProjectFile::read(root)?, root.join(PROJECT_FILE));
+        let file = ProjectFile::read(root)?;
+        let path = root.join(PROJECT_FILE);
         let invalid = |why: String| ProjectFile::invalid(root, why);
         let ttl_ms = file.ttl.as_deref().map_or(Ok(TTL_MS_DEFAULT), parse_ttl).map_err(|why| invalid(format!("ttl: {why}")))?;
         let cache_ttl_ms = file.cache_ttl.as_deref().map_or(Ok(TTL_MS_MAX), time::parse_duration_ms);
@@ -48,7 +49,8 @@ impl Project {
                 return Err(invalid(format!("the destination {} is outside the working tree", table.destination.display())));
             }
         }
-        let (environment, policies) = (file.environment, file.policies);
+        let environment = file.environment;
+        let policies = file.policies;
         let templates = Template::load_all(file.template, &path)?;
         Ok(Project { root: root.to_owned(), environment, ttl_ms, cache_ttl_ms, policies, selection, templates })
     }
@@ -74,7 +76,8 @@ mod tests {
 
     #[test]
     fn a_repository_cannot_have_files_written_outside_its_working_tree() {
-        let (folder, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let elsewhere = tempfile::tempdir().unwrap();
         let root = folder.path().canonicalize().unwrap();
         std::os::unix::fs::symlink(elsewhere.path(), root.join("link")).unwrap();
         for path in ["a", "./a", "new/folder/a"] {

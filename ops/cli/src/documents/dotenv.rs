@@ -183,7 +183,8 @@ impl<'a> Parser<'a> {
     fn parse_double_quoted(&mut self) -> Result<String, ParseError> {
         let unclosed = self.error("the quote \" is never closed");
         let mut value = String::new();
-        let (mut has_escape, mut has_backslash) = (false, false);
+        let mut has_escape = false;
+        let mut has_backslash = false;
         let body = &self.rest[1..];
         let mut chars = body.char_indices();
         while let Some((at, ch)) = chars.next() {

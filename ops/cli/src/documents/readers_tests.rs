@@ -67,7 +67,8 @@ fn shells_read_every_value() {
 #[test]
 fn libraries_read_every_value_that_is_not_said_to_be_misread() {
     let node = "const text = require('fs').readFileSync(process.argv[1], 'utf8'); console.log(JSON.stringify(";
-    let (own, library) = (format!("{node}require('util').parseEnv(text)))"), format!("{node}require('dotenv').parse(text)))"));
+    let own = format!("{node}require('util').parseEnv(text)))");
+    let library = format!("{node}require('dotenv').parse(text)))");
     let readers = [
         ("python3", ["-c", "import dotenv"], ["-c", PYTHON]),
         ("node", ["-e", "require('util').parseEnv('A=1')"], ["-e", &own]),

@@ -181,7 +181,8 @@ impl<'a> Reader<'a> {
     }
 
     fn parse_mapping(&mut self) -> Result<Vec<Member>, ParseError> {
-        let (mut members, mut merged) = (Vec::<Member>::new(), Vec::new());
+        let mut members = Vec::<Member>::new();
+        let mut merged = Vec::new();
         let mut lines = HashMap::new();
         loop {
             let (event, span) = self.next_event()?;

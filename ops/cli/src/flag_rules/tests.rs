@@ -42,7 +42,8 @@ struct Leaf {
 fn leaves() -> Vec<Leaf> {
     let mut root = cli::command();
     root.build();
-    let (mut waiting, mut found) = (vec![Leaf { path: String::new(), command: root }], Vec::new());
+    let mut waiting = vec![Leaf { path: String::new(), command: root }];
+    let mut found = Vec::new();
     while let Some(leaf) = waiting.pop() {
         for below in leaf.command.get_subcommands().filter(|below| below.get_name() != "help") {
             waiting.push(Leaf { path: format!("{} {}", leaf.path, below.get_name()).trim().to_owned(), command: below.clone() });
@@ -137,7 +138,8 @@ fn a_flag_that_is_given_twice_keeps_both_values_or_is_refused() {
     let mut count = 0;
     for leaf in leaves() {
         for flag in leaf.flags() {
-            let (name, twice) = (name_of(flag), vec![written(flag, 0), written(flag, 1)]);
+            let name = name_of(flag);
+            let twice = vec![written(flag, 0), written(flag, 1)];
             match leaf.parse_completed(twice, &[]) {
                 Ok(matches) => {
                     let kept: Vec<&OsStr> = matches.get_raw(flag.get_id().as_str()).unwrap().collect();
@@ -160,7 +162,8 @@ fn a_global_flag_is_not_overridden_after_the_command() {
     let mut root = cli::command();
     root.build();
     for flag in root.get_arguments().filter(|flag| flag.is_global_set() && flag.get_action().takes_values()) {
-        let (one, other) = (written(flag, 0), written(flag, 1));
+        let one = written(flag, 0);
+        let other = written(flag, 1);
         let more = match name_of(flag) {
             "cert-file" => " --key-file=k",
             "key-file" => " --cert-file=c",

@@ -41,7 +41,9 @@ impl AfterHelp {
 
 /// Breaks a long command with backslashes, before a flag or a pipe that is not in quotes.
 fn wrap_command(command: &str) -> String {
-    let (mut parts, mut start, mut quote) = (Vec::new(), 0, None);
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut quote = None;
     for (at, character) in command.char_indices() {
         match (character, quote) {
             (_, Some(open)) if character == open => quote = None,
@@ -54,7 +56,8 @@ fn wrap_command(command: &str) -> String {
         }
     }
     parts.push(&command[start..]);
-    let (mut lines, mut line) = (Vec::new(), "  ".to_owned());
+    let mut lines = Vec::new();
+    let mut line = "  ".to_owned();
     for part in parts {
         if !line.trim().is_empty() && line.len() + part.len() + " \\".len() > WIDTH {
             lines.push(std::mem::replace(&mut line, "     ".to_owned()));

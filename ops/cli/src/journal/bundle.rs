@@ -58,7 +58,8 @@ impl Header {
             Some(text) => Some(unhex::<32>(text)?),
             None => None,
         };
-        let (first_seq, last_seq) = (Some(self.first_seq), Some(self.last_seq));
+        let first_seq = Some(self.first_seq);
+        let last_seq = Some(self.last_seq);
         let context = ChainContext {
             cluster: Some(unhex(&self.cluster)?),
             epoch: Some(self.epoch),

@@ -185,7 +185,8 @@ proptest! {
     #[test]
     fn every_dropped_run_of_records_is_named((header, mut records, one, other) in places()) {
         let genuine = records.last().unwrap().clone();
-        let (first, last) = (records[one].seq, records[other].seq);
+        let first = records[one].seq;
+        let last = records[other].seq;
         records.drain(one..=other);
         prop_assert_eq!(damages(&rewritten(&header, &records, &genuine)), [Damage::Missing { first, last }]);
     }
@@ -193,7 +194,8 @@ proptest! {
     #[test]
     fn two_records_that_changed_places_are_named((header, mut records, one, other) in places()) {
         let last = records.last().unwrap().clone();
-        let (early, late) = (records[other].seq, records[one].seq);
+        let early = records[other].seq;
+        let late = records[one].seq;
         records.swap(one, other);
         let found = damages(&rewritten(&header, &records, &last));
         let expected = Damage::Early { seq: early, instead_of: late };

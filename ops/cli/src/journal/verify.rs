@@ -314,7 +314,8 @@ impl Verifier {
                 Some("its timestamp is not after that of the previous record".to_owned())
             }
             Ok(leaf) => {
-                (self.stamp_us, self.epoch) = (leaf.stamp_us, leaf.epoch);
+                self.stamp_us = leaf.stamp_us;
+                self.epoch = leaf.epoch;
                 None
             }
         };

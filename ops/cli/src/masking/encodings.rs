@@ -71,7 +71,8 @@ fn url_forms(value: &[u8]) -> Vec<Vec<u8>> {
             } else if byte == b' ' && is_form {
                 encoded.push(b'+');
             } else {
-                let (hex, mut escape) = (if is_upper { &HEXUPPER } else { &HEXLOWER }, [b'%'; 3]);
+                let hex = if is_upper { &HEXUPPER } else { &HEXLOWER };
+                let mut escape = [b'%'; 3];
                 hex.encode_mut(&[byte], &mut escape[1..]);
                 encoded.extend(escape);
             }

@@ -20,7 +20,8 @@ const COARSE_PIECE: usize = 16;
 /// Returns the single-line encodings of `values`, in the order in which to replace them. Multi-line forms are omitted, because
 /// the runner would mask each of their lines, even a lone `{`.
 pub(crate) fn line_masks(values: &[Zeroizing<Vec<u8>>]) -> Vec<String> {
-    let (mut masks, mut seen) = (whole_forms(values), BTreeSet::new());
+    let mut masks = whole_forms(values);
+    let mut seen = BTreeSet::new();
     masks.extend(values.iter().flat_map(|value| base64_pieces(value)));
     masks.retain(|mask| seen.insert(mask.clone()));
     masks

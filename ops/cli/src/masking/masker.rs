@@ -14,7 +14,8 @@ const WRAPPED_LINE_MIN: usize = 60;
 
 /// The characters of the standard and URL-safe base64 alphabets. A lookup table avoids mispredicted branches on random text.
 const IS_BASE64: [bool; 256] = {
-    let (mut table, mut byte) = ([false; 256], 0_u8);
+    let mut table = [false; 256];
+    let mut byte = 0_u8;
     while byte.is_ascii() {
         table[byte as usize] = byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'-' | b'_');
         byte += 1;
@@ -81,7 +82,8 @@ impl Masker {
     }
 
     fn scan(&mut self, patterns: &Patterns, is_last: bool, out: &mut Vec<u8>) {
-        let (mut written, mut at) = (0, 0);
+        let mut written = 0;
+        let mut at = 0;
         loop {
             at += patterns.skip(&self.pending[at..]);
             let rest = &self.pending[at..];
@@ -116,7 +118,8 @@ impl Masker {
         let visible = self.hidden_until.clamp(start, end);
         if start < visible && !self.is_hiding {
             out.extend_from_slice(REPLACEMENT);
-            (self.is_hiding, self.has_replaced) = (true, true);
+            self.is_hiding = true;
+            self.has_replaced = true;
         }
         if visible < end {
             out.extend_from_slice(&self.pending[visible..end]);

@@ -48,7 +48,8 @@ impl Patterns {
             text[at..].windows(VALUE_BYTES_MIN).position(|window| self.short_prefixes.has(short_key(window)))
         {
             at += skipped;
-            let (rest, filter) = (&text[at..], &self.long_prefixes);
+            let rest = &text[at..];
+            let filter = &self.long_prefixes;
             if filter.has(short_key(rest)) || long_key(rest).is_none_or(|key| filter.has(key)) {
                 return at;
             }

@@ -11,7 +11,8 @@ use super::{masker::REPLACEMENT, *};
 
 /// Masks `text`, cut into chunks of these sizes in turn.
 fn mask(patterns: &Patterns, mut text: &[u8], sizes: &[usize]) -> Vec<u8> {
-    let (mut masker, mut out) = (Masker::default(), Vec::new());
+    let mut masker = Masker::default();
+    let mut out = Vec::new();
     for size in sizes.iter().cycle() {
         if text.is_empty() {
             break;
@@ -75,9 +76,11 @@ proptest! {
         let out = String::from_utf8(mask(&Patterns::new([&value]), &wrapped, &sizes)).unwrap();
         prop_assert_eq!(out.matches(end).count(), (text.len() - 1) / width);
         let joined = out.replace(end, "");
-        let (head, tail) = (joined.split('*').next().unwrap(), joined.rsplit('*').next().unwrap());
+        let head = joined.split('*').next().unwrap();
+        let tail = joined.rsplit('*').next().unwrap();
         // The characters at both ends hold bits of the neighbours, and may go either way; so may a newline and padding.
-        let (start, stop) = ((before.len() * 8).div_ceil(6), (before.len() + value.len()) * 8 / 6);
+        let start = (before.len() * 8).div_ceil(6);
+        let stop = (before.len() + value.len()) * 8 / 6;
         prop_assert!(text.starts_with(head) && head.len() == start, "{}", out);
         prop_assert!(text[stop..].ends_with(tail) && tail.len() + 6 >= text.len() - stop, "{}", out);
         prop_assert_eq!(joined.replace('*', ""), format!("{head}{tail}"));
@@ -133,7 +136,9 @@ fn the_encoders_of_other_languages_are_known() {
 
 #[test]
 fn only_the_possible_start_of_a_value_is_held_back() {
-    let (patterns, mut masker, mut out) = (Patterns::new(["hunter2"]), Masker::default(), Vec::new());
+    let patterns = Patterns::new(["hunter2"]);
+    let mut masker = Masker::default();
+    let mut out = Vec::new();
     masker.push(&patterns, b"done\nPassword: ", &mut out);
     assert_eq!(out, b"done\nPassword: ");
     masker.push(&patterns, b"hunt", &mut out);

@@ -33,7 +33,8 @@ impl<'a> Discovery<'a> {
     /// Asks every configured address. `wanted` is one more address whose node is to be identified.
     pub(super) async fn start(session: &'a Session, wanted: Option<&str>) -> Result<Discovery<'a>, Failure> {
         let addresses = session.addresses.iter().map(String::as_str).chain(wanted).map(host_and_port).collect();
-        let (endpoints, request) = (session.client().await?.each_node(), v1::MembersRequest { addresses });
+        let endpoints = session.client().await?.each_node();
+        let request = v1::MembersRequest { addresses };
         let mut discovery =
             Discovery { session, endpoints, request, reports: Vec::new(), nodes: Vec::new(), members: BTreeSet::new() };
         discovery.query_addresses(TIMEOUT).await;

@@ -24,7 +24,8 @@ impl EntrySelector {
     pub(crate) fn take_environment(&mut self) -> Option<String> {
         let (environment, path) =
             self.name.split_once(':').filter(|(name, _)| self.keys.contains(&"path") && may_be_environment(name))?;
-        let (environment, path) = (environment.to_owned(), path.to_owned());
+        let environment = environment.to_owned();
+        let path = path.to_owned();
         self.name = path;
         Some(environment)
     }

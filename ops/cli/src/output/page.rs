@@ -122,7 +122,8 @@ mod tests {
 
     fn every_block() -> Vec<Block> {
         let typed = || TYPED.to_owned();
-        let (facts, table) = (Block::KeyValues(vec![("reason", typed())]), Block::Table(&["Subject"], vec![vec![typed()]]));
+        let facts = Block::KeyValues(vec![("reason", typed())]);
+        let table = Block::Table(&["Subject"], vec![vec![typed()]]);
         vec![
             Block::Title(typed()),
             Block::Paragraph(typed()),

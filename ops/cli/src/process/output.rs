@@ -44,7 +44,8 @@ impl MaskedOutput {
     pub(super) fn attach(command: &mut Command, mask: &Mask) -> io::Result<MaskedOutput> {
         let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let stderr = File::from(io::stderr().as_fd().try_clone_to_owned()?);
-        let (stdout_meta, stderr_meta) = (stdout.metadata()?, stderr.metadata()?);
+        let stdout_meta = stdout.metadata()?;
+        let stderr_meta = stderr.metadata()?;
         let mut output = MaskedOutput { mask: mask.clone(), threads: Vec::new(), exited: Arc::default() };
         // If both streams have the same destination, a single pipe preserves their order. The output is then treated as a log
         // even if it is a file, which is how Jenkins collects a step's output.
@@ -69,7 +70,8 @@ impl MaskedOutput {
 
     fn pipe_to(&mut self, to: File, name: &'static str) -> io::Result<PipeWriter> {
         let (from, writer) = io::pipe()?;
-        let (mask, exited) = (self.mask.clone(), Arc::clone(&self.exited));
+        let mask = self.mask.clone();
+        let exited = Arc::clone(&self.exited);
         self.threads.push(thread::Builder::new().spawn(move || {
             let mut masker = Masker::default();
             // After an error the pipe is closed, so the program learns that its output goes nowhere.
@@ -117,7 +119,8 @@ fn copy(
     mask: &Mask,
     exited: &OnceLock<Instant>,
 ) -> io::Result<()> {
-    let (mut chunk, mut masked) = (vec![0; CHUNK_BYTES], Vec::new());
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut masked = Vec::new();
     let mut bytes_after_exit = 0;
     loop {
         // Output to an archiver is never cut off after `LINGER`: it is copied until the pipe closes.

@@ -31,7 +31,8 @@ impl Process {
 
 pub(super) fn descendants(root: Pid) -> Vec<Process> {
     let mut others = processes(None);
-    let (mut parents, mut found) = (vec![root.as_raw_nonzero().get().unsigned_abs()], Vec::new());
+    let mut parents = vec![root.as_raw_nonzero().get().unsigned_abs()];
+    let mut found = Vec::new();
     while let Some(parent) = parents.pop() {
         for ProcessInfo { id, started, .. } in others.extract_if(.., |other| other.parent == parent) {
             parents.push(id);

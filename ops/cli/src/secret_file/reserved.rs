@@ -55,7 +55,8 @@ mod tests {
     #[test]
     fn only_the_empty_reserved_file_is_removed() {
         let folder = tempfile::tempdir().unwrap();
-        let (first, second) = (folder.path().join("first"), folder.path().join("second"));
+        let first = folder.path().join("first");
+        let second = folder.path().join("second");
         drop(ReservedFile::create(&first).unwrap());
         ReservedFile::create(&first).unwrap().write("key").unwrap();
         assert!(ReservedFile::create(&first).is_err());

@@ -72,7 +72,8 @@ impl Session {
     /// The same settings for a stored connection and its token, which was read from `file`.
     pub(crate) fn with_connection(&self, connection: &Connection, token: Token, file: PathBuf) -> Session {
         let Connection { addresses, ca_file, server_name, certificate } = connection.clone();
-        let (token, token_origin) = (Some(token), TokenOrigin::File(file));
+        let token = Some(token);
+        let token_origin = TokenOrigin::File(file);
         Session { addresses, has_address: true, ca_file, server_name, certificate, token, token_origin, ..self.clone() }
     }
 }

@@ -90,7 +90,8 @@ impl ProjectFile {
         }
         let parsed = toml::read(&text).and_then(deserialize::from_node);
         let mut file: ProjectFile = parsed.map_err(|error| ProjectFile::invalid(root, error.to_string()))?;
-        (file.version, file.environment) = (version, file.environment.trim().to_owned());
+        file.version = version;
+        file.environment = file.environment.trim().to_owned();
         if !may_be_environment(&file.environment) {
             return Err(ProjectFile::invalid(root, "environment must be a name of lower-case letters, digits and dashes"));
         }

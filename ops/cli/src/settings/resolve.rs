@@ -31,7 +31,8 @@ impl Session {
         // A remembered CA file must not replace the system's trust store for other servers.
         let is_chosen = |known: &String| addresses.iter().any(|address| login::is_same_address(address, known));
         if profile.is_from_login && !profile.addresses().iter().any(is_chosen) {
-            (profile.ca_file, profile.server_name) = (None, None);
+            profile.ca_file = None;
+            profile.server_name = None;
         }
         let login_file = login_file(&addresses, variables);
         let stored_login = login_file.clone().filter(|file| file.is_file());

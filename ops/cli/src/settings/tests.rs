@@ -44,8 +44,10 @@ fn a_kits_settings_go_on_working_without_the_first_token_and_lead_to_its_setup_c
 
 #[test]
 fn a_link_to_a_kits_profile_finds_the_kits_files() {
-    let (kit, home) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (ca, link) = (write(&kit, "ca.pem", "-"), home.path().join("client.toml"));
+    let kit = tempfile::tempdir().unwrap();
+    let home = tempfile::tempdir().unwrap();
+    let ca = write(&kit, "ca.pem", "-");
+    let link = home.path().join("client.toml");
     let profile = write(&kit, "client.toml", "ca_file = 'ca.pem'\ntoken_file = 'root-token'");
     std::os::unix::fs::symlink(profile, &link).unwrap();
     let session = session(Globals { profile_file: Some(link), ..Globals::default() }, &[]).unwrap();

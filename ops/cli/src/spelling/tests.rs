@@ -53,7 +53,8 @@ fn arguments(line: &str) -> Vec<OsString> {
 
 #[test]
 fn no_visible_verb_or_flag_has_another_standard_spelling() {
-    let (root, mut wrong) = (cli::command_with_aliases(), Vec::new());
+    let root = cli::command_with_aliases();
+    let mut wrong = Vec::new();
     for (path, command) in visible("", &root).into_iter().filter(|(_, command)| !command.is_subcommand_required_set()) {
         let verb = command.get_name();
         let is_synonym =
@@ -92,7 +93,8 @@ fn what_can_be_configured_can_be_listed_and_shown() {
 
 #[test]
 fn help_uses_only_standard_words() {
-    let (root, mut wrong) = (cli::command_with_aliases(), Vec::new());
+    let root = cli::command_with_aliases();
+    let mut wrong = Vec::new();
     let commands = visible("", &root);
     for (path, command) in &commands {
         let mut text = format!("{} {}", command.get_about().unwrap(), command.get_after_help().cloned().unwrap_or_default());
@@ -118,7 +120,9 @@ fn help_uses_only_standard_words() {
 
 #[test]
 fn every_released_spelling_still_parses_and_is_in_the_man_pages() {
-    let (mut declared, standard, manual) = (cli::command(), cli::command_with_aliases(), cli::manual_command());
+    let mut declared = cli::command();
+    let standard = cli::command_with_aliases();
+    let manual = cli::manual_command();
     let released: Vec<_> = include_str!("released.txt").lines().filter_map(|line| line.split_once(':')).collect();
     assert!(released.len() > 300);
     for (path, flags) in released {
@@ -140,7 +144,8 @@ fn every_released_spelling_still_parses_and_is_in_the_man_pages() {
 
 #[test]
 fn the_tables_name_nothing_that_is_declared_or_missing() {
-    let (declared, standard) = (cli::command(), cli::command_with_aliases());
+    let declared = cli::command();
+    let standard = cli::command_with_aliases();
     for (path, _) in SHORTCUTS {
         assert!(find(&declared, path).is_none() && find(&standard, path).is_some(), "{path}");
     }

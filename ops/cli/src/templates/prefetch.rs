@@ -10,7 +10,8 @@ const SHORT_CIRCUITS: [&str; 7] = ["and", "or", "in", "<", ">", "==", "!"];
 
 /// Returns the literal arguments of the `secret` calls that always run.
 pub(super) fn unconditional_lookups(mut source: &str) -> Vec<&str> {
-    let (mut found, mut depth) = (Vec::new(), 0_usize);
+    let mut found = Vec::new();
+    let mut depth = 0_usize;
     while let Some((_, rest)) = source.split_once('{') {
         source = rest;
         if let Some(comment) = rest.strip_prefix('#') {
@@ -67,7 +68,8 @@ fn literal_arguments<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
 /// The words, quoted strings and punctuation of a tag, and the source after its `end`.
 fn tokenize<'a>(mut source: &'a str, end: &str) -> Option<(Vec<&'a str>, &'a str)> {
     let is_word = |character: char| character.is_alphanumeric() || character == '_';
-    let (mut tokens, mut open_braces) = (Vec::new(), 0);
+    let mut tokens = Vec::new();
+    let mut open_braces = 0;
     loop {
         source = source.trim_start();
         if open_braces == 0

@@ -95,7 +95,8 @@ impl Writer {
 fn commit_all(group: &[&Template], files: Vec<StagedFile>, out: &Output) -> Result<bool, Failure> {
     let mut replaced = Vec::new();
     for (template, file) in group.iter().zip(files).filter(|(_, file)| file.is_change()) {
-        let (old, record) = (fs::read(&template.destination.path).ok(), file.record.clone());
+        let old = fs::read(&template.destination.path).ok();
+        let record = file.record.clone();
         match file.commit() {
             Ok(_) => replaced.push((&template.destination, old, record)),
             Err(failure) => {

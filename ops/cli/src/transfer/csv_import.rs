@@ -28,7 +28,8 @@ pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Warnings), ParseError> {
     let Some((headers, body)) = rows.split_first() else { return Ok((Vec::new(), Warnings::new())) };
     let width = rows.iter().map(|row| row.cells.len()).max().unwrap_or_default();
     let column = |known: &[&str]| headers.cells.iter().position(|header| known.contains(&header.trim().to_lowercase().as_str()));
-    let (names, values) = (column(&NAME_HEADERS), column(&VALUE_HEADERS));
+    let names = column(&NAME_HEADERS);
+    let values = column(&VALUE_HEADERS);
     let (name_at, value_at, rows) = match (width, names, values) {
         (2, Some(name), Some(value)) => (name, Some(value), body),
         // A secret may be named `key`, and a value may be `password`, so this row may or may not be a header.
@@ -96,7 +97,8 @@ fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
         return Err(ParseError::new(0, 0, "a quote is not closed in this table: inside quotes, write a quote twice"));
     }
     let mut reader = ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(body.as_bytes());
-    let (mut rows, mut positions) = (Vec::new(), LineCursor::new(body));
+    let mut rows = Vec::new();
+    let mut positions = LineCursor::new(body);
     for record in reader.records() {
         let record = record.map_err(|_| ParseError::new(0, 0, "this is not a CSV table"))?;
         let start = record.position().map_or(0, |position| usize::try_from(position.byte()).unwrap_or_default());
@@ -115,7 +117,8 @@ fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
         let mut is_formula = false;
         for cell in &mut cells {
             if let Some(text) = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"')).map(str::to_owned) {
-                (*cell, is_formula) = (text, true);
+                *cell = text;
+                is_formula = true;
             }
         }
         if cells.iter().any(|cell| !cell.trim().is_empty()) {

@@ -62,7 +62,8 @@ pub(crate) fn review(path: &str, old: Option<&Plain>, new: &Plain) -> Result<Vec
 /// A change that is easy to overlook in an editor.
 fn side_effect(old: Option<&Plain>, new: &Plain) -> Option<&'static str> {
     let trailing = |bytes: &[u8]| bytes.len() - bytes.trim_ascii_end().len();
-    let (old, new) = (old.map(Plain::raw), new.raw());
+    let old = old.map(Plain::raw);
+    let new = new.raw();
     // A new key or certificate usually ends with one newline.
     let expected = old.as_ref().map_or(usize::from(new.ends_with(b"\n")), |old| trailing(old.as_slice()));
     if new.is_empty() && old.is_some() {

@@ -15,7 +15,8 @@ pub(crate) fn zip(name: &str, content: &[u8]) -> Vec<u8> {
 }
 
 pub(crate) fn tar(name: &str, content: &[u8]) -> Vec<u8> {
-    let (mut builder, mut header) = (tar::Builder::new(Vec::new()), tar::Header::new_gnu());
+    let mut builder = tar::Builder::new(Vec::new());
+    let mut header = tar::Header::new_gnu();
     header.set_size(content.len() as u64);
     builder.append_data(&mut header, name, content).unwrap();
     builder.into_inner().unwrap()
@@ -54,7 +55,8 @@ fn a_bomb_stops_at_the_limit_and_keeps_what_was_found() {
 
 #[test]
 fn an_archive_that_cannot_be_read_makes_the_scan_incomplete() {
-    let (packed, zipped) = (gzip(&[b'a'; 5000]), zip("a", b"text"));
+    let packed = gzip(&[b'a'; 5000]);
+    let zipped = zip("a", b"text");
     for (content, reason) in [
         ((0..9).fold(b"text".to_vec(), |inner, _| gzip(&inner)), "nested more than 6 deep"),
         (packed[..packed.len() - 9].to_vec(), "not read to its end"),

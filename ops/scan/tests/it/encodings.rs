@@ -20,7 +20,8 @@ fn utf16_is_decoded_with_and_without_a_byte_order_mark() {
 
 #[test]
 fn a_file_with_both_utf8_and_utf16_is_searched_as_both() {
-    let (narrow, wide) = (format!("A={}\n", token(1)).into_bytes(), utf16(&format!("B={}\n", token(2)), u16::to_le_bytes));
+    let narrow = format!("A={}\n", token(1)).into_bytes();
+    let wide = utf16(&format!("B={}\n", token(2)), u16::to_le_bytes);
     for parts in [[narrow.clone(), wide.clone()], [wide, narrow]] {
         assert_eq!(places(&scan("a", parts.concat())), ["a:1", "a:2"]);
     }
@@ -28,7 +29,8 @@ fn a_file_with_both_utf8_and_utf16_is_searched_as_both() {
 
 #[test]
 fn encodings_are_decoded_and_do_not_change_the_fingerprint() {
-    let (secret, mut cases) = (token(1), Vec::new());
+    let secret = token(1);
+    let mut cases = Vec::new();
     let each = |format: fn(u8) -> String| secret.bytes().map(format).collect::<String>();
     let long = STANDARD.encode(format!("{}\n{secret}\n", "a line of settings\n".repeat(9)));
     cases.push((STANDARD.encode(&secret), vec!["base64"]));

@@ -69,7 +69,8 @@ fn a_scan_is_incomplete_when_git_fails() {
             assert!(!repository.history().complete, "{object} {damage:?}");
         }
     }
-    let (repository, plain) = (Repository::new(), tempfile::tempdir().unwrap());
+    let repository = Repository::new();
+    let plain = tempfile::tempdir().unwrap();
     assert!(repository.history().complete, "an empty repository has no secrets");
     for range in ["nothing..HEAD", "--all", ""] {
         assert!(!SCANNER.scan(&Source::Range(repository.path(), range.to_owned())).complete, "{range}");
@@ -97,7 +98,8 @@ fn ignored_files_are_scanned_and_all_that_is_skipped_is_listed() {
     }
     std::os::unix::fs::symlink(".", repository.path().join("loop")).unwrap();
     let scanner = Scanner::new(RuleSet::builtin()).excluding("/vendor").unwrap();
-    let (report, root) = (scanner.scan(&repository.files()), repository.path().display().to_string());
+    let report = scanner.scan(&repository.files());
+    let root = repository.path().display().to_string();
     assert_eq!(places(&report), [format!("{root}/config/.env:1")]);
     let skipped: Vec<&str> = report.skipped.iter().map(|skipped| &skipped.path[root.len() + 1..]).collect();
     assert_eq!((skipped, report.complete), (vec![".git", "build", "loop", "vendor"], true));
@@ -123,7 +125,8 @@ fn a_missing_object_hides_none_of_those_that_were_requested_with_it() {
     repository.commit("a", "one");
     let id = repository.git("rev-parse HEAD:150.txt");
     fs::remove_file(repository.path().join(format!(".git/objects/{}/{}", &id[..2], &id[2..]))).unwrap();
-    let (report, files) = (repository.history(), SCANNER.scan(&repository.files()));
+    let report = repository.history();
+    let files = SCANNER.scan(&repository.files());
     let pairs = |report: &ops_scan::Report| -> Vec<(String, String)> {
         let others = report
             .findings
@@ -138,7 +141,8 @@ fn a_missing_object_hides_none_of_those_that_were_requested_with_it() {
 #[test]
 fn a_file_that_leaves_the_tests_is_judged_at_its_new_path() {
     for is_moved in [false, true] {
-        let (repository, content) = (Repository::new(), text("API_TOKEN=<hex:40>", 1));
+        let repository = Repository::new();
+        let content = text("API_TOKEN=<hex:40>", 1);
         repository.commit("tests/app.env", &content);
         if is_moved {
             repository.git("rm -q tests/app.env");
@@ -163,7 +167,8 @@ fn history_includes_older_stashes_and_tag_messages() {
 
 #[test]
 fn content_in_git_lfs_is_scanned_or_listed() {
-    let (repository, id) = (Repository::new(), "ab".repeat(32));
+    let repository = Repository::new();
+    let id = "ab".repeat(32);
     repository.commit("dump", format!("version https://git-lfs.github.com/spec/v1\noid sha256:{id}\nsize 71\n"));
     assert!(repository.history().skipped[0].reason.contains("git lfs fetch"));
     repository.write(&format!(".git/lfs/objects/ab/ab/{id}"), token(1));

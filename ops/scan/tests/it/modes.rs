@@ -45,7 +45,8 @@ fn every_mode_finds_the_same_secrets_in_a_random_repository() {
             walk.repository.git("checkout -q side -- .");
             main = walk.commit(&[&main, &side]);
         }
-        let (top, mirror) = (walk.repository.path(), tempfile::tempdir().unwrap());
+        let top = walk.repository.path();
+        let mirror = tempfile::tempdir().unwrap();
         walk.repository.git(&format!("clone -q --mirror . {}", mirror.path().display()));
         fs::create_dir_all(top.join("app")).unwrap();
         assert!(!walk.staged.is_empty(), "seed {seed} plants nothing");
@@ -73,8 +74,10 @@ impl Walk {
         let mut files = self.files();
         (0..6).for_each(|_| self.change(&mut files));
         self.repository.git("add -A");
-        let (top, seed) = (self.repository.path(), self.seed);
-        let (tree, staged) = (self.scan(self.repository.files()), self.scan(Source::Staged(top.clone())));
+        let top = self.repository.path();
+        let seed = self.seed;
+        let tree = self.scan(self.repository.files());
+        let staged = self.scan(Source::Staged(top.clone()));
         self.repository.git("commit -q --allow-empty -m change");
         assert_eq!(self.scan(Source::Range(top.clone(), "HEAD^!".to_owned())), staged, "seed {seed}");
         let old: Secrets = parents.iter().copied().flatten().cloned().collect();
@@ -93,7 +96,8 @@ impl Walk {
     fn change(&mut self, files: &mut Vec<String>) {
         let target = format!("{}{}", DIRECTORIES[self.below(DIRECTORIES.len())], NAMES[self.below(NAMES.len())]);
         let content = text(CONTENTS[self.below(CONTENTS.len())], self.below(256) as u64).into_bytes();
-        let (action, member) = (self.below(if files.is_empty() { 3 } else { 9 }), NAMES[self.below(NAMES.len())]);
+        let action = self.below(if files.is_empty() { 3 } else { 9 });
+        let member = NAMES[self.below(NAMES.len())];
         if action < 3 {
             return self.repository.write(&target, if action == 0 { zip(member, &content) } else { content });
         }
@@ -116,7 +120,8 @@ impl Walk {
     }
 
     fn scan(&self, source: Source) -> Secrets {
-        let (report, top) = (SCANNER.scan(&source), format!("{}/", self.repository.path().display()));
+        let report = SCANNER.scan(&source);
+        let top = format!("{}/", self.repository.path().display());
         assert!(report.complete, "seed {}: {:?}", self.seed, report.skipped);
         report.findings.into_iter().map(|finding| (finding.path.replace(&top, ""), finding.fingerprint)).collect()
     }

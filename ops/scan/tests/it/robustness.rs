@@ -37,7 +37,8 @@ fn a_damaged_archive_is_scanned_or_listed() {
     let content = token(1).into_bytes();
     for archive in [zip("a", &content), gzip(&content), tar("a", &content)[..1024].to_vec()] {
         for seed in 0..300 {
-            let (mut damaged, choice) = (archive.clone(), random(seed, 3));
+            let mut damaged = archive.clone();
+            let choice = random(seed, 3);
             damaged[usize::from(u16::from_le_bytes([choice[0], choice[1]])) % archive.len()] ^= choice[2];
             let report = scan("a", damaged);
             assert!(report.summary.files > 0 || !report.complete, "seed {seed}");

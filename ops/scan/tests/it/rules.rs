@@ -7,7 +7,8 @@ use crate::fixtures::{SCANNER, scan, text, utf16};
 const RULE: &str = "[acme-token]\nname = \"Acme token\"\npattern = 'acme_[a-z0-9]{30}'\nfinds = [\"acme_<lower:30>\"]\n";
 
 fn with_file(content: impl AsRef<[u8]>) -> Result<Scanner, String> {
-    let (file, mut rules) = (tempfile::NamedTempFile::new().unwrap(), RuleSet::builtin());
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut rules = RuleSet::builtin();
     std::fs::write(&file, content).unwrap();
     rules.add_file(file.path()).map_err(|error| error.to_string())?;
     Ok(Scanner::new(rules))
@@ -83,7 +84,8 @@ fn a_mistake_in_a_rule_file_is_named() {
 #[test]
 fn a_rule_with_files_applies_only_there_and_needs_no_literal() {
     let rule = "[acme]\nname = 'Acme'\nfiles = ['deploy/*.acme']\npattern = '(?m)^[a-z0-9]{30}$'\nfinds = ['<lower:30>']\n";
-    let (scanner, content) = (with_file(rule).unwrap(), text("<lower:30>", 1));
+    let scanner = with_file(rule).unwrap();
+    let content = text("<lower:30>", 1);
     assert_eq!(test_rules(&scanner, false, 0), []);
     let count = |path| scanner.scan_reader(path, content.as_bytes()).findings.len();
     assert_eq!(["deploy/a.acme", "a.acme", "deploy/a.txt"].map(count), [1, 0, 0]);

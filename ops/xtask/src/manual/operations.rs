@@ -116,7 +116,9 @@ fn innermost(tokens: TokenStream) -> TokenStream {
 }
 
 fn operation(row: &[TokenTree]) -> Operation {
-    let (mut about, mut names, mut literals) = (Vec::new(), Vec::new(), Vec::new());
+    let mut about = Vec::new();
+    let mut names = Vec::new();
+    let mut literals = Vec::new();
     for token in row {
         match token {
             TokenTree::Group(attribute) => about.extend(doc_of(attribute.stream())),
@@ -126,7 +128,8 @@ fn operation(row: &[TokenTree]) -> Operation {
         }
     }
     let mut literals = literals.into_iter();
-    let (number, word) = (literals.next().unwrap_or_default(), literals.next().unwrap_or_default());
+    let number = literals.next().unwrap_or_default();
+    let word = literals.next().unwrap_or_default();
     let right = match names.get(1).map(String::as_str) {
         None | Some("nothing") => "-".to_owned(),
         Some(capability) => format!("`{}`", capability.to_lowercase()),

@@ -259,7 +259,8 @@ mod tests {
             kind: kind.map(str::to_owned),
             path: ours.then(String::new),
         });
-        let (manifest_path, dependencies) = (format!("{path}/Cargo.toml"), dependencies.collect());
+        let manifest_path = format!("{path}/Cargo.toml");
+        let dependencies = dependencies.collect();
         Package { name: name.to_owned(), manifest_path, dependencies, targets: Vec::new() }
     }
 

@@ -82,7 +82,10 @@ fn named(source: &Source, height: usize) -> Vec<(String, usize)> {
         let mut begins = true;
         for token in &tokens[at..] {
             match token.text.as_str() {
-                "{" => (depth, begins) = (depth + 1, depth == 0),
+                "{" => {
+                    begins = depth == 0;
+                    depth += 1;
+                }
                 "}" => depth -= 1,
                 "," => begins = depth == 1,
                 name if begins => {

@@ -66,7 +66,8 @@ impl Client {
             let Some(observer) = self.edit_observer.as_deref() else { return Ok(false) };
             let mut options = observer.options();
             loop {
-                let (method, payload) = (method.to_owned(), payload.clone().into());
+                let method = method.to_owned();
+                let payload = payload.clone().into();
                 let response =
                     match self.edits().apply(v1::ApplyEditRequest { method, payload, options: Some(options.clone()) }).await {
                         Err(error) if error.code == Code::Unimplemented && !options.dry_run && !error.outcome_unknown => {

@@ -50,7 +50,8 @@ async fn an_endpoint_is_needed_and_a_ca_file_is_not() {
 async fn a_key_that_cannot_be_used_is_told_without_its_text() {
     let own = rcgen::generate_simple_self_signed(["ana".to_owned()]).unwrap();
     let other = rcgen::generate_simple_self_signed(["ana".to_owned()]).unwrap();
-    let (certificate, key) = (own.cert.pem(), own.signing_key.serialize_pem());
+    let certificate = own.cert.pem();
+    let key = own.signing_key.serialize_pem();
     let with = |key: &str| ClientConfig {
         ca_pem: Some(certificate.clone().into_bytes()),
         identity: Some(Identity {

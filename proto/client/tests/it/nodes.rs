@@ -138,7 +138,8 @@ fn create(name: &str) -> v1::CreateEnvironmentRequest {
 
 #[tokio::test]
 async fn a_call_goes_on_to_the_next_node_with_the_same_request_id() {
-    let (first, second) = (Node::answering([Status::unavailable("no leader"), again()]), Node::answering([again()]));
+    let first = Node::answering([Status::unavailable("no leader"), again()]);
+    let second = Node::answering([again()]);
     let client = client(&[nobody().await, first.start().await, second.start().await]).await;
     let answer = client.environments().create(create("production")).await.unwrap();
     assert_eq!(answer.name, "production");
@@ -151,7 +152,8 @@ async fn a_call_goes_on_to_the_next_node_with_the_same_request_id() {
 
 #[tokio::test]
 async fn the_node_that_answered_is_asked_first_the_next_time() {
-    let (first, second) = (Node::answering([Status::unavailable("sealed")]), Node::default());
+    let first = Node::answering([Status::unavailable("sealed")]);
+    let second = Node::default();
     let client = client(&[first.start().await, second.start().await]).await;
     for _ in 0..3 {
         client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
@@ -197,7 +199,8 @@ async fn when_nobody_answers_the_error_says_why_and_that_nothing_was_done() {
 
 #[tokio::test]
 async fn an_attempt_timeout_waits_for_slow_work_but_not_for_a_cluster_that_is_down() {
-    let (usual, long) = (Duration::from_millis(400), Duration::from_secs(3600));
+    let usual = Duration::from_millis(400);
+    let long = Duration::from_secs(3600);
     let slow = Node { delay: 2 * usual, ..Node::default() };
     let to_slow = client(&[slow.start().await]).await.with_timeout(usual);
     assert!(to_slow.environments().create(create("a")).await.is_err());
@@ -242,7 +245,8 @@ async fn what_one_attempt_leaves_open_stays_open() {
 async fn only_a_final_refusal_of_the_same_request_settles_an_unknown_outcome() {
     let id = uuid::Uuid::now_v7();
     for (final_for, is_unknown) in [(id, false), (uuid::Uuid::now_v7(), true)] {
-        let (mut unknown, mut refused) = (Status::unavailable("the leader changed"), Status::already_exists("a exists"));
+        let mut unknown = Status::unavailable("the leader changed");
+        let mut refused = Status::already_exists("a exists");
         unknown.metadata_mut().insert("holdfast-outcome", "unknown".parse().unwrap());
         refused.metadata_mut().insert("holdfast-final", final_for.to_string().parse().unwrap());
         let node = Node::answering([unknown, refused]);
@@ -264,7 +268,8 @@ async fn an_unknown_outcome_can_be_asked_again_under_its_id() {
 
 #[tokio::test]
 async fn each_node_can_be_asked_alone() {
-    let (first, second) = (Node::default(), Node::default());
+    let first = Node::default();
+    let second = Node::default();
     let client = client(&[first.start().await, second.start().await]).await;
     for (_, one) in client.each_node() {
         one.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();

@@ -33,7 +33,8 @@ pub struct Provider {
 
 pub fn keys(id: &str, secret: &str, session: Option<&str>, lifetime_s: Option<u64>) -> Token {
     let mut token = Token::new(secret, lifetime_s);
-    (token.access_key_id, token.session_token) = (id.to_owned(), Zeroizing::new(session.unwrap_or_default().to_owned()));
+    token.access_key_id = id.to_owned();
+    token.session_token = Zeroizing::new(session.unwrap_or_default().to_owned());
     token
 }
 
@@ -121,7 +122,8 @@ impl Provider {
             if depth > 0 && static_keys.is_some() {
                 return Ok(static_keys);
             }
-            let (role, session) = (get("role_arn"), get("role_session_name"));
+            let role = get("role_arn");
+            let session = get("role_session_name");
             if let Some(file) = get("web_identity_token_file") {
                 return self.web_identity(http, file, role.ok_or_else(|| invalid("needs role_arn"))?, session).await.map(Some);
             }
@@ -164,7 +166,8 @@ impl Provider {
     }
 
     async fn web_identity(&self, http: &Http, file: &str, role: &str, session: Option<&str>) -> Result<Token, StoreError> {
-        let (jwt, session) = (read_token_file(file).await?, ("RoleSessionName", session.unwrap_or("holdfast")));
+        let jwt = read_token_file(file).await?;
+        let session = ("RoleSessionName", session.unwrap_or("holdfast"));
         let fields =
             [("Action", "AssumeRoleWithWebIdentity"), STS_VERSION, ("RoleArn", role), session, ("WebIdentityToken", &jwt)];
         self.fetch_from_sts(http.form(&self.sts_url, &fields)).await.map_err(|error| error.redact(&jwt))
@@ -200,7 +203,8 @@ impl Provider {
 
     async fn fetch_from_metadata(&self, request: RequestBuilder) -> Result<Token, StoreError> {
         let body = http::send(request, Effect::Reads).await?.into_login()?;
-        let (id, secret) = (required(&body, "AccessKeyId")?, required(&body, "SecretAccessKey")?);
+        let id = required(&body, "AccessKeyId")?;
+        let secret = required(&body, "SecretAccessKey")?;
         Ok(keys(id, secret, body["Token"].as_str(), Some(self.seconds_until(&body["Expiration"]))))
     }
 
@@ -233,7 +237,8 @@ pub(super) async fn request_instance_region(config: &Config) -> Result<Option<St
 /// Opens an IMDSv2 session. The result builds the request for a path below `meta-data`.
 async fn instance_metadata(config: &Config) -> Result<impl Fn(&str) -> RequestBuilder, StoreError> {
     let disabled = || no_identity("it has no keys, web identity or container role, and AWS_EC2_METADATA_DISABLED is set");
-    let (address, http) = (config.metadata_address().ok_or_else(disabled)?, Http::direct()?);
+    let address = config.metadata_address().ok_or_else(disabled)?;
+    let http = Http::direct()?;
     let request = http.request(Method::PUT, &format!("{address}/latest/api/token")).header("content-length", 0);
     let session = http::send(request.header("x-aws-ec2-metadata-token-ttl-seconds", 60), Effect::Reads).await?;
     if !session.is_success() {

@@ -11,7 +11,8 @@ pub(super) type Values = BTreeMap<(String, String), Zeroizing<String>>;
 pub(super) fn parse(values: &mut Values, text: &str, is_credentials: bool) {
     // `[profile default]` replaces `[default]`.
     let has_named_default = text.lines().any(|line| section_name(line).as_deref() == Some("profile default"));
-    let (mut section, mut parent) = (String::new(), String::new());
+    let mut section = String::new();
+    let mut parent = String::new();
     for line in text.lines().filter(|line| !line.trim_start().starts_with(['#', ';'])) {
         let comment = line.match_indices(['#', ';']).find(|(at, _)| line[..*at].ends_with([' ', '\t']));
         let line = comment.map_or(line, |(at, _)| &line[..at]);
@@ -19,7 +20,8 @@ pub(super) fn parse(values: &mut Values, text: &str, is_credentials: bool) {
             section = if is_credentials || (name == "default" && !has_named_default) { format!("profile {name}") } else { name };
             parent.clear();
         } else if let Some((key, value)) = line.split_once('=') {
-            let (key, value) = (key.trim().to_ascii_lowercase(), value.trim());
+            let key = key.trim().to_ascii_lowercase();
+            let value = value.trim();
             if !line.starts_with([' ', '\t']) {
                 parent = if value.is_empty() { format!("{key}.") } else { String::new() };
             }

@@ -49,7 +49,8 @@ fn a_checkpoint_needs_a_majority_of_the_voters_of_its_time() {
 
 #[test]
 fn files_read_back_also_with_windows_line_ends() {
-    let (keys, checkpoint) = (key_file(), signed(1, 12, &[1, 2]));
+    let keys = key_file();
+    let checkpoint = signed(1, 12, &[1, 2]);
     for save in [|text: String| text, |text: String| text.replace('\n', "\r\n"), |text: String| text.trim_end().to_owned()] {
         assert_eq!(KeyFile::parse(&save(keys.to_string())), Ok(keys.clone()));
         assert_eq!(Checkpoint::parse(&save(checkpoint.to_string())), Ok(checkpoint.clone()));
@@ -60,7 +61,8 @@ fn files_read_back_also_with_windows_line_ends() {
 
 #[test]
 fn no_byte_of_a_proof_can_be_changed_or_removed() {
-    let (old, new) = (signed(1, 3, &[1]), signed(1, 7, &[1]));
+    let old = signed(1, 3, &[1]);
+    let new = signed(1, 7, &[1]);
     let proof = Consistency { path: path(&leaves(7), consistency_ranges(3, 7)), old, new, keys: vec![key(1).public; 2] };
     let is_valid = |bytes: &[u8]| match Proof::parse(&String::from_utf8_lossy(bytes)) {
         Ok(Proof::Consistency(proof)) => proof.verify(None).is_ok(),

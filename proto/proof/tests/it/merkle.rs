@@ -62,7 +62,9 @@ fn every_proof_of_a_small_tree_verifies_and_no_damaged_one_does() {
     let leaves: Vec<Hash> = (0..20u8).map(|leaf| leaf_hash(&[leaf])).collect();
     let root_of = |size: u64| root(&leaves[..size as usize]);
     for (size, index) in (1..=20).flat_map(|size| (0..size).map(move |index| (size, index))) {
-        let (tree, old, leaf) = ((size, &root_of(size)), (index + 1, &root_of(index + 1)), leaves[index as usize]);
+        let tree = (size, &root_of(size));
+        let old = (index + 1, &root_of(index + 1));
+        let leaf = leaves[index as usize];
         let good = path(&leaves, inclusion_ranges(index, size));
         assert!(is_included(leaf, index, tree, &good), "{index} in {size}");
         assert!(!is_included(leaf, index + 1, tree, &good) && !is_included([9; 32], index, tree, &good));

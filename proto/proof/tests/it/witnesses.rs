@@ -12,8 +12,10 @@ const GROUPS: &str = "group x 2 w0 w1 w2\n# a comment\n\n\tgroup y  any w3 w4\ng
 /// The line of a witness in a policy, and its cosignature at second `100 + number`.
 fn witness(number: u8) -> (String, Signature) {
     let signer = SigningKey::from_bytes(&[number; 32]);
-    let (name, key) = (format!("w{number}"), [&[4][..], &signer.verifying_key().to_bytes()].concat());
-    let (hash, time) = (Sha256::digest([name.as_bytes(), b"\n", &key].concat()), 100 + u64::from(number));
+    let name = format!("w{number}");
+    let key = [&[4][..], &signer.verifying_key().to_bytes()].concat();
+    let hash = Sha256::digest([name.as_bytes(), b"\n", &key].concat());
+    let time = 100 + u64::from(number);
     let signature = signer.sign(format!("cosignature/v1\ntime {time}\n{}", head()).as_bytes()).to_bytes();
     let line = format!("witness {name} {name}+{}+{}\n", hex::encode(&hash[..4]), STANDARD.encode(&key));
     (line, Signature { name, bytes: [&hash[..4], &time.to_be_bytes(), &signature].concat() })
@@ -45,7 +47,8 @@ fn exactly_the_subsets_that_meet_every_threshold_are_a_quorum() {
 
 #[test]
 fn no_byte_of_a_cosignature_can_be_changed() {
-    let (policy, valid) = (WitnessPolicy::parse(&policy("quorum w0")).unwrap(), cosigned(&[0]));
+    let policy = WitnessPolicy::parse(&policy("quorum w0")).unwrap();
+    let valid = cosigned(&[0]);
     for at in 0..valid.signatures[0].bytes.len() {
         let mut changed = valid.clone();
         changed.signatures[0].bytes[at] ^= 1;
@@ -71,10 +74,13 @@ fn a_policy_that_needs_no_witness_or_counts_one_twice_is_refused() {
 
 #[test]
 fn no_seeded_edit_makes_a_policy_accept_a_checkpoint_without_cosignatures() {
-    let (text, unsigned) = (policy(GROUPS), cosigned(&[]));
+    let text = policy(GROUPS);
+    let unsigned = cosigned(&[]);
     for seed in 0..2_000u32 {
-        let (random, mut words) = (leaf_hash(&seed.to_be_bytes()), text.split_inclusive([' ', '\n']).collect::<Vec<_>>());
-        let (at, from) = (usize::from(random[0]) % words.len(), usize::from(random[1]) % words.len());
+        let random = leaf_hash(&seed.to_be_bytes());
+        let mut words = text.split_inclusive([' ', '\n']).collect::<Vec<_>>();
+        let at = usize::from(random[0]) % words.len();
+        let from = usize::from(random[1]) % words.len();
         words[at] = [words[from], "", "0 ", "none\n"][usize::from(random[2] % 4)];
         if let Ok(policy) = WitnessPolicy::parse(&words.concat()) {
             assert_eq!(policy.verify(&unsigned), Ok(None), "seed {seed}");

@@ -33,7 +33,8 @@ fn a_length_asks_for_no_more_memory_than_the_record_can_hold() {
     let CodecError::Body(why) = decode::<String>(Kind::Row, &short).unwrap_err() else { panic!("it is cut short") };
     assert!(why.contains("LimitExceeded"), "{why}");
     for len in [0, 0x1000, 0x1001, 0x1_0001, 1 << 20] {
-        let (text, numbers) = ("x".repeat(len), vec![u128::from(u8::MAX >> 1); len.min(0x8000)]);
+        let text = "x".repeat(len);
+        let numbers = vec![u128::from(u8::MAX >> 1); len.min(0x8000)];
         assert_eq!(decode::<String>(Kind::Row, &encode(Kind::Row, &text)).unwrap(), text);
         assert_eq!(decode::<Vec<u128>>(Kind::Row, &encode(Kind::Row, &numbers)).unwrap(), numbers);
     }

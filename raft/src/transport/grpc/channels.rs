@@ -138,10 +138,13 @@ impl PeerChannels {
 
     fn connect_lazy(&self, ping_timeout: Duration, target: u64, address: &str) -> Channel {
         // Capturing `self` would create a reference cycle through `pool`.
-        let (trust, dial, redirects) = (self.trust.clone(), Arc::clone(&self.dial), Arc::clone(&self.redirects));
+        let trust = self.trust.clone();
+        let dial = Arc::clone(&self.dial);
+        let redirects = Arc::clone(&self.redirects);
         let address = address.to_owned();
         let connector = tower::service_fn(move |_: Uri| {
-            let (trust, dial) = (trust.clone(), Arc::clone(&dial));
+            let trust = trust.clone();
+            let dial = Arc::clone(&dial);
             let address = redirects.lock().get(&target).unwrap_or(&address).clone();
             let remote = address.clone();
             // Spawned so that it survives cancellation of the call: the next call finds the connection ready, and the peer sees

@@ -77,7 +77,8 @@ impl TcpDial {
 
 impl Dial for TcpDial {
     fn dial(&self, _target: u64, address: &str) -> BoxFuture<'static, io::Result<PeerStream>> {
-        let (this, address) = (self.clone(), address.to_owned());
+        let this = self.clone();
+        let address = address.to_owned();
         Box::pin(async move { connect_first(this.resolve(&address).await?).await.map(PeerStream::Tcp) })
     }
 }
@@ -94,7 +95,8 @@ pub async fn connect_tcp(address: &str) -> io::Result<TcpStream> {
 
 async fn connect_first(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
     let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    let (mut addresses, mut attempts) = (addresses.into_iter(), FuturesUnordered::new());
+    let mut addresses = addresses.into_iter();
+    let mut attempts = FuturesUnordered::new();
     loop {
         let result = if let Some(next) = addresses.next() {
             attempts.push(TcpStream::connect(next));
@@ -148,7 +150,8 @@ mod tests {
     async fn a_name_that_is_not_found_any_more_leads_where_it_has_led() {
         let node = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         // No DNS server is asked for a name that is too long for one.
-        let (dial, name) = (TcpDial::default(), format!("{}:7200", "x".repeat(64)));
+        let dial = TcpDial::default();
+        let name = format!("{}:7200", "x".repeat(64));
         assert!(dial.dial(2, &name).await.is_err());
         dial.cache.lock().insert(name.clone(), vec![node.local_addr().unwrap()]);
         assert!(dial.dial(2, &name).await.is_ok());
@@ -157,7 +160,8 @@ mod tests {
     #[tokio::test]
     async fn a_name_waits_while_too_many_others_are_looked_up_unless_it_has_led_somewhere() {
         let node = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-        let (dial, name) = (TcpDial::default(), format!("{}:7200", "x".repeat(64)));
+        let dial = TcpDial::default();
+        let name = format!("{}:7200", "x".repeat(64));
         let others: Vec<_> = (0..LOOKUPS_MAX).map(|_| dial.lookups.try_acquire().unwrap()).collect();
         assert!(dial.dial(2, &name).now_or_never().is_none(), "it waits");
         dial.cache.lock().insert(name.clone(), vec![node.local_addr().unwrap()]);

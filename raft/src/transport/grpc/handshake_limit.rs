@@ -62,7 +62,8 @@ impl HandshakeLimiter {
     pub(super) fn try_acquire(self: &Arc<Self>, address: Option<IpAddr>) -> Option<HandshakePermit> {
         let limiter = Arc::clone(self);
         let Some(address) = address else { return Some(HandshakePermit { limiter, network: None, is_expected: true }) };
-        let (address, mut networks) = (network(address), self.networks.lock());
+        let address = network(address);
+        let mut networks = self.networks.lock();
         let mut state = networks.get(&address).copied().unwrap_or_default();
         let unknown =
             || networks.values().filter(|net| net.reputation == Reputation::Unknown).map(|net| net.pending).sum::<usize>();

@@ -192,7 +192,8 @@ mod tests {
     async fn both_sides_know_the_word_or_neither_goes_on() {
         for (caller, called, accepted) in [(7, 7, true), (7, 8, false)] {
             let (mut one, mut other) = tokio::io::duplex(PROOF_BYTES_MAX);
-            let (caller, called) = (word(caller), word(called));
+            let caller = word(caller);
+            let called = word(called);
             let (calls, answers) = tokio::join!(
                 exchange_as_client(&mut one, &caller, &CHALLENGES, 2),
                 exchange_as_server(&mut other, &called, &CHALLENGES, 1)

@@ -166,7 +166,8 @@ mod tests {
 
     #[test]
     fn a_node_that_is_refused_again_and_again_fills_no_log() {
-        let (refusals, now) = (RefusalLog::default(), Instant::now());
+        let refusals = RefusalLog::default();
+        let now = Instant::now();
         let news = |why: &str, now| refusals.should_warn(why.to_owned(), now);
         assert!(news("node 2", now) && !news("node 2", now) && news("node 3", now));
         let later = now + WARN_INTERVAL;

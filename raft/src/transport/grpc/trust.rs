@@ -203,7 +203,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_shared_certificate_is_valid_only_for_ids_of_read_nodes() {
-        let (first, end) = (READ_NODE_IDS.start, READ_NODE_IDS.end);
+        let first = READ_NODE_IDS.start;
+        let end = READ_NODE_IDS.end;
         for (id, is_accepted) in [(1, false), (first - 1, false), (first, true), (end - 1, true), (end, false)] {
             assert_eq!(read_node_id(&mut &id.to_be_bytes()[..]).await.ok(), is_accepted.then_some(id));
         }

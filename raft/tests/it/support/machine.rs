@@ -92,7 +92,9 @@ impl Machine for Memory {
     fn on_applied(&self, _last_index: u64) {}
 
     fn capture(&self, index: u64, position: Vec<u8>) -> SnapshotWrite {
-        let (payloads, full, outdated) = (self.payloads(), Arc::clone(&self.full), Arc::clone(&self.outdated));
+        let payloads = self.payloads();
+        let full = Arc::clone(&self.full);
+        let outdated = Arc::clone(&self.outdated);
         let path = self.path(index);
         Box::new(move || {
             if full.load(Ordering::SeqCst) {

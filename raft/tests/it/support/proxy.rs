@@ -109,7 +109,9 @@ impl Dial for Dialer {
         if self.links.away.lock().unwrap().contains(&target) {
             return Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) });
         }
-        let (mut state, delay, address) = (self.links.state.subscribe(), self.links.delay, address.to_owned());
+        let mut state = self.links.state.subscribe();
+        let delay = self.links.delay;
+        let address = address.to_owned();
         let connection = Connection { link: (self.from, target), number };
         Box::pin(async move {
             drop(state.wait_for(|state| state.carries(connection)).await);
@@ -122,7 +124,8 @@ impl Dial for Dialer {
             for stream in [&server, &relay] {
                 stream.set_nodelay(true)?;
             }
-            let ((client_read, client_write), (server_read, server_write)) = (relay.into_split(), server.into_split());
+            let (client_read, client_write) = relay.into_split();
+            let (server_read, server_write) = server.into_split();
             tokio::spawn(carry(client_read, server_write, state.clone(), connection, delay));
             tokio::spawn(carry(server_read, client_write, state, connection, delay));
             client.map(PeerStream::Tcp)

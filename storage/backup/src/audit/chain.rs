@@ -74,7 +74,8 @@ impl ChainVerifier {
     /// # Errors
     /// If there is none, or a store request fails.
     pub async fn step_back(&mut self, store: &Store, candidates: &[AuditFile], to: Position) -> Result<Position, AuditError> {
-        let (mut why, mut lost) = (None, Vec::new());
+        let mut why = None;
+        let mut lost = Vec::new();
         for &file in candidates {
             let path = file.path(&self.cluster);
             why = Some(match self.verify(store, file, to).await {

@@ -75,8 +75,12 @@ impl Store {
         if files.is_empty() {
             return Ok(None);
         }
-        let (mut verifier, segments) = (ChainVerifier::new(scope.cluster, scope.identity_key), self.archived_segments().await?);
-        let (mut at, mut listed_again_at, mut problem, mut needs_key) = (scope.last, None, None, false);
+        let mut verifier = ChainVerifier::new(scope.cluster, scope.identity_key);
+        let segments = self.archived_segments().await?;
+        let mut at = scope.last;
+        let mut listed_again_at = None;
+        let mut problem = None;
+        let mut needs_key = false;
         while at.record >= scope.first.max(1) {
             let candidates = ChainVerifier::candidates(&files, at.record);
             let gap = match verifier.step_back(self, &candidates, at).await {
@@ -160,7 +164,8 @@ impl Store {
         };
         for (_, name) in earlier.iter().rev().take(SEGMENTS_TRIED_MAX) {
             let scratch = temporary_directory()?;
-            let (path, key) = (scratch.path().join("segment"), key.duplicate());
+            let path = scratch.path().join("segment");
+            let key = key.duplicate();
             let is_fetched = match self.fetch_file(name, &path).await {
                 Err(StoreError::Unreadable { .. }) => false,
                 fetched => fetched?,

@@ -124,7 +124,8 @@ impl Store {
     /// If a store request fails.
     pub async fn abandon(&self, name: &str, cluster: &str, paths: &[String], signer: &Signer) -> Result<(), StoreError> {
         for (part, paths) in paths.chunks(PATHS_PER_LIST).enumerate() {
-            let (cluster, paths) = (cluster.to_owned(), paths.iter().cloned().collect());
+            let cluster = cluster.to_owned();
+            let paths = paths.iter().cloned().collect();
             let list = AbandonedList { cluster, paths, signer: signer.public().to_string() };
             self.write_object(&format!("{name}.{part}{ABANDONED_EXTENSION}"), signed::sign(&list, SIGNED_CONTEXT, signer))
                 .await?;
@@ -140,7 +141,8 @@ impl Store {
         let entries: Vec<&Entry> = plan.files().collect();
         for entry in entries {
             let scratch = temporary_directory()?;
-            let (copy, to) = (scratch.path().join("copy"), format!("abandoned/{name}/{}", entry.file));
+            let copy = scratch.path().join("copy");
+            let to = format!("abandoned/{name}/{}", entry.file);
             self.fetch(entry, &copy, |_| ()).await?;
             self.put_file(&copy, &to).await?;
             let manifest = self.read_object(&entry.name()).await?;
@@ -163,7 +165,8 @@ mod tests {
     #[tokio::test]
     async fn only_the_key_that_signed_a_snapshot_can_abandon_it() {
         let directory = tempfile::tempdir().unwrap();
-        let (store, entry) = (Store::directory(directory.path()).unwrap(), full(1));
+        let store = Store::directory(directory.path()).unwrap();
+        let entry = full(1);
         let [own, other] = [7, 8].map(|byte| Signer::derive(&Key::from_bytes([byte; 32]), "holdfast/v1/test signing", b""));
         store.put_entry(&entry, entry.sign(&own)).await.unwrap();
         for (name, cluster, signer, left) in [("a", "c", &other, 1), ("b", "another", &other, 1), ("c", "c", &own, 0)] {

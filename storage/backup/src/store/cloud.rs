@@ -51,7 +51,8 @@ pub(super) struct Variables<K> {
 impl<K: Copy + PartialEq> Variables<K> {
     /// An empty variable counts as not set: Compose writes `${X:-}` for that.
     pub(super) fn read(&self, variables: impl Iterator<Item = (String, String)>) -> Result<Vec<(K, String)>, SettingsError> {
-        let (mut own, mut settings) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
+        let mut settings = Vec::new();
         let key = |rest: &str| (self.key)(&rest.to_ascii_lowercase());
         for (name, value) in variables {
             let value = trim_value(&value).to_owned();

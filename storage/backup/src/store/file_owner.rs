@@ -25,7 +25,8 @@ fn chown_path(directory: &Path, written: &Path) -> io::Result<()> {
     if written.symlink_metadata()?.uid() != 0 {
         return Ok(());
     }
-    let (top, folder) = (directory.metadata()?, directory.join(SERVICE_FOLDER).symlink_metadata()?);
+    let top = directory.metadata()?;
+    let folder = directory.join(SERVICE_FOLDER).symlink_metadata()?;
     // In a directory such as /tmp, any user could have created the folder.
     let owner = if folder.uid() == 0 || top.mode() & STICKY != 0 { top } else { folder };
     if owner.uid() == 0 {
@@ -50,7 +51,8 @@ mod tests {
 
     #[tokio::test]
     async fn what_root_writes_into_a_clusters_location_belongs_to_the_service() {
-        let (home, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let home = tempfile::tempdir().unwrap();
+        let outside = tempfile::tempdir().unwrap();
         let store = Store::directory(home.path()).unwrap();
         let uid = |name: &str| home.path().join(name).metadata().unwrap().uid();
         let own = uid("");

@@ -63,7 +63,8 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub async fn set_from(&self, cluster: &str, epoch: u32, revision: u64) -> Result<BackupSet, StoreError> {
-        let (folder, start) = (format!("{CONTINUOUS_FOLDER}/{cluster}"), format!("{epoch:06}-{revision:020}"));
+        let folder = format!("{CONTINUOUS_FOLDER}/{cluster}");
+        let start = format!("{epoch:06}-{revision:020}");
         let continuous = self.objects_from(&folder, &start).await?;
         self.with_snapshots(continuous).await
     }
@@ -122,7 +123,8 @@ impl Store {
     }
 
     fn newest_continuous(&self, listed: Vec<ObjectMeta>, abandoned: &Abandoned) -> Listing {
-        let (mut newest, mut counts) = (Listing::new(), BTreeMap::<_, usize>::new());
+        let mut newest = Listing::new();
+        let mut counts = BTreeMap::<_, usize>::new();
         for (path, object) in self.by_path(listed).into_iter().rev().filter(|(path, _)| !abandoned.contains(path)) {
             let (Some((folder, _)), Some((epoch, _))) = (path.rsplit_once('/'), parse_position(&path)) else { continue };
             // Files that may be abandoned must not displace the others.
@@ -157,7 +159,9 @@ impl Store {
             Ok::<_, StoreError>((path, manifest))
         });
         let manifests: Vec<(String, Manifest)> = reads.buffered(MANIFESTS_AT_ONCE).try_collect().await?;
-        let (mut entries, mut invalid, mut faults) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut entries = Vec::new();
+        let mut invalid = Vec::new();
+        let mut faults = BTreeMap::new();
         for (path, manifest) in manifests {
             match manifest {
                 Manifest::Valid(cached) => {

@@ -198,7 +198,8 @@ impl Store {
     }
 
     fn error_for(&self, action: &'static str, what: &str) -> impl FnOnce(object_store::Error) -> StoreError + use<> {
-        let (what, location) = (what.to_owned(), self.location.clone());
+        let what = what.to_owned();
+        let location = self.location.clone();
         move |error| match action {
             "read" if unreadable::is_unreadable(&error) => {
                 StoreError::Unreadable { what, location, cause: error_message(&error) }

@@ -93,7 +93,8 @@ impl Store {
 
     /// Whether an object has the contents of a local file. `None` if either cannot be read.
     pub(super) async fn equals_file(&self, name: &str, path: &Path) -> Option<bool> {
-        let (size, location) = (self.describe(name).await.ok()??.size, self.key(name));
+        let size = self.describe(name).await.ok()??.size;
+        let location = self.key(name);
         let mut file = tokio::fs::File::open(path).await.ok()?;
         for start in (0..size).step_by(PART_BYTES as usize) {
             let stored = self.objects.get_range(&location, start..size.min(start + PART_BYTES)).await.ok()?;

@@ -26,7 +26,8 @@ pub(super) enum ListingOrder {
 impl Store {
     /// All objects below a folder with names that sort after `start`, in any order.
     pub(super) async fn objects_from(&self, folder: &str, start: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        let (prefix, offset) = (self.key(folder), self.key(&format!("{folder}/{start}")));
+        let prefix = self.key(folder);
+        let offset = self.key(&format!("{folder}/{start}"));
         self.objects_after(&prefix, &offset).await.map_err(self.error_for("list", folder))
     }
 

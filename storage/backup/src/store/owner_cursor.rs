@@ -74,7 +74,8 @@ impl Store {
 
     /// Reads the newest record and the legacy object.
     pub(crate) async fn read_owner_objects(&self, cluster: &str) -> Result<OwnerObjects, StoreError> {
-        let (before, began) = (self.owner_cursor(cluster), Instant::now());
+        let before = self.owner_cursor(cluster);
+        let began = Instant::now();
         let probed = if self.can_probe(&before) { self.probe_owner(cluster, &before.seen).await? } else { None };
         let is_listed = probed.is_none();
         let seen = match probed {
@@ -96,7 +97,8 @@ impl Store {
 
     /// Asks only for the next record, unless a listing is due.
     pub(crate) async fn poll_owner_objects(&self, cluster: &str) -> Result<OwnerObjects, StoreError> {
-        let (before, began) = (self.owner_cursor(cluster), Instant::now());
+        let before = self.owner_cursor(cluster);
+        let began = Instant::now();
         if !self.can_probe(&before) {
             return self.read_owner_objects(cluster).await;
         }
@@ -229,7 +231,9 @@ mod tests {
     async fn readers_find_the_newest_record_after_pruning_and_expiry() {
         for order in ORDERS {
             let bucket = Bucket::new(order);
-            let (writer, reader, follower) = (bucket.open(), bucket.open(), bucket.open());
+            let writer = bucket.open();
+            let reader = bucket.open();
+            let follower = bucket.open();
             for number in 1..=192_u8 {
                 writer.append_owner_record("07", vec![number]).await.unwrap();
                 writer.prune_owner_records("07").await.unwrap();

@@ -54,7 +54,8 @@ fn needs_instance_role(builder: &AmazonS3Builder) -> bool {
 /// The library knows only the ordinary endpoints below `amazonaws.com`. One that the user has set is kept.
 fn with_endpoints(mut builder: AmazonS3Builder, bucket: &str, is_fips: bool) -> AmazonS3Builder {
     let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| "us-east-1".to_owned());
-    let (domain, fips) = (Partition::of(&region).dns_suffix, if is_fips { "-fips" } else { "" });
+    let domain = Partition::of(&region).dns_suffix;
+    let fips = if is_fips { "-fips" } else { "" };
     if !is_fips && domain == "amazonaws.com" {
         return builder;
     }
@@ -233,7 +234,8 @@ mod tests {
         let part = usize::try_from(PART_BYTES).unwrap();
         let object = Arc::new([vec![1_u8; part], vec![2; part], vec![3; part], vec![4; 5]].concat());
         let (store, asked) = slow_store(object.clone()).await;
-        let (directory, entry) = (tempfile::tempdir().unwrap(), full(1));
+        let directory = tempfile::tempdir().unwrap();
+        let entry = full(1);
         store.fetch(&entry, &directory.path().join("copy"), |_| {}).await.unwrap();
         assert!(std::fs::read(directory.path().join("copy")).unwrap() == *object);
         let largest = || asked.lock().unwrap().iter().filter_map(|asked| asked.strip_prefix("GET ")?.parse::<usize>().ok()).max();

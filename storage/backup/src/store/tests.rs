@@ -29,8 +29,11 @@ fn a_directory_of_another_machine_is_not_made_on_this_one() {
 
 #[tokio::test]
 async fn a_file_comes_in_parts_and_each_is_asked_for_by_itself() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (store, entry, copy) = (Store::directory(from.path()).unwrap(), full(1), to.path().join("copy"));
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
+    let store = Store::directory(from.path()).unwrap();
+    let entry = full(1);
+    let copy = to.path().join("copy");
     let part = usize::try_from(PART_BYTES).unwrap();
     let bytes = [vec![1_u8; part], vec![2; part], vec![3; 5]].concat();
     std::fs::write(from.path().join(&entry.file), &bytes).unwrap();
@@ -43,8 +46,10 @@ async fn a_file_comes_in_parts_and_each_is_asked_for_by_itself() {
 
 #[tokio::test]
 async fn a_file_in_a_folder_beside_the_set_is_none_of_its_files() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (store, file) = (Store::directory(from.path()).unwrap(), to.path().join("file"));
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
+    let store = Store::directory(from.path()).unwrap();
+    let file = to.path().join("file");
     std::fs::write(&file, "records").unwrap();
     store.put_file(&file, "journal/1.full").await.unwrap();
     assert_eq!(std::fs::read(from.path().join("journal/1.full")).unwrap(), b"records");
@@ -56,8 +61,10 @@ async fn a_file_in_a_folder_beside_the_set_is_none_of_its_files() {
 
 #[tokio::test]
 async fn a_second_copy_of_a_file_gets_the_same_verdict() {
-    let (from, scratch) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (store, entry) = (Store::directory(from.path()).unwrap(), Entry { is_continuous: true, ..full(1) });
+    let from = tempfile::tempdir().unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    let store = Store::directory(from.path()).unwrap();
+    let entry = Entry { is_continuous: true, ..full(1) };
     store.write_object(&entry.path(), vec![0; 100]).await.unwrap();
     let first = store.checked_copy(&entry, scratch.path()).await.unwrap().unwrap_err();
     assert_eq!(store.checked_copy(&entry, scratch.path()).await.unwrap().unwrap_err(), first);
@@ -66,7 +73,8 @@ async fn a_second_copy_of_a_file_gets_the_same_verdict() {
 #[tokio::test]
 async fn a_repeated_upload_replaces_only_a_damaged_file() {
     let store = Bucket::new(Order::Reversed).open();
-    let (file, entry) = (tempfile::NamedTempFile::new().unwrap(), full(1));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let entry = full(1);
     std::fs::write(file.path(), "records").unwrap();
     store.write_object(&entry.path(), b"damaged".to_vec()).await.unwrap();
     let mut listings = Vec::new();

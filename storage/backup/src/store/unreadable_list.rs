@@ -26,7 +26,8 @@ impl UnreadableList {
             [created_ms, stored_ms(entry).unwrap_or(created_ms)].map(|ms| ms >= *written_ms)
         };
         let entries = std::mem::take(&mut set.entries);
-        let (mut live_chains, mut live_epochs) = (BTreeSet::<(&String, &String)>::new(), BTreeSet::<(&String, u32)>::new());
+        let mut live_chains = BTreeSet::<(&String, &String)>::new();
+        let mut live_epochs = BTreeSet::<(&String, u32)>::new();
         for entry in entries.iter().rev() {
             if are_newer(entry) == [true, true] || live_chains.contains(&(&entry.signer, &entry.chain)) {
                 live_chains.extend([(&entry.signer, &entry.chain), (&entry.signer, &entry.after_chain)]);

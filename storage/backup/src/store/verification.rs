@@ -54,7 +54,8 @@ impl Store {
                 Err(error) => return Err(error),
             }
         }
-        let (file, expected) = (path.clone(), entry.clone());
+        let file = path.clone();
+        let expected = entry.clone();
         let checked = tokio::task::spawn_blocking(move || check_entry(&RealDisk, &file, &expected, None, None, |_| ())).await;
         let checked = checked.map_err(|error| StoreError::Disk { action: "check", path: path.clone(), cause: error.into() })?;
         if let Err(CheckError::Snapshot(SnapshotError::Io { source, .. })) = &checked
@@ -84,7 +85,8 @@ impl Store {
 
     async fn verify_plan(&self, set: &mut BackupSet, probed_max: usize) -> Result<(), StoreError> {
         while let Ok(plan) = set.usable_plan(RestoreTarget::Newest) {
-            let (probed, mut is_intact) = (self.due_for_probe(&plan, probed_max), true);
+            let probed = self.due_for_probe(&plan, probed_max);
+            let mut is_intact = true;
             for entry in plan.increments.iter().rev().chain([&plan.full]) {
                 is_intact &= self.verify(entry, set, probed.contains(&entry)).await?;
             }
@@ -100,7 +102,8 @@ impl Store {
     /// # Errors
     /// If a store request or disk I/O fails.
     pub async fn prunable(&self, set: &mut BackupSet, policy: RetentionPolicy) -> Result<Vec<Entry>, StoreError> {
-        let (fulls, mut intact) = (set.usable().fulls().rev().cloned().collect::<Vec<_>>(), 0);
+        let fulls = set.usable().fulls().rev().cloned().collect::<Vec<_>>();
+        let mut intact = 0;
         for full in &fulls {
             if intact < policy.fulls.max(1) && self.verify(full, set, true).await? {
                 intact += 1;
@@ -119,7 +122,8 @@ impl Store {
         let Some(entry) = set.entries.first() else { return Ok(restorable) };
         let cluster = storage_crypto::hex::decode(&entry.cluster).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
         let Some(cluster) = cluster else { return Ok(restorable) };
-        let (copies, epoch) = (self.audit_files(&cluster).await?, restorable.epoch);
+        let copies = self.audit_files(&cluster).await?;
+        let epoch = restorable.epoch;
         let last_records = copies.iter().filter(|file| file.epoch == epoch).map(|file| file.last);
         Ok(restorable.with_known_revision(last_records.max().unwrap_or(0)))
     }
@@ -153,7 +157,8 @@ impl Store {
     fn note_unreadable(&self, entry: &Entry, path: &str, cause: &str) -> String {
         let why = format!("{path} cannot be read: {cause}");
         if let Some(cached) = self.cache.lock().get_mut(&entry.name()) {
-            (cached.verdict, cached.expires_at) = (Some(Err(why.clone())), Some(Instant::now() + UNREADABLE_RETRY));
+            cached.verdict = Some(Err(why.clone()));
+            cached.expires_at = Some(Instant::now() + UNREADABLE_RETRY);
         }
         why
     }

@@ -109,9 +109,11 @@ impl Sorter {
         for (number, run) in runs.iter_mut().enumerate() {
             next.extend(head(run, number)?);
         }
-        let (mut blob, mut unsynced) = (Vec::new(), 0);
+        let mut blob = Vec::new();
+        let mut unsynced = 0;
         while let Some(Reverse(((database, sled_key), number, len))) = next.pop() {
-            let (run, database) = (&mut runs[number], &self.databases[database as usize]);
+            let run = &mut runs[number];
+            let database = &self.databases[database as usize];
             blob.resize(len, 0);
             run.read_exact(&mut blob).map_err(|source| self.io_error(source))?;
             database.insert(&sled_key, &blob)?;
@@ -134,7 +136,8 @@ impl Sorter {
         };
         let mut run = BufWriter::with_capacity(WRITE_BYTES, file);
         for row in &self.rows {
-            let ((number, sled_key), blob) = (row.sort_key, self.blob(row));
+            let (number, sled_key) = row.sort_key;
+            let blob = self.blob(row);
             run.write_all(&number.to_le_bytes())?;
             run.write_all(&sled_key)?;
             run.write_all(&u32::try_from(blob.len()).map_err(io::Error::other)?.to_le_bytes())?;
@@ -180,7 +183,9 @@ fn read_row_header(run: &mut impl BufRead) -> io::Result<Option<(SortKey, usize)
     if run.fill_buf()?.is_empty() {
         return Ok(None);
     }
-    let (mut number, mut sled_key, mut len) = ([0; 4], SledKey::default(), [0; 4]);
+    let mut number = [0; 4];
+    let mut sled_key = SledKey::default();
+    let mut len = [0; 4];
     run.read_exact(&mut number)?;
     run.read_exact(&mut sled_key)?;
     run.read_exact(&mut len)?;

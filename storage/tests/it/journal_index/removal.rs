@@ -23,10 +23,12 @@ fn indexed(seed: u64) -> World {
 fn each_matching_record_is_found_once_or_reported_as_removed() {
     let mut removals = [0, 0];
     for seed in 0..12 {
-        let (world, oldest_first) = (indexed(seed), seed % 2 == 0);
+        let world = indexed(seed);
+        let oldest_first = seed % 2 == 0;
         let wanted = RecordFilter { actor: Some("ana".to_owned()), ..RecordFilter::default() };
         let fits = |seq: &u64| wanted.matches(&super::Leaf::decode(&world.leaves[seq]).unwrap());
-        let (mut search, mut seen) = (Search::new(world.index.clone(), wanted.clone(), 1..u64::MAX, oldest_first), Vec::new());
+        let mut search = Search::new(world.index.clone(), wanted.clone(), 1..u64::MAX, oldest_first);
+        let mut seen = Vec::new();
         while let Some(page) = search.next_page(5).unwrap() {
             match page {
                 Page::Found(found) => {

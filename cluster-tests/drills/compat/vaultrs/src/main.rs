@@ -96,7 +96,8 @@ async fn versioned(root: &VaultClient, name: &str) -> Done {
 }
 
 async fn mounts(root: &VaultClient, name: &str) -> Done {
-    let (plain, settled) = (&format!("{name}-plain"), &format!("{name}-settled"));
+    let plain = &format!("{name}-plain");
+    let settled = &format!("{name}-settled");
     let version = |version: &str| {
         let mut options = EnableEngineRequest::builder();
         options.options(HashMap::from([("version".to_owned(), version.to_owned())]));
@@ -171,8 +172,12 @@ async fn logins(root: &VaultClient, name: &str) -> Done {
 
 async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) -> Done {
     let text = |file: &str| std::fs::read_to_string(folder.join(file));
-    let (issuer, key, signed) = (format!("https://{name}.example.org"), text("issuer.pem")?, text(&format!("{name}.jwt"))?);
-    let (jwt, kubernetes, policies) = (&format!("jwt-{name}"), &format!("kubernetes-{name}"), vec![name.to_owned()]);
+    let issuer = format!("https://{name}.example.org");
+    let key = text("issuer.pem")?;
+    let signed = text(&format!("{name}.jwt"))?;
+    let jwt = &format!("jwt-{name}");
+    let kubernetes = &format!("kubernetes-{name}");
+    let policies = vec![name.to_owned()];
     let stranger = client("", None)?;
 
     sys::auth::enable(root, jwt, "jwt", None).await?;

@@ -100,11 +100,13 @@ async fn every_route_without_permission_is_recorded_as_denied_with_what_was_aske
     let made =
         root.http("POST", "/api/v1/tokens", json!({ "principal": "eve", "policies": ["nothing"] }).to_string().into()).await;
     let eve = Caller::new(&cluster, serde_json::from_str::<Value>(&made.text).unwrap()["token"].as_str().unwrap()).await;
-    let (routes, mut denied) = (rest_routes(&root).await, 0);
+    let routes = rest_routes(&root).await;
+    let mut denied = 0;
     let mut auditor = Auditor { root, next_seq: 1, failures: Vec::new() };
 
     for route in routes.iter().filter(|route| samples["exempt"].get(name_of(&route.method)).is_none()) {
-        let (name, sample) = (name_of(&route.method), sample(&samples, &route.method));
+        let name = name_of(&route.method);
+        let sample = sample(&samples, &route.method);
         let is_unnamed = samples["unnamed"].as_array().unwrap().contains(&name.clone().into());
         let names_target = Value::from(sample.clone()).to_string().contains("target") && !is_unnamed;
         let answer = eve.grpc(&route.method, &encode(&route.method.input(), &sample.clone().into())).await;
@@ -112,15 +114,16 @@ async fn every_route_without_permission_is_recorded_as_denied_with_what_was_aske
         let is_per_item = name == "Secrets.GetMany";
         let is_denial = is_per_item || answer.status == Code::PermissionDenied as u16;
         let Some(operation) = auditor.check(&format!("gRPC {name}"), &answer, is_denial, names_target).await else { continue };
-        let (label, (path, body)) = (format!("REST {name}"), as_rest(route, sample));
+        let label = format!("REST {name}");
+        let (path, body) = as_rest(route, sample);
         let answer = eve.http(&route.verb, &path, body).await;
         let found = auditor.check(&label, &answer, is_per_item || answer.status == 403, names_target).await;
         auditor.compare(&label, found, &operation);
         denied += 2;
     }
     for route in vault_routes() {
-        let (label, answer) =
-            (format!("Vault {} {}", route.verb, route.path), eve.http(&route.verb, &route.path, route.body.into()).await);
+        let label = format!("Vault {} {}", route.verb, route.path);
+        let answer = eve.http(&route.verb, &route.path, route.body.into()).await;
         if route.operation == "open" {
             // It needs no permission. If it is refused all the same, that is on record.
             let is_recorded = auditor.news().await.iter().any(|record| record.outcome != "done");

@@ -74,7 +74,8 @@ async fn no_invalid_path_or_environment_is_echoed_recorded_or_logged() {
 
     let mut texts = Vec::new();
     for route in rest_routes(&root).await {
-        let (name, input) = (name_of(&route.method), route.method.input());
+        let name = name_of(&route.method);
+        let input = route.method.input();
         for request in variants(&name, &input, &sample(&samples, &route.method), 2) {
             let allowed = root.grpc(&route.method, &encode(&input, &request.clone().into())).await;
             let (path, body) = as_rest(&route, request);
@@ -90,8 +91,8 @@ async fn no_invalid_path_or_environment_is_echoed_recorded_or_logged() {
             texts.push(format!("{} {}: {answer:?}", route.verb, route.path));
         }
     }
-    let (token, namespace) =
-        (format!("x-vault-token: {}", cluster.root_token().expose()), format!("x-vault-namespace: KEY={MARK}"));
+    let token = format!("x-vault-token: {}", cluster.root_token().expose());
+    let namespace = format!("x-vault-namespace: KEY={MARK}");
     texts.push(format!("{:?}", curl(&cluster, 0, "/v1/secret/data/a", &["--header", &token, "--header", &namespace], b"").await));
     for path in [format!("staging/secrets/{MARK}/"), format!("URL=a://{MARK}/secrets/a")] {
         texts.push(root.http("GET", &format!("/api/v1/environments/{path}"), Vec::new()).await.text);

@@ -68,7 +68,8 @@ impl Case {
     }
 
     fn protobuf(&self) -> Vec<u8> {
-        let (field, size) = (self.field(), self.size());
+        let field = self.field();
+        let size = self.size();
         let inner = match field.kind() {
             _ if field.is_map() && self.is_list => {
                 (0..size).flat_map(|key| map_entry(field.number(), &key.to_string(), b"1")).collect()
@@ -83,7 +84,8 @@ impl Case {
 
     /// The body, without the first `skipped` fields of the path.
     fn json(&self, skipped: usize) -> String {
-        let (field, size) = (self.field(), self.size());
+        let field = self.field();
+        let size = self.size();
         let mut json = match field.kind() {
             _ if field.is_map() && self.is_list => members(size),
             _ if field.is_map() => format!(r#"{{"key":{}}}"#, string(size)),
@@ -106,7 +108,8 @@ impl Case {
 
     /// Address and body. `None` for a field that the route has no place for.
     fn rest(&self, route: &RestRoute) -> Option<(String, String)> {
-        let (name, long) = (self.field().name(), "a".repeat(LONGEST_ADDRESS));
+        let name = self.field().name();
+        let long = "a".repeat(LONGEST_ADDRESS);
         let has = |depth: usize| {
             route.members.iter().flatten().any(|member| self.path.get(depth).is_some_and(|field| field.name() == member))
         };
@@ -166,8 +169,8 @@ impl Meter<'_> {
             let _ = std::fs::write(format!("/proc/{}/clear_refs", self.cluster.process_id(0)), "5");
             let before = (self.cluster.processor_time(0), self.cluster.peak_memory_bytes(0));
             let answer = send().await;
-            let (cpu, grown) =
-                (self.cluster.processor_time(0) - before.0, self.cluster.peak_memory_bytes(0).saturating_sub(before.1));
+            let cpu = self.cluster.processor_time(0) - before.0;
+            let grown = self.cluster.peak_memory_bytes(0).saturating_sub(before.1);
             if !is_refusal(&answer) {
                 return self.failures.push(format!("{label}: {} {:.200}", answer.status, answer.text));
             }
@@ -187,7 +190,8 @@ impl Meter<'_> {
         };
         for method in methods() {
             for case in cases(&method.input(), &[]) {
-                let (label, message) = (format!("gRPC {} {}", name_of(&method), case.label()), case.protobuf());
+                let label = format!("gRPC {} {}", name_of(&method), case.label());
+                let message = case.protobuf();
                 self.check(label, message.len(), async || root.grpc(&method, &message).await, is_refusal).await;
             }
         }

@@ -46,7 +46,8 @@ fn name_of(method: &MethodDescriptor) -> String {
 
 async fn rest_routes(caller: &Caller) -> Vec<RestRoute> {
     let document: Value = serde_json::from_str(&caller.http("GET", "/api/openapi.json", Vec::new()).await.text).unwrap();
-    let (methods, mut routes) = (methods(), Vec::new());
+    let methods = methods();
+    let mut routes = Vec::new();
     for (path, verbs) in document["paths"].as_object().unwrap() {
         for (verb, operation) in verbs.as_object().unwrap() {
             let id = operation["operationId"].as_str().unwrap();

@@ -24,8 +24,10 @@ pub(super) struct Issuer {
 impl Issuer {
     pub(super) async fn start() -> Arc<Issuer> {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (url, key) = (format!("http://{}", listener.local_addr().unwrap()), KeyPair::generate().unwrap());
-        let (point, key) = (key.public_key_raw().to_vec(), EncodingKey::from_ec_der(&key.serialize_der()));
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let key = KeyPair::generate().unwrap();
+        let point = key.public_key_raw().to_vec();
+        let key = EncodingKey::from_ec_der(&key.serialize_der());
         let issuer = Arc::new(Issuer { url, key, point, claims: Mutex::default(), traded: Mutex::default() });
         let serving = issuer.clone();
         tokio::spawn(async move {
@@ -89,7 +91,8 @@ pub(super) fn part(text: &str, name: &str) -> String {
 async fn people_log_in_in_a_browser_at_the_issuer_that_knows_them() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, issuer) = (Client::new(&cluster, &header), Issuer::start().await);
+    let root = Client::new(&cluster, &header);
+    let issuer = Issuer::start().await;
     let stranger = Client { cluster: &cluster, token: String::new() };
     root.gets("POST", "sys/auth/oidc", json!({ "type": "oidc" }), &[]).await;
     let (path, mut about) = line_of_manual("vault write auth/oidc/config ");

@@ -77,7 +77,8 @@ async fn a_mount_of_databases_leaves_no_password_to_the_next_one_at_its_path() {
     root.gets("POST", "sys/mounts/reports", json!({ "type": "database" }), &[]).await;
     root.gets("POST", "reports/config/orders", connection(&database, "postgres", PASSWORD), &[]).await;
     let client = cluster.client(None).await;
-    let (environment, path) = ("vault".to_owned(), "~connections/reports.orders".to_owned());
+    let environment = "vault".to_owned();
+    let path = "~connections/reports.orders".to_owned();
     // As `rotate-root` makes it.
     let schedule = v1::Schedule {
         environment: environment.clone(),
@@ -108,7 +109,8 @@ async fn credentials_are_a_user_of_the_database_whose_lease_is_looked_up_renewed
     root.gets("POST", "database/roles/reader", role, &[]).await;
 
     let made = root.gets("GET", "database/creds/reader", Value::Null, &[]).await;
-    let (user, password) = (made["data"]["username"].as_str().unwrap(), made["data"]["password"].as_str().unwrap());
+    let user = made["data"]["username"].as_str().unwrap();
+    let password = made["data"]["password"].as_str().unwrap();
     let id = made["lease_id"].as_str().unwrap();
     assert!(id.starts_with("database/creds/reader/"), "{id}");
     assert_eq!(database.ask(user, password, "SELECT count(*) FROM orders").unwrap(), "0");
@@ -179,7 +181,8 @@ async fn a_role_sets_defaults_and_its_users_are_dropped_with_their_connection() 
     let role = format!("staging/postgres/roles/{name}");
     root.post(&role, json!({ "db_name": "orders", "creation_statements": statements })).await;
     let made = root.data(&format!("staging/postgres/creds/{name}")).await;
-    let (user, password) = (made["username"].as_str().unwrap(), made["password"].as_str().unwrap());
+    let user = made["username"].as_str().unwrap();
+    let password = made["password"].as_str().unwrap();
     database.ask("postgres", PASSWORD, "CREATE TABLE later (id int)").unwrap();
     let ask = |query: &str| database.ask(user, password, query);
     assert_eq!(ask("SELECT count(*) FROM orders, later").unwrap(), "0");

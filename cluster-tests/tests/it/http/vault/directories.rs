@@ -26,7 +26,8 @@ async fn people_log_in_with_the_password_that_their_directory_knows() {
     root.gets("POST", "secret/data/app/db", json!({ "data": { "password": "one" } }), &[]).await;
     let text = "path \"secret/data/app/*\" { capabilities = [\"read\"] }";
     root.gets("PUT", "sys/policies/acl/ops", json!({ "policy": text }), &[]).await;
-    let (own, nothing) = (json!({ "password": PASSWORD }), Value::Null);
+    let own = json!({ "password": PASSWORD });
+    let nothing = Value::Null;
     root.gets("POST", "sys/auth/corp", json!({ "type": "ldap" }), &[]).await;
     assert_eq!(stranger.is_refused("POST", "auth/corp/login/ana", own.clone()).await, 400, "nobody has said where it is");
     root.gets("POST", "auth/corp/config", settings(&server), &[]).await;
@@ -115,7 +116,8 @@ async fn an_alias_is_about_somebody_of_a_directory_in_whatever_case_it_is_writte
 async fn what_was_refused_for_people_of_a_directory_comes_into_force_by_no_later_change_of_root() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, grpc) = (Client::new(&cluster, &header), cluster.client(None).await);
+    let root = Client::new(&cluster, &header);
+    let grpc = cluster.client(None).await;
     let all = "capabilities = [\"create\", \"read\", \"update\", \"delete\", \"list\", \"sudo\"]";
     root.put_native_policy("ops").await;
     for (name, path) in [("logins", "auth/*"), ("staff", "secret/data/staff/*")] {
@@ -175,7 +177,8 @@ async fn a_directory_says_nothing_of_the_people_of_a_mount_with_the_same_names()
     let Some(server) = Slapd::start() else { return };
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, stranger) = (Client::new(&cluster, &header), Client { cluster: &cluster, token: String::new() });
+    let root = Client::new(&cluster, &header);
+    let stranger = Client { cluster: &cluster, token: String::new() };
     root.gets("POST", "sys/auth/team/ldap", json!({ "type": "ldap" }), &[]).await;
     root.gets("POST", "auth/team/ldap/config", settings(&server), &[]).await;
     // No client of Vault can enable this path, so its entries are written as secrets.

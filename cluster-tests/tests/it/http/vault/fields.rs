@@ -64,7 +64,8 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         if !is_created_once {
             assert_eq!(warnings(&root.post(path, body.clone()).await), "", "{path}");
         }
-        (body["token_tttl"], body["renewabel"]) = (json!("1m"), json!(false));
+        body["token_tttl"] = json!("1m");
+        body["renewabel"] = json!(false);
         let expected = "Endpoint ignored these unrecognized parameters: [renewabel token_tttl]\n";
         let found = warnings(&root.post(path, body).await);
         assert_eq!(found.replace("token_tttl renewabel", "renewabel token_tttl"), expected, "{path}");
@@ -121,14 +122,18 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
 /// The mount `ssh/` has a maximum of one minute.
 async fn the_ttls_of_a_mount_apply_through_grpc(root: &Client<'_>) {
     use proto::v1;
-    let (client, environment) = (root.cluster.client(None).await, || "vault".to_owned());
+    let client = root.cluster.client(None).await;
+    let environment = || "vault".to_owned();
     let is_within = |end_ms: u64, seconds: u64| end_ms / 1000 <= jsonwebtoken::get_current_timestamp() + seconds + 2;
     for (ttl_ms, is_allowed) in [(0, true), (60_000, true), (120_000, false)] {
-        let (role, new_key_type, principals) = ("ssh/ca".into(), "ed25519".into(), vec!["ana".into()]);
+        let role = "ssh/ca".into();
+        let new_key_type = "ed25519".into();
+        let principals = vec!["ana".into()];
         let sign =
             v1::SignSshKeyRequest { environment: environment(), role, new_key_type, principals, ttl_ms, ..Default::default() };
         let signed = client.ssh().sign(sign).await.map(|signed| signed.expires_at_ms);
-        let (role, address) = ("ssh/otp".into(), "10.0.0.1".into());
+        let role = "ssh/otp".into();
+        let address = "10.0.0.1".into();
         let create = v1::CreateSshPasswordRequest { environment: environment(), role, address, ttl_ms, ..Default::default() };
         let created = client.ssh().create_password(create).await.map(|created| created.details.unwrap().expires_at_ms);
         for outcome in [signed, created] {
@@ -144,7 +149,8 @@ async fn the_ttls_of_a_mount_apply_through_grpc(root: &Client<'_>) {
     for (ttl_ms, seconds, warnings) in [(0, 600, 0), (7_200_000, 3600, 1)] {
         let subject = [("common_name".to_owned(), "web".to_owned())].into();
         let wish = Some(v1::CertificateWish { subject, ttl_ms, ..Default::default() });
-        let (authority, role) = ("pki".into(), "any".into());
+        let authority = "pki".into();
+        let role = "any".into();
         let issue = v1::IssueCertificateRequest { environment: environment(), authority, role, wish, ..Default::default() };
         let issued = client.pki().issue(issue).await.unwrap();
         assert!(is_within(issued.certificate.unwrap().ends_at_ms, seconds) && issued.warnings.len() == warnings, "{ttl_ms}");
@@ -156,7 +162,8 @@ async fn a_new_mount_is_never_another_name_for_an_existing_store() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    let (kv, value) = (json!({ "type": "kv-v2" }), |text: &str| json!({ "data": { "from": text } }));
+    let kv = json!({ "type": "kv-v2" });
+    let value = |text: &str| json!({ "data": { "from": text } });
     root.post("secret/data/db", value("secret")).await;
     assert_eq!(root.is_refused("POST", "sys/mounts/production", kv.clone()).await, 400);
     root.gets("DELETE", "sys/mounts/production", Value::Null, &[]).await;

@@ -13,7 +13,8 @@ fn holdfast(desk: &Desk, line: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_are_managed_through_every_api_and_follow_the_identity_provider() {
-    let (desk, issuer) = (Desk::start(1).await, Issuer::start().await);
+    let desk = Desk::start(1).await;
+    let issuer = Issuer::start().await;
     let root = Client { cluster: &desk.cluster, token: desk.cluster.root_token().expose().to_owned() };
     for name in ["deploy", "reader"] {
         let text = format!("path \"secret/data/{name}/*\" {{ capabilities = [\"read\"] }}");
@@ -45,13 +46,15 @@ async fn native_logins(desk: &Desk, issuer: &Issuer) {
 }
 
 async fn logins_at_a_mount(desk: &Desk, root: &Client<'_>, issuer: &Issuer) {
-    let (anonymous, callback) = (Client { cluster: root.cluster, token: String::new() }, "http://localhost:8250/oidc/callback");
+    let anonymous = Client { cluster: root.cluster, token: String::new() };
+    let callback = "http://localhost:8250/oidc/callback";
     root.gets("POST", "sys/auth/sso", json!({ "type": "oidc" }), &[]).await;
     let config = json!({ "oidc_discovery_url": issuer.url, "oidc_client_id": "holdfast", "oidc_client_secret": "hunter2" });
     root.gets("POST", "auth/sso/config", config, &[]).await;
     for (name, kind) in [("people", "oidc"), ("scripts", "jwt")] {
         let mut role = json!({ "role_type": kind, "user_claim": "email", "groups_claim": "groups" });
-        (role["allowed_redirect_uris"], role["bound_audiences"]) = (callback.into(), "holdfast".into());
+        role["allowed_redirect_uris"] = callback.into();
+        role["bound_audiences"] = "holdfast".into();
         root.gets("POST", &format!("auth/sso/role/{name}"), role, &[]).await;
     }
     let ops = holdfast(desk, "group put ops --policy reader --alias ops --mount sso");

@@ -30,7 +30,8 @@ impl Client<'_> {
 async fn without_a_review_a_token_is_valid_only_as_long_as_its_pod_asked_for() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, key) = (Client::new(&cluster, &header), rcgen::KeyPair::generate().unwrap());
+    let root = Client::new(&cluster, &header);
+    let key = rcgen::KeyPair::generate().unwrap();
     let host = format!("https://127.0.0.1:{}", cluster_tests::ports::free());
     let mut config = json!({ "kubernetes_host": host, "pem_keys": [key.public_key_pem()] });
     root.mount_kubernetes("keys", config.clone()).await;

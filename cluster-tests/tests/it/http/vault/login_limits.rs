@@ -83,7 +83,8 @@ async fn lifetimes(root: &Client<'_>, auth: &Value) -> [u64; 2] {
 async fn the_limits_of_an_auth_mount_and_of_a_role_apply_to_every_kind_of_login() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, signer) = (Client::new(&cluster, &header), Signer(KeyPair::generate().unwrap()));
+    let root = Client::new(&cluster, &header);
+    let signer = Signer(KeyPair::generate().unwrap());
     for place @ (kind, mount) in [("approle", "approle"), ("approle", "team/jobs"), ("userpass", "userpass"), ("jwt", "ci")] {
         let limits = json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" });
         root.post(&format!("sys/auth/{mount}"), json!({ "type": kind, "config": limits })).await;
@@ -139,7 +140,8 @@ async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    let (ec, rsa) = (Signer(KeyPair::generate().unwrap()), Signer(KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap()));
+    let ec = Signer(KeyPair::generate().unwrap());
+    let rsa = Signer(KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap());
     let config = |algorithms: &str| json!({ "jwt_validation_pubkeys": [ec.certificate(), rsa.certificate()], "jwt_supported_algs": algorithms });
     let logs_in = async |body: Value| root.ask("POST", "auth/jwt/login", body, &[]).await.code == 200;
     root.post("auth/jwt/config", config("")).await;
@@ -176,7 +178,8 @@ async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its
 /// An identity provider: OpenSSL serves the key of `signer` and a discovery document. Returns its URL and its certificate.
 async fn provider(signer: &Signer, directory: &std::path::Path) -> (tokio::process::Child, String, String) {
     let address = format!("127.0.0.1:{}", cluster_tests::ports::free());
-    let (url, tls) = (format!("https://{address}"), rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
+    let url = format!("https://{address}");
+    let tls = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let (x, y) = signer.0.public_key_raw()[1..].split_at(32);
     let [x, y] = [x, y].map(|half| base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(half));
     std::fs::create_dir(directory.join(".well-known")).unwrap();
@@ -195,7 +198,8 @@ async fn provider(signer: &Signer, directory: &std::path::Path) -> (tokio::proce
 }
 
 async fn a_mount_trusts_only_its_own_ca(root: &Client<'_>, signer: &Signer, directory: &std::path::Path) {
-    let ((_server, url, ca), other) = (provider(signer, directory).await, signer.certificate());
+    let (_server, url, ca) = provider(signer, directory).await;
+    let other = signer.certificate();
     root.post("sys/auth/idp", json!({ "type": "jwt" })).await;
     let by_url = |ca: &str| json!({ "bound_issuer": "ci", "jwks_url": format!("{url}/keys"), "jwks_ca_pem": ca });
     let discovered = |ca: &str| json!({ "bound_issuer": "ci", "oidc_discovery_url": url, "oidc_discovery_ca_pem": ca });

@@ -36,7 +36,8 @@ async fn a_namespace_has_mounts_policies_and_logins_of_its_own() {
     root.gets("POST", "auth/approle/role/web", json!({ "policies": "app" }), &staging).await;
     // The role `ops` names a policy before the namespace has written it. The empty policy in its place must not hide what the cluster's
     // policy of that name denies.
-    let (at, named) = ("sys/policies/acl/no-payroll", json!({ "policies": "app,no-payroll" }));
+    let at = "sys/policies/acl/no-payroll";
+    let named = json!({ "policies": "app,no-payroll" });
     let denial = |mount: &str| json!({ "policy": format!("path \"{mount}/data/payroll\" {{ capabilities = [\"deny\"] }}") });
     root.gets("POST", "auth/approle/role/ops", named.clone(), &staging).await;
     root.gets("PUT", at, denial("staging"), &[]).await;
@@ -99,7 +100,8 @@ async fn a_deleted_namespace_leaves_nothing_to_a_new_one_of_its_name() {
         ("auth/token/roles/jobs", json!({ "allowed_policies": "app", "orphan": true })),
     ];
     for (parent, name) in [("team/", "EU_west"), ("", "team")] {
-        let (own, inside) = (format!("{parent}sys/namespaces/{name}"), |path: &str| format!("{parent}{name}/{path}"));
+        let own = format!("{parent}sys/namespaces/{name}");
+        let inside = |path: &str| format!("{parent}{name}/{path}");
         for (path, body) in &contents {
             root.post(&inside(path), body.clone()).await;
         }

@@ -77,7 +77,8 @@ async fn a_role_has_one_path(root: &Client<'_>) {
 }
 
 async fn the_path_of_one_setting_changes_no_other(root: &Client<'_>) {
-    let (user, role) = ("auth/userpass/users/ben", "auth/approle/role/job");
+    let user = "auth/userpass/users/ben";
+    let role = "auth/approle/role/job";
     root.post(user, json!({ "password": PASSWORD, "token_policies": "app" })).await;
     root.post(role, json!({ "token_policies": "app" })).await;
     let lines = [
@@ -129,7 +130,8 @@ async fn a_required_parameter_must_be_in_the_body(root: &Client<'_>) {
 async fn a_lease_is_revoked_only_at_its_own_path(root: &Client<'_>) {
     let revoker = holder(root, "", "revoker", &[("sys/leases/revoke/auth/*", "update")]).await;
     let made = root.post("auth/token/create", json!({ "policies": ["exact"] })).await;
-    let (accessor, token) = (made["auth"]["accessor"].as_str().unwrap(), made["auth"]["client_token"].as_str().unwrap());
+    let accessor = made["auth"]["accessor"].as_str().unwrap();
+    let token = made["auth"]["client_token"].as_str().unwrap();
     let client = Client::new(root.cluster, token);
     for (path, code) in [("auth/approle/login", 200), ("auth/token/create", 403)] {
         revoker.post(&format!("sys/leases/revoke/{path}/{accessor}"), Value::Null).await;
@@ -165,7 +167,8 @@ async fn a_periodic_token_needs_sudo(root: &Client<'_>) {
 }
 
 async fn a_namespace_has_its_own_administrator(root: &Client<'_>) {
-    let (secret, policy) = (json!({ "data": { "a": 1 } }), json!({ "policy": r#"path "*" { capabilities = ["read"] }"# }));
+    let secret = json!({ "data": { "a": 1 } });
+    let policy = json!({ "policy": r#"path "*" { capabilities = ["read"] }"# });
     root.post("sys/namespaces/team", Value::Null).await;
     let bound = holder(root, "team/", "admin", &[("*", ALL)]).await;
     // Unlike a token that is created in the namespace, a login is not bound to its environment.
@@ -221,7 +224,8 @@ async fn a_policy_can_be_read_and_written_back(desk: &Desk, root: &Client<'_>) {
         desk.exits(&["policy", "put", to, file.to_str().unwrap(), "-o", "json"])
     };
     holder(root, "", "app", &[("secret/data/app/*", "read"), ("sys/mounts", "read")]).await;
-    let ((same, kept), (other, native)) = (copy("app", "app"), copy("app", "copy"));
+    let (same, kept) = copy("app", "app");
+    let (other, native) = copy("app", "copy");
     assert!(same == Some(0) && kept.contains("sys/mounts"), "{kept}");
     assert!(other == Some(0) && native.contains("app/*") && !native.contains("vault_text"), "{native}");
     holder(root, "", "own", &[("secret/data/{{identity.entity.name}}/*", "read")]).await;

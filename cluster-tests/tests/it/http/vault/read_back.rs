@@ -113,7 +113,9 @@ async fn databases(root: &Client<'_>) {
     let read = root.data("database/roles/readers").await;
     assert_eq!((&read["creation_statements"], &read["max_ttl"]), (&statements, &json!(0)), "an update keeps the rest");
 
-    let (environment, name, connection) = ("production".into(), "readers".into(), "shop".into());
+    let environment = "production".into();
+    let name = "readers".into();
+    let connection = "shop".into();
     let role = v1::CredentialRole { environment, name, connection, rights_of: "admins".into(), ..Default::default() };
     root.cluster.client(None).await.credentials().put_role(role).await.unwrap();
     assert_eq!(root.data("database/roles/readers").await["creation_statements"], json!(["GRANT \"admins\" TO \"{{name}}\";"]));
@@ -153,7 +155,8 @@ async fn certificates(root: &Client<'_>) {
     assert_eq!(root.is_refused("POST", "staging/pki/roles/own", template).await, 400);
 
     let issue = async || root.post("staging/pki/issue/web", json!({ "common_name": "a", "remove_roots_from_chain": true })).await;
-    let (own, other) = (issue().await["data"].take(), issue().await["data"].take());
+    let own = issue().await["data"].take();
+    let other = issue().await["data"].take();
     assert_eq!(own["ca_chain"], json!([]));
     let revoke = |holder: &Value| json!({ "serial_number": own["serial_number"], "private_key": holder["private_key"] });
     assert_eq!(root.is_refused("POST", "staging/pki/revoke-with-key", revoke(&other)).await, 400);
@@ -162,7 +165,9 @@ async fn certificates(root: &Client<'_>) {
     // The mount's maximum and the issuer's URLs apply through gRPC too.
     root.post("staging/sys/mounts/pki/tune", json!({ "max_lease_ttl": "1h" })).await;
     let wish = Some(v1::CertificateWish { subject: [("common_name".to_owned(), "web".to_owned())].into(), ..Default::default() });
-    let (environment, authority, role) = ("staging".into(), "pki".into(), "web".into());
+    let environment = "staging".into();
+    let authority = "pki".into();
+    let role = "web".into();
     let issue = v1::IssueCertificateRequest { environment, authority, role, wish, ..Default::default() };
     let issued = root.cluster.client(None).await.pki().issue(issue).await.unwrap().certificate.unwrap();
     assert!(issued.ends_at_ms - issued.begins_at_ms < 3_700_000);

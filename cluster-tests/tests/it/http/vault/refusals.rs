@@ -101,7 +101,8 @@ async fn what_was_wrapped_of_a_secret_opens_as_long_as_the_secret_can_be_read() 
         let answer = root.gets("GET", "secret/data/db", Value::Null, &["--header", "x-vault-wrap-ttl: 168h"]).await;
         json!({ "token": answer["wrap_info"]["token"] })
     };
-    let (early, late) = (wrapped().await, wrapped().await);
+    let early = wrapped().await;
+    let late = wrapped().await;
     let in_production = ["--header", "x-vault-namespace: production", "--header", "x-vault-wrap-ttl: 168h"];
     root.gets("POST", "transit/keys/cards", json!({ "exportable": true }), &in_production[..2]).await;
     let key = root.gets("GET", "transit/export/encryption-key/cards", Value::Null, &in_production).await;
@@ -186,8 +187,10 @@ async fn a_weaker_token_of_an_administrator_names_no_policies_in_his_name() {
 async fn an_issuer_in_place_of_a_role_gives_nobody_the_entity_of_who_has_yet_to_log_in() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, grpc) = (Client::new(&cluster, &header), cluster.client(None).await);
-    let (own, other) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+    let root = Client::new(&cluster, &header);
+    let grpc = cluster.client(None).await;
+    let own = KeyPair::generate().unwrap();
+    let other = KeyPair::generate().unwrap();
     root.gets("POST", "sys/auth/other", json!({ "type": "jwt" }), &[]).await;
     let role = json!({ "role_type": "jwt", "user_claim": "email", "bound_audiences": "holdfast", "token_policies": "default" });
     for (mount, key) in [("jwt", &own), ("other", &other)] {
@@ -222,7 +225,9 @@ async fn an_issuer_in_place_of_a_role_gives_nobody_the_entity_of_who_has_yet_to_
     root.gets("POST", "auth/jwt/role/late", by_subject, &[]).await;
     let bo = root.gets("POST", "identity/entity", json!({ "name": "bo" }), &[]).await["data"]["id"].clone();
     root.gets("POST", "identity/entity-alias", json!({ "name": "bo", "canonical_id": bo, "mount_accessor": mount }), &[]).await;
-    let (environment, path, capabilities) = ("*".into(), "late".into(), vec!["identities".into()]);
+    let environment = "*".into();
+    let path = "late".into();
+    let capabilities = vec!["identities".into()];
     let rules = vec![v1::Rule { environment, path, capabilities, ..Default::default() }];
     let policy = v1::Policy { name: "late".into(), rules, ..Default::default() };
     grpc.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();
@@ -241,7 +246,8 @@ async fn an_issuer_in_place_of_a_role_gives_nobody_the_entity_of_who_has_yet_to_
 async fn what_somebody_kept_under_a_name_gives_him_nothing_of_what_others_make_by_that_name() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, grpc) = (Client::new(&cluster, &header), cluster.client(None).await);
+    let root = Client::new(&cluster, &header);
+    let grpc = cluster.client(None).await;
     root.gets("POST", "sys/mounts/notes", json!({ "type": "kv" }), &[]).await;
     let inside = ["--header", "x-vault-namespace: vault"];
     let keep = async |at: &str, text: &str, said: Value| {
@@ -251,7 +257,9 @@ async fn what_somebody_kept_under_a_name_gives_him_nothing_of_what_others_make_b
 
     let text = "path \"late/*\" { capabilities = [\"read\"] }";
     keep("policies/app", text, json!({ "awaits_mount": "yes", "version": "1" })).await;
-    let (environment, path, capabilities) = ("production".into(), "app/*".into(), vec!["read".into()]);
+    let environment = "production".into();
+    let path = "app/*".into();
+    let capabilities = vec!["read".into()];
     let rules = vec![v1::Rule { environment, path, capabilities, ..Default::default() }];
     let policy = v1::Policy { name: "app".into(), rules, ..Default::default() };
     grpc.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();

@@ -17,7 +17,8 @@ async fn who_has_no_right_at_a_path_is_not_told_what_is_there() {
         root.gets("POST", "auth/token/create", made, &[]).await["auth"]["client_token"].as_str().unwrap().to_owned()
     };
     let client = |token: String| Client { cluster: &cluster, token };
-    let (reader, nobody) = (client(token("names", 0).await), client(token("default", 0).await));
+    let reader = client(token("names", 0).await);
+    let nobody = client(token("default", 0).await);
     assert_eq!(
         reader.gets("LIST", "sys/policies/acl", Value::Null, &[]).await["data"]["keys"],
         json!(["default", "names", "root"])

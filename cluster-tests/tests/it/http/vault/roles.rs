@@ -12,7 +12,8 @@ const LONG_NAME: &str = "payments-reconciliation-worker-production-eu";
 async fn roles_are_read_back_as_written_and_keep_their_tokens_when_they_change() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, signer) = (Client::new(&cluster, &header), Signer(KeyPair::generate().unwrap()));
+    let root = Client::new(&cluster, &header);
+    let signer = Signer(KeyPair::generate().unwrap());
     for kind in ["approle", "userpass", "jwt"] {
         for mount in [kind.to_owned(), format!("{LONG_PATH}/{kind}")] {
             root.post(&format!("sys/auth/{mount}"), json!({ "type": kind })).await;
@@ -43,7 +44,8 @@ async fn roles_are_read_back_as_written_and_keep_their_tokens_when_they_change()
 }
 
 async fn networks_keep_their_host_bits(root: &Client<'_>) {
-    let (path, networks) = ("auth/approle/role/office", json!(["10.1.2.3/16"]));
+    let path = "auth/approle/role/office";
+    let networks = json!(["10.1.2.3/16"]);
     let written = json!({ "token_bound_cidrs": networks, "secret_id_bound_cidrs": ["10.0.0.1/8"] });
     root.post(path, written.clone()).await;
     assert_has(&root.data(path).await, &written);
@@ -150,7 +152,8 @@ async fn a_certificate_must_meet_every_condition_of_its_role() {
         (&ca, ["web-1", "a.example.org", "sales", "blue"], 400),
         (&ca, ["web-1", "a.example.org", "platform", "gray"], 400),
     ] {
-        let (mut params, key) = (CertificateParams::new([host.to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let mut params = CertificateParams::new([host.to_owned()]).unwrap();
+        let key = KeyPair::generate().unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
         params.distinguished_name.push(DnType::OrganizationalUnitName, unit);
         // A UTF8String of four bytes.

@@ -29,7 +29,8 @@ async fn log_in<'a>(anonymous: &Client<'a>, issuer: &Issuer) -> Client<'a> {
 async fn a_role_without_policies_needs_none_and_grants_none() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = world(directory.path()).await;
-    let (root, issuer) = (Client::new(&cluster, &header), Issuer::start().await);
+    let root = Client::new(&cluster, &header);
+    let issuer = Issuer::start().await;
     let anonymous = Client { cluster: &cluster, token: String::new() };
     root.gets("POST", "sys/mounts/team", json!({ "type": "kv" }), &[]).await;
     root.gets("POST", "team/db", json!({ "password": "one" }), &[]).await;

@@ -84,7 +84,8 @@ async fn a_policy_counts_for_what_is_mounted_while_somebody_writes_it() {
     for number in 0..30 {
         let name = format!("team-{number}");
         let text = format!("path \"{name}/payroll/*\" {{ capabilities = [\"deny\"] }}");
-        let (policy, mount) = (format!("sys/policies/acl/{name}"), format!("sys/mounts/{name}"));
+        let policy = format!("sys/policies/acl/{name}");
+        let mount = format!("sys/mounts/{name}");
         tokio::join!(
             root.gets("PUT", &policy, json!({ "policy": text }), &[]),
             root.gets("POST", &mount, json!({ "type": "kv" }), &[])
@@ -100,7 +101,8 @@ async fn a_denial_counts_for_all_that_several_nodes_mount_at_the_same_time() {
     let directory = tempfile::tempdir().unwrap();
     let cluster = earlier_cluster(directory.path(), 3).await;
     let token = format!("x-vault-token: {}", cluster.root_token().expose());
-    let (nodes, token) = (&cluster, token.as_str());
+    let nodes = &cluster;
+    let token = token.as_str();
     let ask = |node: usize, method: &'static str, path: String, body: Value| async move {
         let arguments = ["--request", method, "--data-binary", "@-", "--header", token];
         let answer = curl(nodes, node, &format!("/v1/{path}"), &arguments, body.to_string().as_bytes()).await;

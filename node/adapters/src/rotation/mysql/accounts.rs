@@ -55,7 +55,8 @@ pub(super) struct Account {
 
 impl Account {
     pub(super) fn new(user: &str, host: &str, method: AuthMethod) -> Account {
-        let (options, default_role) = (BTreeMap::new(), None);
+        let options = BTreeMap::new();
+        let default_role = None;
         Account {
             user: user.to_owned(),
             host: host.to_owned(),
@@ -102,7 +103,8 @@ impl Account {
 
     /// Returns the clauses that give `from` this account's options; empty if they are equal. `None` means a new account.
     pub(super) fn options_from(&self, from: Option<&Account>) -> String {
-        let (mut clauses, mut has_limits) = (String::new(), false);
+        let mut clauses = String::new();
+        let mut has_limits = false;
         for (option, reset) in OPTIONS {
             let wanted = self.options.get(option).map_or(reset, String::as_str);
             let current = from.and_then(|from| from.options.get(option)).map_or(reset, String::as_str);

@@ -75,8 +75,8 @@ impl Grants {
         let mut changes = Vec::new();
         let none = BTreeSet::new();
         for object in self.privileges.keys().chain(wanted.privileges.keys()).collect::<BTreeSet<_>>() {
-            let (current, desired) =
-                (self.privileges.get(object).unwrap_or(&none), wanted.privileges.get(object).unwrap_or(&none));
+            let current = self.privileges.get(object).unwrap_or(&none);
+            let desired = wanted.privileges.get(object).unwrap_or(&none);
             // One statement each: some privileges cannot be combined with others.
             changes.extend(current.difference(desired).map(|privilege| format!("REVOKE {privilege} ON {object} FROM {account}")));
             // Revoking a broad privilege also revokes the narrower ones, so grant all again.

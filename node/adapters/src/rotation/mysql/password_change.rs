@@ -38,7 +38,8 @@ impl Session {
     /// Creates an account with its password and options in one statement: under a password history, the password cannot be set twice.
     pub(super) async fn create_account(&mut self, account: &Account, login: &Login) -> Result<(), TargetError> {
         self.check_plugins(std::slice::from_ref(account), login)?;
-        let (prefix, options) = (format!("CREATE USER IF NOT EXISTS {}", account.name()), account.options_from(None));
+        let prefix = format!("CREATE USER IF NOT EXISTS {}", account.name());
+        let options = account.options_from(None);
         let is_mariadb = self.is_mariadb;
         let build_sql = |password: &str, form| {
             format!("{prefix} {}{options}", identified_sql(&account.auth_methods, password, is_mariadb, form))
@@ -93,7 +94,8 @@ impl Session {
 
     /// Changes the password of the account that has logged in as `current`. That needs no privilege.
     pub(super) async fn change_own_password(&mut self, login: &Login, current: &Login) -> Result<(), TargetError> {
-        let (is_mariadb, current) = (self.is_mariadb, String::from_utf8_lossy(current.password.expose()));
+        let is_mariadb = self.is_mariadb;
+        let current = String::from_utf8_lossy(current.password.expose());
         if current.as_bytes() == login.password.expose() {
             return Ok(());
         }

@@ -75,7 +75,8 @@ impl Session {
 
     /// What the administrator lacks for managing other users, each with the command that grants it.
     pub(super) async fn missing_privileges(&mut self) -> Result<Vec<String>, TargetError> {
-        let (grants, admin) = (self.own_grants().await?, self.current_user());
+        let grants = self.own_grants().await?;
+        let admin = self.current_user();
         let mut missing = Vec::new();
         if !grants.has("CREATE USER") {
             missing.push(format!("{admin} may not change users: run `GRANT CREATE USER ON *.* TO {admin}`"));
@@ -105,7 +106,8 @@ impl Session {
     }
 
     fn kill_advice(&self) -> String {
-        let (kill, admin) = (if self.is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" }, self.current_user());
+        let kill = if self.is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" };
+        let admin = self.current_user();
         format!(
             "run `GRANT PROCESS, {kill} ON *.* TO {admin}`, or on Amazon RDS `GRANT PROCESS ON *.* TO {admin}; GRANT EXECUTE ON PROCEDURE \
              mysql.rds_kill TO {admin}`"

@@ -17,7 +17,9 @@ pub(super) fn literal(text: &str) -> String {
 
 /// Splits at the first `separator` outside quotes and parentheses.
 pub(super) fn split_once<'a>(sql: &'a str, separator: &str) -> Option<(&'a str, &'a str)> {
-    let (mut quote, mut depth, mut is_escaped) = (None, 0_u32, false);
+    let mut quote = None;
+    let mut depth = 0_u32;
+    let mut is_escaped = false;
     for (at, byte) in sql.bytes().enumerate() {
         if is_escaped {
             is_escaped = false;

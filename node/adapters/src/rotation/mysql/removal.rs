@@ -40,7 +40,8 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), TargetError
                 // already seen every object.
                 Err(TargetError::Refused(_)) if !session.is_mariadb || session.own_grants().await?.has("SELECT") => {}
                 Err(TargetError::Refused(_)) => {
-                    let (admin, role) = (session.current_user(), display_sql(role));
+                    let admin = session.current_user();
+                    let role = display_sql(role);
                     return Err(TargetError::Refused(format!(
                         "{user} is locked, but stays, because {admin} cannot see the views that may depend on it: run `GRANT {role} TO {admin} \
                          WITH ADMIN OPTION`"

@@ -23,15 +23,18 @@ pub(super) async fn copy(
     let mut templates = session.accounts(first).await?.unwrap_or_default();
     templates.retain(Account::has_password);
     if templates.is_empty() {
-        let (user, server) = (&login.user, &session.server);
+        let user = &login.user;
+        let server = &session.server;
         return Err(TargetError::Refused(format!(
             "there is no user {first} with a password at {server} whose privileges can be copied to {user}"
         )));
     }
     let mut remaining = PendingChanges::default();
     for template in &templates {
-        let (wanted, found) = (template.with_user(&login.user), existing.iter().find(|existing| existing.host == template.host));
-        let (name, options) = (wanted.name(), wanted.options_from(found));
+        let wanted = template.with_user(&login.user);
+        let found = existing.iter().find(|existing| existing.host == template.host);
+        let name = wanted.name();
+        let options = wanted.options_from(found);
         if found.is_none() {
             session.create_account(&wanted, login).await?;
         } else if !options.is_empty() {
@@ -62,7 +65,8 @@ pub(super) async fn copy(
 
 /// Gives one account the privileges and roles of another. Returns the default role that it still needs.
 async fn copy_grants(session: &mut Session, existing: &Account, template: &Account) -> Result<Option<String>, TargetError> {
-    let (current, wanted) = (session.grants(&existing.name()).await?, session.grants(&template.name()).await?);
+    let current = session.grants(&existing.name()).await?;
+    let wanted = session.grants(&template.name()).await?;
     if wanted.has_partial_revokes {
         return Err(TargetError::Refused(format!(
             "{template} has partial revokes, which cannot be copied: put its privileges into a role"
@@ -74,7 +78,7 @@ async fn copy_grants(session: &mut Session, existing: &Account, template: &Accou
     }
     // Revoking a role, also to grant it again, may clear the default role.
     let was_revoked = |role: &String| changes.iter().any(|change| change.starts_with(&format!("REVOKE {role} ")));
-    let (current, wanted) =
-        (current.default_role.or(existing.default_role.clone()), wanted.default_role.or(template.default_role.clone()));
+    let current = current.default_role.or(existing.default_role.clone());
+    let wanted = wanted.default_role.or(template.default_role.clone());
     Ok((current != wanted || wanted.as_ref().is_some_and(was_revoked)).then(|| wanted.unwrap_or_else(|| "NONE".to_owned())))
 }

@@ -18,8 +18,11 @@ pub(super) async fn missing_privileges(session: &Session) -> Result<Option<Vec<S
         "SELECT rolsuper, rolcreaterole, pg_has_role('pg_signal_backend', 'USAGE') FROM pg_roles WHERE rolname = current_user";
     let rows = session.query(query, "list the privileges of the admin user").await?;
     let has = |index: usize| rows.first().and_then(|row| row.get(index)) == Some("t");
-    let (is_superuser, can_create_roles, can_terminate) = (has(0), has(1), has(2));
-    let (administrator, mut missing) = (session.user(), Vec::new());
+    let is_superuser = has(0);
+    let can_create_roles = has(1);
+    let can_terminate = has(2);
+    let administrator = session.user();
+    let mut missing = Vec::new();
     if !can_create_roles {
         missing.push(format!("{administrator} may not change users: run `{}`", session.createrole_sql()));
     }

@@ -79,7 +79,8 @@ impl RoleState {
 
     /// Returns SQL that begins a transaction, and aborts it with a division by zero if it arrives too late.
     pub(super) fn begin_sql(&self) -> String {
-        let (queried_at, unblock) = (text(&self.queried_at), unblock_sql(&self.user));
+        let queried_at = text(&self.queried_at);
+        let unblock = unblock_sql(&self.user);
         format!(
             "{BEGIN_WITH_TIMEOUT}{unblock}SELECT 1 / (extract(epoch FROM clock_timestamp()) < {queried_at}::numeric + {DELAY_SECONDS_MAX})::int;"
         )
@@ -138,7 +139,8 @@ async fn copy_settings_sql(session: &Session, user: &str, template: &str) -> Res
             text(role)
         )
     };
-    let (current, wanted) = (session.query(&query_for(user), action).await?, session.query(&query_for(template), action).await?);
+    let current = session.query(&query_for(user), action).await?;
+    let wanted = session.query(&query_for(template), action).await?;
     let mut sql = String::new();
     let mut prefixes: Vec<String> = current.iter().map(|row| alter_role(user, row)).collect();
     prefixes.dedup();
@@ -148,7 +150,8 @@ async fn copy_settings_sql(session: &Session, user: &str, template: &str) -> Res
     let active_role = wanted.iter().find(|row| row.get(1) == Some("role")).and_then(|row| row.get(2)).unwrap_or(template);
     sql += &format!("ALTER ROLE {} SET role = {};", name(user), text(active_role));
     for row in wanted.iter().filter(|row| row.get(1) != Some("role")) {
-        let (setting, value) = (row.get(1).unwrap_or_default(), row.get(2).unwrap_or_default());
+        let setting = row.get(1).unwrap_or_default();
+        let value = row.get(2).unwrap_or_default();
         // Pass the value as a string literal, because `template` may control it. The function is schema-qualified, because the
         // setting may be the search path.
         let set_config = |value: &str| format!("SELECT pg_catalog.set_config({}, {}, true);", text(setting), text(value));

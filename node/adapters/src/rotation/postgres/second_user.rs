@@ -25,8 +25,9 @@ struct Role {
 
 /// The statement that gives `user`, which need not exist yet, the attributes and limits of `first`; empty if they are equal.
 pub(super) async fn copy_attributes(session: &Session, user: &str, first: &str) -> Result<String, TargetError> {
-    let (current, template, administrator) =
-        (load_role(session, user).await?, load_role(session, first).await?, load_role(session, session.user()).await?);
+    let current = load_role(session, user).await?;
+    let template = load_role(session, first).await?;
+    let administrator = load_role(session, session.user()).await?;
     let mut options = String::new();
     for (attribute, _) in ATTRIBUTES {
         let may_grant = administrator.has("SUPERUSER")

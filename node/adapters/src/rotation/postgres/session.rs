@@ -114,7 +114,8 @@ impl Session {
 
     /// Why the administrator cannot manage `user`, which has `REPLICATION`, and what to do.
     pub(super) fn replication_problem(&self, user: &str) -> String {
-        let (admin, needed) = (&self.user, if self.needs_admin_option() { "REPLICATION" } else { "SUPERUSER" });
+        let admin = &self.user;
+        let needed = if self.needs_admin_option() { "REPLICATION" } else { "SUPERUSER" };
         format!(
             "{user} has the attribute REPLICATION, which only an administrator with {needed} can manage: run `ALTER ROLE {} {needed}`, or use \
              another connection than that of {admin}",

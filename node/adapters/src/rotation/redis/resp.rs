@@ -118,7 +118,8 @@ mod tests {
 
     #[tokio::test]
     async fn commands_are_sent_with_the_length_of_each_part() {
-        let (login, question): (&[&[u8]], &[&[u8]]) = (&[b"AUTH", b"a\r\nb"], &[b"PING"]);
+        let login: &[&[u8]] = &[b"AUTH", b"a\r\nb"];
+        let question: &[&[u8]] = &[b"PING"];
         let mut sent = Vec::new();
         send(&mut sent, &[login, question]).await.unwrap();
         assert_eq!(sent, b"*2\r\n$4\r\nAUTH\r\n$4\r\na\r\nb\r\n*1\r\n$4\r\nPING\r\n");

@@ -161,7 +161,8 @@ mod tests {
         let whole = json!({ "id": "k1", "key": VALUE, "works": true, "keys": [{ "id": "k1" }] }).to_string().into_bytes();
         let key = parse_key(&whole).unwrap();
         for seed in 0..2000 {
-            let (mut random, mut body) = ([0; 2], whole.clone());
+            let mut random = [0; 2];
+            let mut body = whole.clone();
             SeededEntropy::new(seed).fill(&mut random);
             body[usize::from(random[0]) % whole.len()] = random[1];
             let shown = format!("{:?} {:?} {:?}", parse_key(&body), parse_key_list(&body), parse_test_result(&body, &key));

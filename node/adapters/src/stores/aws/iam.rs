@@ -167,7 +167,8 @@ fn check_identity(response: Response) -> Result<(), TargetError> {
 
 /// The texts of all complete elements with this name. Keys and their ids contain nothing that XML escapes.
 fn elements<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
-    let (start, end) = (format!("<{name}>"), format!("</{name}>"));
+    let start = format!("<{name}>");
+    let end = format!("</{name}>");
     xml.split(start.as_str()).skip(1).filter_map(|rest| Some(rest.split_once(end.as_str())?.0.trim())).collect()
 }
 

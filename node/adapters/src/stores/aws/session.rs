@@ -79,9 +79,11 @@ impl Session {
     /// Sends an action. If the credentials are refused, fetches them again and sends it once more.
     pub(super) fn send<'a>(&'a self, action: &'a str, request: &'a Value, effect: Effect) -> Reply<'a, Response> {
         Box::pin(async move {
-            let (url, target) = (format!("{}/", self.address.trim_end_matches('/')), format!("{}.{action}", self.target));
+            let url = format!("{}/", self.address.trim_end_matches('/'));
+            let target = format!("{}.{action}", self.target);
             let headers = [("content-type", "application/x-amz-json-1.1"), ("x-amz-target", target.as_str())];
-            let (mut is_retry, mut server_time) = (false, None);
+            let mut is_retry = false;
+            let mut server_time = None;
             loop {
                 let keys = self.keys().await?;
                 let unsigned = self.http.request(Method::POST, &url);

@@ -65,7 +65,8 @@ impl SecretsManager {
     /// Adds the version, and makes it current if the current one is still that of `secret`.
     async fn replace(&self, write: &Write<'_>, id: &str, secret: &Description) -> Result<(), StoreError> {
         // The ARN differs if the secret is purged and created again meanwhile.
-        let (arn, conflict) = (&secret.0["ARN"], || StoreError::conflict(write.name, write.expected));
+        let arn = &secret.0["ARN"];
+        let conflict = || StoreError::conflict(write.name, write.expected);
         let request = with_value(json!({ "SecretId": arn, "ClientRequestToken": id, "VersionStages": [PENDING] }), write);
         let response = self.session.send("PutSecretValue", &request, Effect::Changes).await?;
         if is_gone(&response) {

@@ -60,7 +60,9 @@ impl VersionItem {
 impl KeyVault {
     /// All versions of a secret, oldest first as far as that is known.
     pub(super) async fn list_items(&self, name: &str) -> Result<Vec<VersionItem>, StoreError> {
-        let (path, mut link, mut all) = (format!("secrets/{name}/versions"), None, Vec::new());
+        let path = format!("secrets/{name}/versions");
+        let mut link = None;
+        let mut all = Vec::new();
         for _ in 0..VERSION_PAGES_MAX {
             let body = self.page(&path, link.as_deref()).await?;
             for item in items(&body["value"]) {

@@ -16,7 +16,8 @@ const RECOVERY_POLLS_MAX: u32 = 40;
 
 impl KeyVault {
     pub(super) async fn write_value(&self, write: &Write<'_>) -> Result<WriteResult, StoreError> {
-        let (name, token) = (write.name, version_id::from_token(write.name, write.token));
+        let name = write.name;
+        let token = version_id::from_token(write.name, write.token);
         let mut before = self.list_items(name).await?;
         if let Some(written) = self.find_earlier_attempt(write, &token, &before).await.map_err(StoreError::after_change)? {
             return Ok(written);

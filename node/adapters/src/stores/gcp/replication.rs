@@ -18,7 +18,8 @@ pub(in crate::stores) fn placement(settings: &StoreSettings) -> Result<Value, St
 
 /// The key of a replica must be in its location.
 fn replicas(locations: &str, keys: Option<&str>) -> Result<Vec<Value>, StoreError> {
-    let (mut keys, has_keys) = (keys.into_iter().flat_map(|keys| keys.split(',')), keys.is_some());
+    let has_keys = keys.is_some();
+    let mut keys = keys.into_iter().flat_map(|keys| keys.split(','));
     let mismatch = || StoreError::misconfigured("--kms-key must list one key in each of --replica-locations, in the same order");
     let mut replicas: Vec<Value> = Vec::new();
     for location in locations.split(',') {

@@ -11,7 +11,8 @@ use crate::stores::{ErrorKind, Origin, SecretStore as _, StoreError, Write, Writ
 
 impl SecretManager {
     pub(super) async fn write_value(&self, write: &Write<'_>) -> Result<WriteResult, StoreError> {
-        let (name, value) = (write.name, write.value.expose());
+        let name = write.name;
+        let value = write.value.expose();
         let newest = self.newest(name).await?;
         let checked = newest.as_ref().map_or(0, |item| item.number);
         if newest.as_ref().filter(|item| item.is_enabled).map(|item| item.version.id.as_str()) != write.expected {

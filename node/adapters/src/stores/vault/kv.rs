@@ -156,7 +156,8 @@ impl SecretStore for Kv {
             let mut permissions = check(&self.0, access, prefix).await?;
             // Capabilities on the prefix do not show a rule that denies one folder below it. Only a pull lists folders.
             if permissions.missing.is_empty() && !access.write {
-                let (mount, denied) = (self.0.settings.mount(), self.list(prefix, None).await?.denied);
+                let mount = self.0.settings.mount();
+                let denied = self.list(prefix, None).await?.denied;
                 permissions.missing_in_folders =
                     denied.iter().map(|folder| format!("list on {mount}/metadata/{}", folder.prefix)).collect();
             }
@@ -168,7 +169,9 @@ impl SecretStore for Kv {
     fn list<'a>(&'a self, prefix: &'a str, page: Option<&'a str>) -> Reply<'a, Page> {
         Box::pin(async move {
             let mut folders: Vec<String> = page.unwrap_or(folder_of(prefix)).split('\n').map(str::to_owned).collect();
-            let (mut entries, mut denied, deadline) = (Vec::new(), Vec::new(), Instant::now() + PAGE_TIME);
+            let mut entries = Vec::new();
+            let mut denied = Vec::new();
+            let deadline = Instant::now() + PAGE_TIME;
             while let Some(folder) = folders.pop() {
                 let data = match self.0.fetch(&format!("{}?list=true", self.0.path("metadata", &folder))).await {
                     Err(error) if error.kind == ErrorKind::Denied && folder != folder_of(prefix) => {

@@ -173,7 +173,8 @@ impl Session {
         let response = http::send(request, Effect::Reads).await?;
         let data = &response.body["data"];
         // The server describes the mount that contains the path. In a namespace, its path lacks that of the namespace.
-        let (given, found) = (format!("{mount}/"), data["path"].as_str().unwrap_or_default());
+        let given = format!("{mount}/");
+        let found = data["path"].as_str().unwrap_or_default();
         let problem = match data["type"].as_str() {
             Some(_) if given.starts_with(found) && !given.ends_with(found) => {
                 format!("is a path inside the mount {found}. Use --mount {found}, and give a folder to a route's --remote-prefix")

@@ -78,7 +78,8 @@ impl Database {
     /// A server with the administrator of the manual and a user `app`, which has its privileges by the role of the manual.
     pub(crate) fn start(flavor: Flavor, settings: &[&str]) -> Option<Database> {
         let [installer, program, client] = flavor.programs()?;
-        let (folder, port) = (folder(), free_port());
+        let folder = folder();
+        let port = free_port();
         let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
         install_cached(&installer, &folder, || flavor.install(&installer, &folder));
         hand_over(&folder);

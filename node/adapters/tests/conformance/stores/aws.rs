@@ -46,7 +46,8 @@ async fn a_role_is_assumed_across_accounts(server: &Server) {
 }
 
 async fn each_source_of_the_credential_chain_works(server: &Server) {
-    let (id, secret) = (server.fact("access_key_id"), server.fact("secret_access_key"));
+    let id = server.fact("access_key_id");
+    let secret = server.fact("secret_access_key");
     let (_jwt, jwt) = file(&format!("{}\n", server.fact("web_identity_token")));
     let (_authorization, authorization) = file(server.fact("container_authorization_token"));
     let (_profiles, profiles) = file(&format!(

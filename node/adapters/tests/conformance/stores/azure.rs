@@ -47,7 +47,8 @@ async fn each_login_method_works(server: &Server) {
     let principal = json!({ "appId": server.fact("client_id"), "password": server.fact("client_secret"), "tenant": server.fact("tenant_id") });
     round_trip(&server.client_with(&[], principal), "principal").await;
     let (_jwt, jwt) = file(server.fact("federated_token"));
-    let (tenant, client) = (("AZURE_TENANT_ID", server.fact("tenant_id")), ("AZURE_CLIENT_ID", server.fact("client_id")));
+    let tenant = ("AZURE_TENANT_ID", server.fact("tenant_id"));
+    let client = ("AZURE_CLIENT_ID", server.fact("client_id"));
     let app_service =
         [("IDENTITY_ENDPOINT", server.fact("identity_endpoint")), ("IDENTITY_HEADER", server.fact("identity_header"))];
     let methods: [(&str, Pairs<'_>); 3] = [

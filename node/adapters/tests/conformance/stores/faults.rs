@@ -99,7 +99,8 @@ async fn a_scan_reads_no_values(server: &Server, store: &Store) {
 }
 
 async fn empty_pages_do_not_end_a_list(server: &Server, store: &Store) {
-    let (all, versions) = (names(store, "").await, store.versions("repeat").await.unwrap());
+    let all = names(store, "").await;
+    let versions = store.versions("repeat").await.unwrap();
     server.inject(json!({ "kind": "empty_pages" })).await;
     server.inject(json!({ "kind": "small_pages" })).await;
     assert_eq!((names(store, "").await, store.versions("repeat").await.unwrap()), (all, versions));

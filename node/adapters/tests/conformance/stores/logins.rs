@@ -84,7 +84,8 @@ async fn the_address_of_kms_follows_the_aws_settings() {
     let (_config, config) = file(
         "[profile a]\nservices = s\nsource_profile = b\n[profile b]\nregion = cn-north-1\n[services s]\nkms =\n  endpoint_url = http://localhost:1",
     );
-    let (profile, all) = (("AWS_PROFILE", "a"), ("AWS_ENDPOINT_URL", "http://localhost:2"));
+    let profile = ("AWS_PROFILE", "a");
+    let all = ("AWS_ENDPOINT_URL", "http://localhost:2");
     let cases: [(Pairs<'_>, &str); 6] = [
         (&[("AWS_USE_FIPS_ENDPOINT", "true")], "https://kms-fips.us-east-2.amazonaws.com"),
         (&[("AWS_USE_DUALSTACK_ENDPOINT", "true"), ("AWS_DEFAULT_REGION", "eu-west-1")], "https://kms.eu-west-1.api.aws"),
@@ -142,7 +143,8 @@ async fn google_accepts_users_impersonation_quota_projects_and_other_universes()
     let server = Server::start(StoreKind::Gcp, &[]).unwrap();
     let options = [("project", server.fact("project")), ("auth-endpoint", server.fact("endpoint"))];
     let impersonating = |source: &Value| json!({ "source_credentials": source, "service_account_impersonation_url": server.fact("impersonation_url") });
-    let (mut user, mut key) = (server.facts["authorized_user"].clone(), server.credential());
+    let mut user = server.facts["authorized_user"].clone();
+    let mut key = server.credential();
     for (name, credential, logins) in [("a", user.clone(), 1), ("b", impersonating(&user), 2), ("c", impersonating(&key), 2)] {
         round_trip(&server.client_with(&options, credential), name).await;
         assert_eq!(server.reset().await.iter().filter(|request| request["access"] == "login").count(), logins, "{name}");
@@ -151,7 +153,8 @@ async fn google_accepts_users_impersonation_quota_projects_and_other_universes()
     assert!(refused.err().unwrap().message.contains("credential_source"));
 
     let (address, requests) = recorder(403, "", "{}");
-    (user["quota_project_id"], key["universe_domain"]) = ("billing".into(), "sovereign.invalid".into());
+    user["quota_project_id"] = "billing".into();
+    key["universe_domain"] = "sovereign.invalid".into();
     for credential in [user, key.clone()] {
         server.client_with(&[options[0], options[1], ("endpoint", &address)], credential).describe("x").await.unwrap_err();
     }

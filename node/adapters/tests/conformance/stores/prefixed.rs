@@ -29,7 +29,8 @@ impl Prefixed {
 
     /// Deletes what was written through it. Returns what may be left.
     pub(super) async fn clean_up(&self) -> Vec<String> {
-        let (names, mut left) = (self.names.lock().clone(), Vec::new());
+        let names = self.names.lock().clone();
+        let mut left = Vec::new();
         for (name, exists) in names {
             match self.remove(&name).await {
                 Err(error) if exists || error.kind != ErrorKind::Invalid => left.push(format!("{name}: {error}")),
@@ -61,7 +62,8 @@ impl Prefixed {
 impl SecretStore for Prefixed {
     fn list<'a>(&'a self, prefix: &'a str, _page: Option<&'a str>) -> Reply<'a, Page> {
         Box::pin(async move {
-            let (prefix, begun) = (self.full(prefix), Instant::now());
+            let prefix = self.full(prefix);
+            let begun = Instant::now();
             let mut page = list_all(&*self.store, &prefix).await?;
             while !self.is_complete(&page, &prefix) && begun.elapsed() < LAG_MAX {
                 tokio::time::sleep(PAUSE).await;
@@ -76,7 +78,8 @@ impl SecretStore for Prefixed {
 
     fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         Box::pin(async move {
-            let (name, begun) = (self.full(write.name), Instant::now());
+            let name = self.full(write.name);
+            let begun = Instant::now();
             let write = Write { name: &name, ..*write };
             let mut written = self.store.write(&write).await;
             while written.as_ref().is_err_and(|error| error.kind == ErrorKind::Throttled) && begun.elapsed() < LAG_MAX {

@@ -24,7 +24,8 @@ pub(super) fn serve(answer: impl Fn(&mut TcpStream, &str) + Send + 'static) -> S
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
     std::thread::spawn(move || {
         for stream in listener.incoming() {
-            let (mut reader, mut request) = (BufReader::new(stream.unwrap()), String::new());
+            let mut reader = BufReader::new(stream.unwrap());
+            let mut request = String::new();
             while reader.read_line(&mut request).unwrap() > 2 {}
             let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
             (&mut reader).take(length.unwrap_or(0)).read_to_string(&mut request).unwrap();

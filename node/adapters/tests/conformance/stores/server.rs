@@ -79,7 +79,8 @@ impl Server {
     pub(super) async fn send(&self, method: Method, url: &str, headers: Pairs<'_>, body: Value) -> Value {
         let request = headers.iter().fold(self.http.request(method, url), |request, (name, value)| request.header(*name, *value));
         let response = request.body(body.to_string()).send().await.unwrap();
-        let (status, text) = (response.status(), response.text().await.unwrap());
+        let status = response.status();
+        let text = response.text().await.unwrap();
         assert!(status.is_success(), "{url}: {status} {text}");
         serde_json::from_str(&text).unwrap_or_default()
     }

@@ -154,7 +154,8 @@ async fn a_static_role_is_rotated_once_per_request(server: &Server) {
         psql.env("PGPASSWORD", login["password"].as_str().unwrap()).output().unwrap().status.success()
     };
 
-    let (options, access) = ([("engine", "database")], Access { rotate: true, ..Access::default() });
+    let options = [("engine", "database")];
+    let access = Access { rotate: true, ..Access::default() };
     let store = server.client_with(&options, token_with(server, "roles", &server.settings(&options).policy(access, "")).await);
     assert_eq!((store.check(access, "").await.unwrap().missing.len(), names(&store, "").await), (0, vec!["app".to_owned()]));
     assert_eq!((current(&store, "other").await, text(&store, "other", None).await), (None, None));

@@ -22,7 +22,8 @@ const SETUP_MS: u64 = 7 * DAY_MS;
 pub(super) const REPLACEMENT: &str = "a replacement for its holder first";
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
-    let (viewer, state) = (inputs.viewer, inputs.viewer.state());
+    let viewer = inputs.viewer;
+    let state = inputs.viewer.state();
     let may = |capability, subject: &str| viewer.may_see(capability, subject);
     if begin_section(inputs, &[Kind::RootToken, Kind::LongLivedToken, Kind::UnusedToken], ("tokens", Capability::Tokens), survey)
     {
@@ -79,17 +80,21 @@ pub(super) fn begin_section(
 
 fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, holder: &Holder<'_>, survey: &mut Survey) {
     let Source::Token(token) = holder.source else { return };
-    let (state, now, accessor) = (viewer.state(), viewer.now, token.accessor);
+    let state = viewer.state();
+    let now = viewer.now;
+    let accessor = token.accessor;
     let found = |kind, severity, what: String| {
         let children = match state.children_count(&accessor) {
             0 => String::new(),
             1 => "; its child token is revoked with it".to_owned(),
             count => format!("; its {count} child tokens are revoked with it"),
         };
-        let (detail, fix) = (format!("token {accessor} {what}{children}"), format!("holdfast token revoke {accessor}"));
+        let detail = format!("token {accessor} {what}{children}");
+        let fix = format!("holdfast token revoke {accessor}");
         Finding::new(kind, severity, token.principal.as_str(), detail, fix)
     };
-    let (lifetime, is_long_lived) = (|| lifetime(token.expires, now), is_long_lived(token.expires, now));
+    let lifetime = || lifetime(token.expires, now);
+    let is_long_lived = is_long_lived(token.expires, now);
     if holder.is_root() {
         let severity = if is_long_lived { Severity::Critical } else { Severity::Warning };
         let what = format!("has all permissions and {}; revoke it once another administrator can log in", lifetime());
@@ -170,7 +175,8 @@ fn long_lived_secret_ids(state: &State, holder: &Holder<'_>, now: Stamp) -> Vec<
 
 /// Finds approvers that another person may be able to impersonate.
 fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>) -> Vec<Finding> {
-    let (mut findings, mut by_chooser) = (Vec::new(), BTreeMap::<_, Vec<&User>>::new());
+    let mut findings = Vec::new();
+    let mut by_chooser = BTreeMap::<_, Vec<&User>>::new();
     for user in users.filter(|user| state.is_approver(user)) {
         let name = user_principal(&user.name);
         let history = state.areas().credentials.history(&name);

@@ -14,12 +14,14 @@ use proto_text::shell_word;
 const FOLDER_CHARS_MAX: usize = 45;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
-    let (viewer, state) = (inputs.viewer, inputs.viewer.state());
+    let viewer = inputs.viewer;
+    let state = inputs.viewer.state();
     let is_wanted = begin_section(inputs, &[Kind::TooFewApprovers], ("users", Capability::Identities), survey);
     if !is_wanted || !viewer.may_see(Capability::Identities, "") || !state.areas().changes.has_rules() {
         return;
     }
-    let (approvers, rules) = (state.approvers(viewer.now), state.areas().changes.rules());
+    let approvers = state.approvers(viewer.now);
+    let rules = state.areas().changes.rules();
     let visible = rules.filter(|rule| viewer.access_context().is_none_or(|access| state.may_see_change_rule(&access, rule)));
     survey.findings.extend(visible.filter_map(|rule| too_few(state, rule, approvers.headcount(rule))));
 }
@@ -50,7 +52,8 @@ fn add_approver_command(state: &State, rule: &ChangeRule) -> String {
     let words = folder.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let stem = format!("approver-{:.FOLDER_CHARS_MAX$}", Vec::from_iter(words).join("-").to_ascii_lowercase());
     let grant = |name: &str| format!("holdfast policy grant {name} --to \"${{APPROVER:?}}\"");
-    let (mut name, mut number) = (stem.clone(), 1_u32);
+    let mut name = stem.clone();
+    let mut number = 1_u32;
     while let Some(policy) = state.policies().find(|policy| policy.name().as_str() == name) {
         if matches!(policy.native_rules(), [only] if !only.deny && only.conditions.is_empty() && only.as_argument() == allow) {
             return grant(&name);

@@ -42,8 +42,8 @@ pub(super) fn check(inputs: &Inputs<'_>, root_versions: usize, survey: &mut Surv
     }
     set_gauges(ROOT_KEYS, root_versions, ROOTS_MAX);
     if capacity::is_near(root_versions, ROOTS_MAX) {
-        let (detail, fix) =
-            (format!("{root_versions} of {ROOTS_MAX} are in use"), "holdfast operator rotate --drop-old".to_owned());
+        let detail = format!("{root_versions} of {ROOTS_MAX} are in use");
+        let fix = "holdfast operator rotate --drop-old".to_owned();
         let found = Finding::new(Kind::Capacity, Severity::Warning, ROOT_KEYS, detail, fix);
         survey.findings.push(found.needs("pruning the snapshots of the old versions, and a new copy of the seal"));
     }

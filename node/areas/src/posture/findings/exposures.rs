@@ -16,7 +16,8 @@ use node_domain::state::{CredentialStatus, ExposedCredential, ExposureView, Valu
 const STALLED_MS: u64 = 5 * 60 * 1000;
 
 pub(super) fn check(Inputs { viewer, scope, .. }: &Inputs<'_>, survey: &mut Survey) {
-    let (state, access) = (viewer.state(), viewer.access_context());
+    let state = viewer.state();
+    let access = viewer.access_context();
     let view = access.as_ref().map_or_else(|| ExposureView::public(state), |access| ExposureView::for_caller(state, access));
     if let Some(why) = state.exposure_gap().or_else(|| view.gap(|_| true)) {
         survey.skip(format!("some exposures, because {why}"));

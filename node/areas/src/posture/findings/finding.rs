@@ -27,7 +27,9 @@ pub(in crate::posture) struct Finding {
 impl Finding {
     /// A finding about something that belongs to no environment.
     pub(super) fn new(kind: Kind, severity: Severity, subject: &str, detail: String, fix: String) -> Finding {
-        let (subject, owner, alert) = (subject.to_owned(), String::new(), kind.alert());
+        let subject = subject.to_owned();
+        let owner = String::new();
+        let alert = kind.alert();
         Finding {
             kind,
             severity,

@@ -65,7 +65,8 @@ struct Inputs<'a> {
 
 /// Runs all checks except those that decrypt values.
 pub(super) async fn survey(shared: &PostureContext, viewer: Viewer, scope: Scope) -> Reply<Survey> {
-    let (engine, parts) = (shared.services().engine.clone(), shared.parts.get().cloned());
+    let engine = shared.services().engine.clone();
+    let parts = shared.parts.get().cloned();
     // Background surveys produce health indicators, so reading the health report in them would be circular.
     let node_health = parts.as_ref().filter(|_| !viewer.is_cluster()).and_then(|parts| parts.health.upgrade());
     let report = match node_health {
@@ -74,7 +75,8 @@ pub(super) async fn survey(shared: &PostureContext, viewer: Viewer, scope: Scope
     };
     let work = move || {
         let usage = Usage::new(&engine, &viewer, scope.unused_after_ms);
-        let (inputs, mut survey) = (Inputs { viewer: &viewer, scope: &scope, usage: &usage }, Survey::default());
+        let inputs = Inputs { viewer: &viewer, scope: &scope, usage: &usage };
+        let mut survey = Survey::default();
         secrets::check(&inputs, &mut survey);
         access::check(&inputs, &mut survey);
         approvers::check(&inputs, &mut survey);

@@ -22,7 +22,8 @@ const VALUE_CAPABILITIES: [Capability; 5] =
     [Capability::Read, Capability::Create, Capability::Update, Capability::Delete, Capability::Destroy];
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
-    let (viewer, state) = (inputs.viewer, inputs.viewer.state());
+    let viewer = inputs.viewer;
+    let state = inputs.viewer.state();
     if !begin_section(inputs, &[Kind::WidePolicy, Kind::OutdatedPolicy], ("policies", Capability::Policies), survey) {
         return;
     }
@@ -38,7 +39,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
 /// Reports starter policies that still have their original rules, because upgrades never rewrite stored policies. Edited ones are
 /// not reported.
 fn check_starters(inputs: &Inputs<'_>, survey: &mut Survey) {
-    let (viewer, state) = (inputs.viewer, inputs.viewer.state());
+    let viewer = inputs.viewer;
+    let state = inputs.viewer.state();
     let stored = |name: &str| state.policies().map(|policy| &**policy.for_display()).find(|policy| policy.name.as_str() == name);
     let is_outdated = |name: &str| viewer.may_see(Capability::Policies, name) && stored(name).is_some_and(is_first_edition);
     if is_outdated(DEVELOPER) {
@@ -93,7 +95,8 @@ fn unbound_finding(holder: &Holder<'_>) -> Option<Finding> {
         Source::Token(token) if token.login == Login::Token => (token.principal.as_str(), &token.terms.environments),
         _ => return None,
     };
-    let (kind, sources) = (holder.kind(), holder.policy_sources(APPLICATION));
+    let kind = holder.kind();
+    let sources = holder.policy_sources(APPLICATION);
     if sources.is_empty() || !environments.is_empty() {
         return None;
     }

@@ -20,7 +20,8 @@ const LOCAL_DIRECTORY: &str = "./backups";
 pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, progress: &BackupProgress, survey: &mut Survey) {
     let is_wanted = begin_section(inputs, &[Kind::NoBackup, Kind::NoDrill], ("backups", Capability::Cluster), survey);
     if is_wanted && inputs.viewer.may_see(Capability::Cluster, "") {
-        let (recovery, now) = (inputs.viewer.state().recovery(), inputs.viewer.now);
+        let recovery = inputs.viewer.state().recovery();
+        let now = inputs.viewer.now;
         survey.findings.extend(
             backup(recovery, &parts.backup, now)
                 .or_else(|| unusable_location(progress))
@@ -77,6 +78,7 @@ fn drill(recovery: &RecoveryState, parts: &NodeParts, now: Stamp) -> Option<Find
 
 pub(super) fn drill_command(parts: &NodeParts) -> String {
     let from = storage_backup::without_credentials(parts.backup.to.as_deref().unwrap_or(LOCAL_DIRECTORY));
-    let (from, seal) = (shell_word(&from), shell_word(&parts.seal_directory.to_string_lossy()));
+    let from = shell_word(&from);
+    let seal = shell_word(&parts.seal_directory.to_string_lossy());
     format!("holdfast drill --from {from} --seal {seal} --report-to-cluster")
 }

@@ -56,15 +56,16 @@ fn note_missing_permissions(Inputs { viewer, scope, .. }: &Inputs<'_>, name: &En
 
 fn check_environment(inputs: &Inputs<'_>, env: &Environment, reuses: &Reuses<'_>, survey: &mut Survey) {
     let Inputs { viewer, scope, usage } = inputs;
-    let (state, environment, now) = (viewer.state(), &env.metadata.name, viewer.now);
+    let state = viewer.state();
+    let environment = &env.metadata.name;
+    let now = viewer.now;
     let mut timings = Timings::new(state, &viewer.dates, environment, now);
     let [wants_undated, wants_unused, wants_violations] =
         [Kind::NoRotation, Kind::Unused, Kind::RuleViolation].map(|kind| scope.wants(kind));
     for secret in viewer.secrets(env).filter(|secret| scope.owner.as_ref().is_none_or(|owner| *owner == secret.about.owner)) {
         let Some(version) = secret.live() else { continue };
-        let (subject, may) = (Subject { state, environment, secret, version }, |capability| {
-            viewer.may(capability, Some(environment), secret.path.as_str())
-        });
+        let subject = Subject { state, environment, secret, version };
+        let may = |capability| viewer.may(capability, Some(environment), secret.path.as_str());
         survey.secrets_checked += 1;
         let timing = Some(timings.for_secret(secret)).filter(|timing| !matches!(timing, Timing::Undated) || wants_undated);
         survey.findings.extend(subject.stuck_finding(now).or_else(|| subject.timing_finding(timing?, now)));

@@ -39,7 +39,8 @@ impl Subject<'_> {
 
     /// `holdfast VERB PATH -e ENVIRONMENT` and `flags`, which begin with a space. Paths contain nothing that a shell would expand.
     pub(super) fn command(&self, verb: &str, flags: &str) -> String {
-        let (path, environment) = (self.secret.path.as_str(), self.environment);
+        let path = self.secret.path.as_str();
+        let environment = self.environment;
         // Without the environment prefix, the CLI would parse such a path as a flag or as `environment:path`.
         let prefix = if path.starts_with(['-', '=']) || path.contains(':') { format!("{environment}:") } else { String::new() };
         format!("holdfast {verb} {prefix}{path} -e {environment}{flags}")
@@ -148,7 +149,8 @@ impl Subject<'_> {
     }
 
     fn overdue(&self, severity: Severity, date: Stamp, now: Stamp) -> Finding {
-        let (rotation, detail) = (self.rotation(), format!("it was due for rotation {} ago", time_between(date, now)));
+        let rotation = self.rotation();
+        let detail = format!("it was due for rotation {} ago", time_between(date, now));
         let external = rotation.schedule(self.secret).and_then(|schedule| schedule.outside.as_ref());
         match external
             .and_then(|external| rotation.connections.get(&external.connection))
@@ -191,7 +193,8 @@ impl Subject<'_> {
 
     /// Adds the task that rotates the secret, if a cycle could start one now.
     pub(super) fn with_rotation(&self, finding: Finding, action: Action) -> Finding {
-        let (rotation, id) = (self.rotation(), &self.secret.id);
+        let rotation = self.rotation();
+        let id = &self.secret.id;
         let can_start = self.may_replace(Trigger::Pdca) && !rotation.runs.contains_key(id) && !rotation.queued.contains_key(id);
         Finding { task: can_start.then(|| (action, self.target())), ..finding }
     }
@@ -215,7 +218,8 @@ impl Subject<'_> {
     }
 
     fn target(&self) -> Target {
-        let (environment, path) = (self.environment.clone(), self.secret.path.clone());
+        let environment = self.environment.clone();
+        let path = self.secret.path.clone();
         Target::Secret { environment, path, secret: self.secret.id, version: self.version.number }
     }
 }

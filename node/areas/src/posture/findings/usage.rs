@@ -50,7 +50,8 @@ impl<'a> Usage<'a> {
     }
 
     fn search(&self) -> Result<UsedIds, &'static str> {
-        let (index, state) = (&self.engine.index, self.viewer.state());
+        let index = &self.engine.index;
+        let state = self.viewer.state();
         if state.recovery().is_test_copy() {
             return Err(TEST_COPY);
         }

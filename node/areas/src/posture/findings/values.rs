@@ -23,10 +23,12 @@ pub(super) struct Reuses<'a>(HashMap<[u8; 16], (&'a EnvironmentName, Option<&'a 
 
 impl<'a> Reuses<'a> {
     pub(super) fn collect(inputs: &Inputs<'a>) -> Reuses<'a> {
-        let (viewer, mut places) = (inputs.viewer, HashMap::new());
+        let viewer = inputs.viewer;
+        let mut places = HashMap::new();
         let is_wanted = inputs.scope.wants(Kind::Reused) && !viewer.is_cluster();
         for env in viewer.state().environments().filter(|_| is_wanted) {
-            let (name, sees_all) = (&env.metadata.name, may_compare_all(viewer));
+            let name = &env.metadata.name;
+            let sees_all = may_compare_all(viewer);
             for secret in viewer.secrets(env).filter(|secret| sees_all || may_read(viewer, name, secret)) {
                 let Some(fingerprint) = secret.live().and_then(|version| version.reuse.whole()) else { continue };
                 let (first, second) = places.entry(fingerprint).or_insert((name, None));
@@ -88,10 +90,13 @@ pub(in crate::posture) fn inspect(
     secrets: &[Arc<Secret>],
 ) -> (Vec<Finding>, usize) {
     let check = |secret: &Arc<Secret>| {
-        let (version, env) = (secret.live()?, state.environment(environment).ok()?);
+        let version = secret.live()?;
+        let env = state.environment(environment).ok()?;
         let payload = services.values.find_uncached(environment, (secret.id, version.number)).ok()??;
         let opened = services.barrier.open(&env.metadata, Purpose::Comparison.clearance(&version.seal), &payload).ok()?;
-        let (path, kind, structured) = (&secret.path, secret.about.kind, version.seal.structured);
+        let path = &secret.path;
+        let kind = secret.about.kind;
+        let structured = version.seal.structured;
         let checked = services
             .rules
             .check(&state.guard().rules, &Candidate { environment, path, kind, plaintext: opened.expose(), structured });
@@ -104,7 +109,8 @@ pub(in crate::posture) fn inspect(
             subject.finding(Kind::RuleViolation, Severity::Warning, format!("rule {rule}: {why}"), fix)
         }))
     };
-    let (mut findings, mut unreadable) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut unreadable = 0;
     for secret in secrets {
         match check(secret) {
             Some(found) => findings.extend(found),

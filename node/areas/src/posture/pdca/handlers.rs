@@ -83,7 +83,9 @@ impl PdcaService {
     pub(in crate::posture) async fn set_settings(&self, call: Call<v1::SetPdcaSettingsRequest>) -> Reply<v1::PdcaSettings> {
         let (caller, message) = self.0.services().receive_change(call, Operation::PdcaSet);
         let command = parse_actions(&message.allow).and_then(|allow| {
-            let (every_ms, apply, unused_after_ms) = (message.every_ms, message.apply, message.unused_after_ms);
+            let every_ms = message.every_ms;
+            let apply = message.apply;
+            let unused_after_ms = message.unused_after_ms;
             let change = PdcaChange { every_ms, apply, allow, disallow: parse_actions(&message.disallow)?, unused_after_ms };
             Ok(posture(PostureCommand::SetPdca(change)))
         });

@@ -33,7 +33,8 @@ pub(super) async fn execute(shared: &PostureContext, view: Arc<View>, id: u64) -
     let planned = cycle.iter().flat_map(|cycle| cycle.tasks_in(TaskState::Planned));
     let tokens: Vec<Accessor> =
         planned.filter_map(|task| if let Target::Token { accessor, .. } = task.target { Some(accessor) } else { None }).collect();
-    let (engine, now) = (shared.services().engine.clone(), shared.now(&view.state));
+    let engine = shared.services().engine.clone();
+    let now = shared.now(&view.state);
     // After a clock jump every token looks idle, and a revocation cannot be undone.
     let viewer = Viewer::cluster(shared, view, now.min(shared.services().authn.clock.retention_time().as_stamp()));
     let unused = shared.scan(move || {
@@ -65,7 +66,8 @@ pub(super) async fn check(shared: &PostureContext, view: Arc<View>, id: u64) -> 
 
 async fn measure(shared: &PostureContext, view: Arc<View>) -> Reply<(Measurement, Survey)> {
     let open_alerts = view.state.guard().outbox.alerts().filter(|alert| alert.acknowledged.is_none()).count() as u64;
-    let (tokens, now) = (view.state.token_count() as u64, shared.now(&view.state));
+    let tokens = view.state.token_count() as u64;
+    let now = shared.now(&view.state);
     let viewer = Viewer::cluster(shared, view, now);
     let survey = findings::survey(shared, viewer.clone(), Scope::everything()).await?;
     let counts = shared.scan(move || Counts::compute(&viewer, None)).await?;

@@ -56,7 +56,8 @@ async fn advance(shared: &PostureContext) -> Result<(), String> {
 
 async fn next_step(shared: &PostureContext) -> Reply<Option<CycleStep>> {
     let view = shared.services().view();
-    let (posture, now) = (&view.state.areas().posture, shared.now(&view.state));
+    let posture = &view.state.areas().posture;
+    let now = shared.now(&view.state);
     let step = match posture.last_scheduled_cycle().map(|cycle| (cycle, cycle.phase())) {
         Some((cycle, Phase::Plan)) => steps::execute(shared, view.clone(), cycle.id).await?,
         Some((cycle, Phase::Do)) => {

@@ -44,7 +44,8 @@ pub(super) fn summary(cycle: &Cycle) -> v1::PdcaCycle {
 }
 
 pub(crate) fn settings(state: &State) -> v1::PdcaSettings {
-    let (posture, settings) = (&state.areas().posture, state.areas().posture.pdca());
+    let posture = &state.areas().posture;
+    let settings = state.areas().posture.pdca();
     let rule = |(action, cycle): (&Action, &u64)| v1::PdcaStandingRule { action: action.word().to_owned(), cycle: *cycle };
     v1::PdcaSettings {
         every_ms: settings.every_ms,

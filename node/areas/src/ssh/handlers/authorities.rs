@@ -35,7 +35,8 @@ impl SshService {
         if !kind.signs() {
             return Err(Rejection::invalid(format!("a key of type {} cannot sign", kind.word())));
         }
-        let (context, private_key) = (self.0.clone(), zeroize::Zeroizing::new(message.private_key.clone()));
+        let context = self.0.clone();
+        let private_key = zeroize::Zeroizing::new(message.private_key.clone());
         let generated = raft::offload(move || match private_key.as_str() {
             "" => generate_key(&KeySettings { kind, ..KeySettings::default() }, context.barrier.entropy())
                 .map(|(secret, public)| (kind, secret, public)),

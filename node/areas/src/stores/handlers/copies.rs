@@ -23,13 +23,16 @@ impl RoutesService {
             prefix_or_placeholder(&message.prefix).map(|prefix| command(StoresCommand::ListCopies { environment, prefix }))
         });
         let committed = self.0.services.submit(&caller, &message, list).await?;
-        let ((environment, wanted, limit), state) = (parsed?, &committed.view.state);
+        let (environment, wanted, limit) = parsed?;
+        let state = &committed.view.state;
         let visibility =
             state.list_filter(&caller.access(&committed.view, caller.token_for_reply(&committed.view)?), &environment);
-        let (env, secrets) = (state.areas().stores.of(&environment), &state.environment(&environment)?.secrets);
+        let env = state.areas().stores.of(&environment);
+        let secrets = &state.environment(&environment)?.secrets;
         // A cursor names the first copy of its page. No store has a slash in its name.
         let first = cursor::decode(&message.cursor);
-        let (prefix, (first_store, first_path)) = (message.prefix.as_str(), first.split_once('/').unwrap_or_default());
+        let prefix = message.prefix.as_str();
+        let (first_store, first_path) = first.split_once('/').unwrap_or_default();
         let rows = env.stores.keys().filter(|store| store.as_str() >= first_store).flat_map(|store| {
             let start = if store.as_str() == first_store { first_path.max(prefix) } else { prefix };
             env.copies_from(store, start).take_while(move |copy| copy.path.as_str().starts_with(prefix))
@@ -47,7 +50,8 @@ impl RoutesService {
     pub(super) async fn resolve(&self, call: Call<v1::ResolveDriftRequest>) -> Reply<v1::StoreCopy> {
         let (caller, message) = self.0.services.receive_change(call, Operation::RouteResolve);
         let resolve = parse_location(&message.environment, &message.path).and_then(|(environment, path)| {
-            let (store, keep) = (convert::optional(&message.store, IdentityName::parse)?, Keep::parse(&message.keep)?);
+            let store = convert::optional(&message.store, IdentityName::parse)?;
+            let keep = Keep::parse(&message.keep)?;
             Ok(command(StoresCommand::Resolve { environment, path, store, keep }))
         });
         let committed = self.0.services.submit(&caller, &message, resolve).await?;
@@ -62,7 +66,8 @@ impl RoutesService {
 
     pub(super) async fn rotate(&self, call: Call<v1::RotateByStoreRequest>) -> Reply<v1::StoreCopy> {
         let (caller, message) = self.0.services.receive_change(call, Operation::RouteRotate);
-        let (parsed, every_ms) = (parse_location(&message.environment, &message.path), message.every_ms);
+        let parsed = parse_location(&message.environment, &message.path);
+        let every_ms = message.every_ms;
         let rotate = parsed.clone().map(|(environment, path)| command(StoresCommand::Rotate { environment, path, every_ms }));
         let committed = self.0.services.submit(&caller, &message, rotate).await?;
         let (environment, path) = parsed?;

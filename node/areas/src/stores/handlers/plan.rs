@@ -43,7 +43,8 @@ impl RoutesService {
         let stores: Vec<Arc<Store>> = env.stores.values().filter(|store| route.has_copies_in(&store.name)).cloned().collect();
         let listings: Vec<_> = stores.iter().map(|store| self.names_in(&committed.view, &name, store, &route)).collect();
         let listings = futures::future::join_all(listings).await;
-        let (environment, index) = (committed.view.state.environment(&name)?.clone(), committed.index);
+        let environment = committed.view.state.environment(&name)?.clone();
+        let index = committed.index;
         let planned = raft::offload(move || {
             let mut plan = v1::RoutePlan { index, ..Default::default() };
             for (store, listed) in stores.iter().zip(listings) {
@@ -67,8 +68,8 @@ impl RoutesService {
     }
 
     async fn names_in(&self, view: &View, environment: &EnvironmentName, store: &Store, route: &Route) -> Result<Page, String> {
-        let (client, prefix) =
-            (client::connect(&self.0, view, environment, store).await?, remote_prefix(route, client::kind_of(store)));
+        let client = client::connect(&self.0, view, environment, store).await?;
+        let prefix = remote_prefix(route, client::kind_of(store));
         let listed = tokio::time::timeout(STORE_TIMEOUT, list_all(&*client, &prefix)).await;
         listed.map_err(|_| "it did not answer in time".to_owned())?.map_err(|error| error.to_string())
     }
@@ -96,7 +97,8 @@ impl DryRun<'_> {
     }
 
     fn pushes(&self) -> Vec<v1::PlannedCopy> {
-        let (kind, store) = (client::kind_of(self.store), &self.store.name);
+        let kind = client::kind_of(self.store);
+        let store = &self.store.name;
         let written = self.stores.copies_from(store, "").filter(|copy| copy.remote.is_some());
         let mut claims: HashMap<String, &SecretPath> = written.map(|copy| (copy.name.clone(), &copy.path)).collect();
         // Azure ignores case, and its remote names are in lower case.

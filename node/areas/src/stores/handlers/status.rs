@@ -19,9 +19,12 @@ pub(super) fn status_of(
     route: &Route,
     index: u64,
 ) -> Result<v1::RouteStatus, Rejection> {
-    let (env, secrets) = (state.areas().stores.of(environment), &state.environment(environment)?.secrets);
-    let (active, primary) = (env.active_store(route), env.progress(route, &route.store, secrets));
-    let (mut stores, mut warnings) = (Vec::new(), Vec::new());
+    let env = state.areas().stores.of(environment);
+    let secrets = &state.environment(environment)?.secrets;
+    let active = env.active_store(route);
+    let primary = env.progress(route, &route.store, secrets);
+    let mut stores = Vec::new();
+    let mut warnings = Vec::new();
     for store in route.stores().filter_map(|name| env.stores.get(name)) {
         let progress = if store.name == route.store { primary.clone() } else { env.progress(route, &store.name, secrets) };
         let scan = route.status.scans.get(&store.name);
@@ -71,7 +74,8 @@ pub(super) fn status_of(
 }
 
 fn state_in(env: &EnvironmentStores, route: &Route, store: &Store, is_changed: bool, progress: &Progress) -> &'static str {
-    let (is_pull, scan) = (route.direction == Direction::Pull, route.status.scans.get(&store.name));
+    let is_pull = route.direction == Direction::Pull;
+    let scan = route.status.scans.get(&store.name);
     let is_standby = is_pull && store.name != *env.active_store(route);
     let has = |state: CopyState| !is_standby && progress.count(state) > 0;
     // Only a pull route waits for a requested scan. For a push route, the store's reply to each write confirms the sync.
@@ -93,7 +97,8 @@ fn first_that_applies(states: &[(bool, &'static str)]) -> &'static str {
 }
 
 fn warning(route: &Route, store: &Store, status: &v1::RouteStoreStatus, is_active: bool) -> Option<String> {
-    let (name, store_name) = (&route.name, &store.name);
+    let name = &route.name;
+    let store_name = &store.name;
     if !is_active {
         let why = if store.is_paused { "it is paused" } else { status.last_error.as_str() };
         let is_unready = store.name != route.store && !why.is_empty();

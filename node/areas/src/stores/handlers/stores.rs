@@ -86,8 +86,8 @@ impl StoresService {
         let (environment, name) = parse_names(&message.environment, &message.name)?;
         let env = committed.view.state.areas().stores.of(&environment);
         let store = env.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
-        let (needs, settings) =
-            (required_access(env, store, &message.prefix), client::settings(store).map_err(Rejection::invalid)?);
+        let needs = required_access(env, store, &message.prefix);
+        let settings = client::settings(store).map_err(Rejection::invalid)?;
         let describe = |(route, prefix, access): &(String, String, Access)| v1::StoreAccess {
             route: route.clone(),
             remote_prefix: prefix.clone(),
@@ -102,7 +102,8 @@ impl StoresService {
                 is_usable = found.iter().all(|found| found.missing.is_empty());
                 for (access, found) in response.access.iter_mut().zip(found) {
                     access.missing = [found.missing, found.missing_in_folders].concat();
-                    (access.unverified, access.reasons) = (found.unverified, found.reasons);
+                    access.unverified = found.unverified;
+                    access.reasons = found.reasons;
                 }
                 response.ok = response.access.iter().all(|access| access.missing.is_empty());
             }

@@ -50,7 +50,9 @@ pub(super) async fn run(store: Arc<Store>, mut jobs: Vec<Job>) -> Vec<JobResult>
     let is_small = jobs.len() <= MARKED_AT_ONCE_MAX;
     let mut finished: Vec<_> =
         jobs.iter().map(|job| JobResult { path: job.copy.path.clone(), scan: None, needs_retry: true }).collect();
-    let (mut waiting, mut running, mut updates) = (next.into_iter().enumerate(), FuturesUnordered::new(), Vec::new());
+    let mut waiting = next.into_iter().enumerate();
+    let mut running = FuturesUnordered::new();
+    let mut updates = Vec::new();
     loop {
         while running.len() < CALLS_MAX
             && let Some((index, next)) = waiting.next()
@@ -59,7 +61,8 @@ pub(super) async fn run(store: Arc<Store>, mut jobs: Vec<Job>) -> Vec<JobResult>
         }
         let Some((index, outcome)) = running.next().await else { break };
         let Some((update, needs_retry)) = outcome.and_then(|outcome| classify(&jobs[index], outcome)) else { continue };
-        (finished[index].scan, finished[index].needs_retry) = (jobs[index].scan, needs_retry);
+        finished[index].scan = jobs[index].scan;
+        finished[index].needs_retry = needs_retry;
         updates.extend(update.map(|update| (index, update)));
     }
     for (index, (result, _)) in record(&store, &jobs, updates).await {
@@ -71,7 +74,8 @@ pub(super) async fn run(store: Arc<Store>, mut jobs: Vec<Job>) -> Vec<JobResult>
 
 /// Commits the intent of each send, which is audited as a read by the store. Updates each such job's `copy` to the committed row.
 async fn record_sends(store: &Store, jobs: &mut [Job]) -> Vec<NextStep> {
-    let (mut next, mut intents) = (Vec::with_capacity(jobs.len()), Vec::new());
+    let mut next = Vec::with_capacity(jobs.len());
+    let mut intents = Vec::new();
     for (index, job) in jobs.iter().enumerate() {
         if job.task != Task::Send {
             next.push(NextStep::Run);
@@ -139,9 +143,12 @@ fn classify(job: &Job, outcome: Outcome) -> Option<(Option<CopyUpdate>, bool)> {
 
 /// Returns the [`UpdateResult`] of each update, with a view that contains it.
 async fn record(store: &Store, jobs: &[Job], updates: Vec<(usize, CopyUpdate)>) -> Vec<(usize, (u64, Option<Arc<View>>))> {
-    let (mut results, mut updates) = (Vec::with_capacity(updates.len()), updates.into_iter().peekable());
+    let mut results = Vec::with_capacity(updates.len());
+    let mut updates = updates.into_iter().peekable();
     while let Some(job) = jobs.first().filter(|_| updates.peek().is_some()) {
-        let (mut indexes, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut indexes = Vec::new();
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while bytes < RECORD_BYTES_MAX
             && let Some((index, update)) = updates.next()
         {
@@ -149,7 +156,8 @@ async fn record(store: &Store, jobs: &[Job], updates: Vec<(usize, CopyUpdate)>) 
             indexes.push(index);
             batch.push(update);
         }
-        let (environment, name) = (job.environment.clone(), store.name.clone());
+        let environment = job.environment.clone();
+        let name = store.name.clone();
         let system_command = StoresSystemCommand::Update { environment, store: name, version: store.version, updates: batch };
         match job.leader.record(system_command).await {
             Some((CommandReply::Versions(codes), view)) => {

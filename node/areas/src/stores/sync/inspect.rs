@@ -25,7 +25,9 @@ pub(super) fn digest(job: &Job, value: &SecretBytes) -> u64 {
 ///
 /// `may_have_landed` means that an earlier write got no reply, and so may have succeeded.
 pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
-    let (link, old, mut copy) = (&job.link, &job.copy, job.row());
+    let link = &job.link;
+    let old = &job.copy;
+    let mut copy = job.row();
     let mut found = link.describe(&old.name).await?;
     if found.state.current().is_none() && old.drift.is_none() && job.may_lag() {
         tokio::time::sleep(RECHECK_DELAY).await;
@@ -61,7 +63,10 @@ pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
 
 /// Classifies an unknown remote version. It is adopted if its value is known to Holdfast, and otherwise reported as drift.
 pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> Outcome {
-    let (link, old, mut copy, digest) = (&job.link, &job.copy, job.row(), digest(job, &found.value));
+    let link = &job.link;
+    let old = &job.copy;
+    let mut copy = job.row();
+    let digest = digest(job, &found.value);
     let is_newest =
         job.local_value().await?.is_some_and(|(_, plain)| plain.is_rendered_as(link.kind, &job.route.field, &found.value));
     let was_sent = old.digests.contains(&digest);
@@ -94,7 +99,8 @@ pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> 
 /// Returns the foreign versions between the row's version and `current`. Azure and Google have no conditional writes, so a push
 /// may have displaced (written over) them.
 async fn displaced_before(job: &Job, current: &Version) -> Result<Vec<String>, StoreError> {
-    let (link, old) = (&job.link, &job.copy);
+    let link = &job.link;
+    let old = &job.copy;
     if !matches!(link.kind, StoreKind::Azure | StoreKind::Gcp) {
         return Ok(Vec::new());
     }
@@ -125,7 +131,9 @@ pub(super) fn track_version(
     // After a drift resolution (`version` is 0), the previous remote version is foreign. Do not keep it in `other_remote`, which
     // a later push may retire.
     copy.other_remote = copy.remote.replace(version.id.clone()).filter(|_| job.copy.version > 0);
-    (copy.remote_created_ms, copy.digest, copy.intent) = (version.created_ms.unwrap_or(0), digest, 0);
+    copy.remote_created_ms = version.created_ms.unwrap_or(0);
+    copy.digest = digest;
+    copy.intent = 0;
     if displaced.is_empty() {
         return job.update(CopyStep::Confirmed, copy);
     }
@@ -151,7 +159,8 @@ pub(super) async fn foreign_versions(job: &Job, versions: Vec<Version>) -> Vec<S
 /// Sets the owner mark on the remote secret. If the store rejects the mark, it is not retried: an unmarked copy still syncs,
 /// although Holdfast never deletes it.
 async fn mark_owner(job: &Job, copy: &mut StoreCopy) -> Result<(), StoreError> {
-    let (link, owner) = (&job.link, owner_mark(job, copy.is_created));
+    let link = &job.link;
+    let owner = owner_mark(job, copy.is_created);
     if !copy.is_marked {
         match link.change(|| link.client.set_owner(&job.copy.name, &owner)).await {
             Err(error) if !matches!(error.kind, ErrorKind::Denied | ErrorKind::Invalid) => return Err(error),

@@ -108,7 +108,8 @@ impl Job {
     /// Notes in a row that the store has the secret's newest version.
     pub(super) fn set_current(&self, copy: &mut StoreCopy) {
         if let Some(secret) = &self.secret {
-            (copy.secret, copy.version) = (secret.id, secret.newest);
+            copy.secret = secret.id;
+            copy.version = secret.newest;
         }
     }
 
@@ -161,8 +162,10 @@ impl Job {
         if plain.bytes.len() > limits::VALUE_BYTES_MAX {
             return Err(invalid(format!("the value has {} bytes; the limit is {}", plain.bytes.len(), limits::VALUE_BYTES_MAX)));
         }
-        let (services, view) = (&self.leader.context.services, self.leader.view());
-        let (plaintext, structured) = (plain.bytes.expose(), plain.is_structured);
+        let services = &self.leader.context.services;
+        let view = self.leader.view();
+        let plaintext = plain.bytes.expose();
+        let structured = plain.is_structured;
         let env = &view.state.environment(&self.environment).map_err(invalid)?.metadata;
         let mut sealed = services.barrier.seal(env, plaintext, structured).map_err(invalid)?;
         let kind = self.secret.as_ref().map(|secret| secret.about.kind).unwrap_or_default();

@@ -47,8 +47,11 @@ pub(super) struct Lane {
 
 impl Lane {
     pub(super) fn new(leader: Arc<Leader>, key: StoreKey, direction: Direction) -> Lane {
-        let (queue, planner, scans) = (Queue::default(), Planner::default(), Scans::default());
-        let (batches, listings) = (JoinSet::new(), JoinSet::new());
+        let queue = Queue::default();
+        let planner = Planner::default();
+        let scans = Scans::default();
+        let batches = JoinSet::new();
+        let listings = JoinSet::new();
         Lane { leader, key, direction, followed: None, links: Vec::new(), queue, planner, scans, batches, listings }
     }
 
@@ -69,7 +72,8 @@ impl Lane {
                     }
                 }
                 Some(listing) = self.listings.join_next() => {
-                    let (view, listing) = (self.leader.view(), listing.expect("a listing does not panic"));
+                    let view = self.leader.view();
+                    let listing = listing.expect("a listing does not panic");
                     let stores = view.state.areas().stores.of(&self.key.0);
                     self.scans.apply_listing(stores, listing).into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
                 }
@@ -135,7 +139,9 @@ impl Lane {
         let setup: ConfigVersions =
             stores.stores.values().map(|store| (store.version, store.is_paused, false)).chain(route_states).collect();
         let Some((before, _)) = self.followed.replace((view.clone(), setup.clone())).filter(|(_, known)| *known == setup) else {
-            let (view, key, routes) = (view.clone(), self.key.clone(), routes.to_vec());
+            let view = view.clone();
+            let key = self.key.clone();
+            let routes = routes.to_vec();
             let (paths, planner) =
                 raft::offload(move || all_paths(&view, &key, &routes)).await.expect("listing paths does not panic");
             self.planner = planner;
@@ -166,7 +172,9 @@ impl Lane {
         let stores = view.state.areas().stores.of(environment);
         let Some(store) = stores.stores.get(name) else { return false };
         let min_priority = if self.batches.len() == BATCHES_MAX { Priority::Urgent } else { Priority::Bulk };
-        let (mut jobs, mut bytes, now) = (Vec::new(), 0, self.leader.now());
+        let mut jobs = Vec::new();
+        let mut bytes = 0;
+        let now = self.leader.now();
         let mut budget = 0..PLANNED_MAX;
         while jobs.len() < limits::COPY_UPDATES_MAX
             && budget.next().is_some()

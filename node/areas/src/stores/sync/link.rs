@@ -113,7 +113,8 @@ impl Link {
 
     async fn retry<'a, T>(&self, is_change: bool, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
         let _permit = self.calls.acquire().await;
-        let (mut failures, mut throttles) = (0, 0);
+        let mut failures = 0;
+        let mut throttles = 0;
         loop {
             self.wait_ready(is_change).await?;
             let error = match request().await {
@@ -127,7 +128,8 @@ impl Link {
             if error.kind == ErrorKind::Throttled {
                 let pause = error.retry_after.unwrap_or(THROTTLE.delay(throttles)).min(THROTTLE.max());
                 let mut until = self.throttled_until.lock();
-                (*until, throttles) = ((*until).max(Instant::now() + pause), throttles + 1);
+                *until = (*until).max(Instant::now() + pause);
+                throttles += 1;
             } else if is_outage(&error) {
                 self.is_suspect.store(true, Ordering::Relaxed);
                 self.alarm.notify_one();
@@ -155,7 +157,8 @@ impl Link {
     }
 
     async fn has_lease(&self) -> bool {
-        let (now, until) = (Instant::now(), *self.leads_until.lock());
+        let now = Instant::now();
+        let until = *self.leads_until.lock();
         if now < until {
             return self.replica.is_leader();
         }
@@ -167,7 +170,8 @@ impl Link {
     }
 
     pub(super) fn count(&self, outcome: &'static str) {
-        let (environment, store) = (self.environment.to_string(), self.store.name.to_string());
+        let environment = self.environment.to_string();
+        let store = self.store.name.to_string();
         ::metrics::counter!("holdfast_store_calls_total", "environment" => environment, "store" => store, "outcome" => outcome)
             .increment(1);
     }

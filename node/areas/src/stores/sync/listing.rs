@@ -28,7 +28,8 @@ pub(super) struct RemoteNames {
 impl RemoteNames {
     /// Lists all names with the prefix. Each page is retried separately, so that throttling does not restart the listing.
     pub(super) async fn list(link: &Link, prefix: &str) -> Result<RemoteNames, StoreError> {
-        let (mut found, mut next) = (RemoteNames::default(), None::<String>);
+        let mut found = RemoteNames::default();
+        let mut next = None::<String>;
         for _ in 0..PAGES_MAX {
             let page = match link.call(|| link.client.list(prefix, next.as_deref())).await {
                 // Do not fail the scan: secrets that were pulled before may still be readable without the permission to list.
@@ -69,10 +70,12 @@ impl RemoteNames {
         let mut paths: Paths = copies().map(|copy| (copy.path.clone(), None)).collect();
         // A backup store with a different character set spells known secrets differently. Skip those names, or they would map to
         // new paths.
-        let (is_backup, primary) = (link.store.name != route.store, primary_kind(stores, route).unwrap_or(link.kind));
+        let is_backup = link.store.name != route.store;
+        let primary = primary_kind(stores, route).unwrap_or(link.kind);
         let known: HashSet<String> =
             copies().filter(|_| is_backup).map(|copy| counterpart(route, &copy.name, primary, link.kind)).collect();
-        let (denial, mut skipped) = (self.denial(), Vec::new());
+        let denial = self.denial();
+        let mut skipped = Vec::new();
         for name in self.names.into_iter().filter(|name| !is_backup || !known.contains(&link.kind.existing_prefix(name))) {
             let Some(path) = pulled_path(route, link.kind, &name) else {
                 skipped.push(name);

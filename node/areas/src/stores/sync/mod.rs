@@ -110,7 +110,8 @@ pub(super) async fn run(context: FeatureContext) {
 async fn supervise(context: &FeatureContext) {
     let mut revision = context.services.forwarder.published().follow_control();
     let leader = Arc::new(Leader { context: context.clone(), links: Mutex::default() });
-    let (mut tasks, mut running) = (JoinSet::new(), HashMap::<StoreKey, AbortHandle>::new());
+    let mut tasks = JoinSet::new();
+    let mut running = HashMap::<StoreKey, AbortHandle>::new();
     loop {
         revision.mark_seen();
         let wanted = stores_in_use(&leader.view());

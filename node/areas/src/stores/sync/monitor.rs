@@ -67,8 +67,8 @@ impl Monitor {
             self.reset(Some(settings));
         }
         let active = || stores.routes_of(&store.name).filter(|route| !route.status.is_paused);
-        let (scan_wanted, has_backup) =
-            (active().map(|route| route.status.scan_wanted).max(), active().any(|route| route.backup.is_some()));
+        let scan_wanted = active().map(|route| route.status.scan_wanted).max();
+        let has_backup = active().any(|route| route.backup.is_some());
         let Some(scan_wanted) = scan_wanted.or(self.link.as_ref().filter(|link| link.is_suspect()).map(|_| 0)) else { return };
         let is_failing =
             store.outage.is_some() || self.failures.is_some() || self.link.as_ref().is_none_or(|link| link.is_down());
@@ -85,11 +85,15 @@ impl Monitor {
 
     fn reset(&mut self, settings: Option<Settings>) {
         self.leader.disconnect(&self.key);
-        (self.settings, self.link, self.failures, self.next_probe) = (settings, None, None, Instant::now());
+        self.settings = settings;
+        self.link = None;
+        self.failures = None;
+        self.next_probe = Instant::now();
     }
 
     async fn connect(&mut self, view: &View, store: &Arc<Store>) -> Result<Arc<Link>, StoreError> {
-        let (context, environment) = (&self.leader.context, self.key.0.clone());
+        let context = &self.leader.context;
+        let environment = self.key.0.clone();
         let client =
             client::connect(context, view, &environment, store).await.map_err(|why| error(ErrorKind::Misconfigured, why))?;
         let login =
@@ -120,7 +124,8 @@ impl Monitor {
     }
 
     async fn on_success(&mut self, store: &Store) {
-        (self.failures, self.next_probe) = (None, Instant::now() + HEARTBEAT);
+        self.failures = None;
+        self.next_probe = Instant::now() + HEARTBEAT;
         if store.outage.is_none() || self.set_breaker(store, None).await {
             self.link.iter().for_each(|link| link.set_down(false));
         }

@@ -80,8 +80,10 @@ impl Planner {
         scanned: Option<&PendingScan>,
         now: Stamp,
     ) -> Option<PlannedTask> {
-        let (environment, stores) = (state.environment(name).ok()?, state.areas().stores.of(name));
-        let (old, secret) = (stores.copy(&store.name, path).map(Arc::as_ref), environment.secrets.get(path));
+        let environment = state.environment(name).ok()?;
+        let stores = state.areas().stores.of(name);
+        let old = stores.copy(&store.name, path).map(Arc::as_ref);
+        let secret = environment.secrets.get(path);
         let subject = Subject { state, environment, stores, store, path, old, secret: secret.map(Arc::as_ref), now };
         let (route, copy, task) = match direction {
             Direction::Push => self.push(&subject, scanned.is_some())?,

@@ -20,7 +20,9 @@ pub(super) async fn pull(job: &Job) -> Outcome {
     if job.link.store.name != job.route.store {
         return from_backup(job).await;
     }
-    let (link, old, copy) = (&job.link, &job.copy, job.row());
+    let link = &job.link;
+    let old = &job.copy;
+    let copy = job.row();
     let state = link.describe(&old.name).await?.state;
     let Some(current) = state.current().cloned() else {
         return Ok(match old.version {
@@ -70,7 +72,8 @@ pub(super) async fn pull(job: &Job) -> Outcome {
 /// Pulls from the backup store. It may lag, so a value older than Holdfast's is rejected, and Holdfast's value is reported as
 /// unconfirmed.
 async fn from_backup(job: &Job) -> Outcome {
-    let (link, old) = (&job.link, &job.copy);
+    let link = &job.link;
+    let old = &job.copy;
     let primary = primary_kind(job.view.state.areas().stores.of(&job.environment), &job.route).unwrap_or(link.kind);
     let name = job.listed_name.clone().unwrap_or_else(|| counterpart(&job.route, &old.name, primary, link.kind));
     let unconfirmed = |why: &str| StoreCopy { error: format!("the backup store {} {why}", link.store.name), ..old.clone() };
@@ -151,7 +154,9 @@ fn accept(job: &Job, mut copy: StoreCopy, plain: &Plaintext, is_same: bool) -> R
 
 /// Performs the next step of a rotation by the store. Holdfast already has the `current` version.
 async fn rotate(job: &Job, current: &Version) -> Outcome {
-    let (link, old, now) = (&job.link, &job.copy, job.leader.now());
+    let link = &job.link;
+    let old = &job.copy;
+    let now = job.leader.now();
     let Some((record, started)) = old.rotation.started else {
         return Ok((old.rotation.is_wanted || is_due(job)).then(|| job.update(CopyStep::RotationStarted, job.row())));
     };
@@ -166,14 +171,15 @@ async fn rotate(job: &Job, current: &Version) -> Outcome {
         }
     };
     let mut copy = job.row();
-    (copy.rotation.started, copy.rotation.failure) =
-        (None, Some((now, limits::truncate(error.to_string(), limits::STORE_ERROR_BYTES_MAX))));
+    copy.rotation.started = None;
+    copy.rotation.failure = Some((now, limits::truncate(error.to_string(), limits::STORE_ERROR_BYTES_MAX)));
     Ok(Some(job.update(CopyStep::RotationFailed, copy)))
 }
 
 /// Whether a scheduled rotation is due. The interval is measured from the creation of the newest version.
 fn is_due(job: &Job) -> bool {
-    let (rotation, now) = (&job.copy.rotation, job.leader.now());
+    let rotation = &job.copy.rotation;
+    let now = job.leader.now();
     let newest = job.secret.as_ref().and_then(|secret| secret.live());
     rotation.every_ms > 0
         && newest.is_some_and(|newest| now >= newest.created.plus_ms(rotation.every_ms))

@@ -38,7 +38,8 @@ pub(super) async fn prepare(job: &Job) -> Result<PreparedPush, StoreError> {
     let (_, plain) = job.local_value().await?.ok_or_else(|| invalid("it has no value"))?;
     let value = plain.render(&job.route.field).map_err(invalid)?;
     job.link.kind.check_value(value.expose())?;
-    let (digest, is_retry) = (digest(job, &value), job.copy.intent != 0);
+    let digest = digest(job, &value);
+    let is_retry = job.copy.intent != 0;
     if job.copy.remote.is_some() && digest == job.copy.digest && !is_retry && !renews_expiry(job) {
         let mut copy = job.row();
         job.set_current(&mut copy);
@@ -54,11 +55,11 @@ pub(super) async fn prepare(job: &Job) -> Result<PreparedPush, StoreError> {
 }
 
 pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) -> Outcome {
-    let (link, old, attempts) = (&job.link, &job.copy, AtomicU32::new(0));
-    let (owner, token) = (
-        owner_mark(job, old.is_created || old.remote.is_none()),
-        format!("{}-{}-{:016x}", job.view.state.epoch(), old.intent, outgoing.digest),
-    );
+    let link = &job.link;
+    let old = &job.copy;
+    let attempts = AtomicU32::new(0);
+    let owner = owner_mark(job, old.is_created || old.remote.is_none());
+    let token = format!("{}-{}-{:016x}", job.view.state.epoch(), old.intent, outgoing.digest);
     let owner = Some(owner.as_str()).filter(|_| marks_at_once || link.kind != StoreKind::Vault);
     let write = Write {
         name: &old.name,
@@ -98,7 +99,8 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
     if !is_repeated {
         copy.forget(outgoing.digest);
     }
-    let (now, (since, count)) = (job.leader.now(), old.writes);
+    let now = job.leader.now();
+    let (since, count) = old.writes;
     copy.writes = if now < since.plus_ms(DAY_MS) { (since, count.saturating_add(1)) } else { (now, 1) };
     if old.remote.is_none() {
         copy.is_created = is_created(job, &written.origin);

@@ -77,7 +77,8 @@ impl Queue {
         if needs_retry {
             let (failures, pause) = self.retries.entry(path.clone()).or_default();
             let until = Instant::now() + RETRY.delay(*failures);
-            (*failures, *pause) = (failures.saturating_add(1), Some(until));
+            *failures = failures.saturating_add(1);
+            *pause = Some(until);
             self.pauses.insert((until, path.clone()));
         } else {
             self.retries.remove(&path);

@@ -40,7 +40,8 @@ pub(super) async fn find_same_name(jobs: &[Job]) -> Vec<SameNameRow> {
 /// Deletes the remote secret if that is safe. Otherwise leaves it in the store and stops tracking it, and an alert gives the
 /// reason.
 pub(super) async fn remove(job: &Job, same_name_rows: &[SameNameRow]) -> Outcome {
-    let (link, name) = (&job.link, &job.copy.name);
+    let link = &job.link;
+    let name = &job.copy.name;
     let found = link.describe(name).await?;
     let reason = match &found.state {
         RemoteState::Absent | RemoteState::Empty | RemoteState::Deleted => None,
@@ -60,7 +61,8 @@ pub(super) async fn remove(job: &Job, same_name_rows: &[SameNameRow]) -> Outcome
 
 /// Why the copy must stay, if it must.
 async fn reason_to_keep(job: &Job, current: &Version, same_name_rows: &[SameNameRow]) -> Result<Option<String>, StoreError> {
-    let (link, old) = (&job.link, &job.copy);
+    let link = &job.link;
+    let old = &job.copy;
     let is_unchanged = Some(&current.id) == old.remote.as_ref() || foreign_versions(job, vec![current.clone()]).await.is_empty();
     if !old.is_created {
         return Ok(Some(NOT_CREATED.to_owned()));
@@ -108,7 +110,9 @@ fn is_pulled(job: &Job) -> bool {
 /// Whether another row refers to the same remote secret. Version ids are unique, so a shared id proves that even if the stores
 /// have different addresses.
 fn is_same_secret(job: &Job, current: &Version, (environment, other): &SameNameRow) -> bool {
-    let (own, store, stores) = (&job.copy, &job.link.store, job.view.state.areas().stores.of(environment));
+    let own = &job.copy;
+    let store = &job.link.store;
+    let stores = job.view.state.areas().stores.of(environment);
     let is_own_row = *environment == job.environment && (&other.store, &other.path) == (&own.store, &own.path);
     let is_same_name = other.name == own.name || (store.kind == StoreKind::Azure && other.name.eq_ignore_ascii_case(&own.name));
     if is_own_row || !is_same_name {

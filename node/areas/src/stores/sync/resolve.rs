@@ -12,7 +12,8 @@ use node_domain::sealed::Sealed;
 use storage_crypto::secret_bytes::SecretBytes;
 
 pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
-    let (old, is_pull) = (&job.copy, job.route.direction == Direction::Pull);
+    let old = &job.copy;
+    let is_pull = job.route.direction == Direction::Pull;
     let current = job.link.read(&old.name, None).await?;
     let foreign = foreign_values(job, current.as_ref()).await?;
     let mut copy = StoreCopy { drift: None, resolution: None, ..job.row() };
@@ -40,8 +41,11 @@ pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
     });
     copy.remote_created_ms = current.as_ref().and_then(|current| current.version.created_ms).unwrap_or(0);
     let disabled = if let RemoteState::Disabled(version) = state { Some(version.id) } else { None };
-    (copy.remote, copy.other_remote) = (current.map(|current| current.version.id), disabled);
-    (copy.version, copy.intent, copy.is_from_backup) = (0, 0, false);
+    copy.remote = current.map(|current| current.version.id);
+    copy.other_remote = disabled;
+    copy.version = 0;
+    copy.intent = 0;
+    copy.is_from_backup = false;
     copy.is_marked &= copy.remote.is_some();
     if is_pull {
         job.set_current(&mut copy);
@@ -51,7 +55,8 @@ pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
 
 /// The values in the store that Holdfast did not write, oldest first.
 async fn foreign_values(job: &Job, current: Option<&Secret>) -> Result<Vec<SecretBytes>, StoreError> {
-    let (old, mut values) = (&job.copy, Vec::new());
+    let old = &job.copy;
+    let mut values = Vec::new();
     for id in old.drift.as_ref().map_or(&[][..], |drift| &drift.displaced) {
         values.extend(job.link.read(&old.name, Some(id)).await?.map(|found| found.value));
     }

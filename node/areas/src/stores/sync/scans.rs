@@ -78,7 +78,9 @@ impl Scans {
             return Vec::new();
         }
         self.last_id += 1;
-        let (id, stores, mut paths) = (self.last_id, view.state.areas().stores.of(environment), Vec::new());
+        let id = self.last_id;
+        let stores = view.state.areas().stores.of(environment);
+        let mut paths = Vec::new();
         if route.direction == Direction::Pull {
             spawn_listing(id, route, link, None, listings);
         } else if let Ok(env) = view.state.environment(environment) {
@@ -114,7 +116,8 @@ impl Scans {
             return;
         }
         self.last_id += 1;
-        let (id, scan) = (self.last_id, Scan { index, begins: now, ends: now, error: String::new() });
+        let id = self.last_id;
+        let scan = Scan { index, begins: now, ends: now, error: String::new() };
         spawn_listing(id, route, link, required_names(stores, route, link.kind).next(), listings);
         let running = RunningScan { id, route: route.clone(), link: link.clone(), scan, is_complete: false, waiting: None };
         self.standby.insert(route.name.clone(), running);
@@ -135,7 +138,9 @@ impl Scans {
         let names = match names {
             Ok(names) => names,
             Err(error) => {
-                (running.scan.error, running.is_complete, running.waiting) = (error.to_string(), false, Some(HashMap::new()));
+                running.scan.error = error.to_string();
+                running.is_complete = false;
+                running.waiting = Some(HashMap::new());
                 return Vec::new();
             }
         };
@@ -164,7 +169,8 @@ impl Scans {
         let has_ended = |_: &IdentityName, running: &mut RunningScan| running.waiting.as_ref().is_some_and(HashMap::is_empty);
         let ended = self.running.extract_if(has_ended).chain(self.standby.extract_if(has_ended));
         let records = ended.map(|(route, RunningScan { route: settings, link, scan, is_complete, .. })| {
-            let (environment, store) = (environment.clone(), link.store.name.clone());
+            let environment = environment.clone();
+            let store = link.store.name.clone();
             StoresSystemCommand::Scanned { environment, route, version: settings.version, store, scan, is_complete }
         });
         records.collect()
@@ -180,7 +186,8 @@ pub(in crate::stores) fn is_store_changed(route: &Route, store: &Store, credenti
 }
 
 fn spawn_listing(id: u64, route: &Route, link: &Arc<Link>, sample: Option<String>, listings: &mut JoinSet<Listing>) {
-    let (link, prefix) = (link.clone(), remote_prefix(route, link.kind));
+    let prefix = remote_prefix(route, link.kind);
+    let link = link.clone();
     let names = async move { RemoteNames::list(&link, &prefix).await?.check_sample(&link, sample).await };
     listings.spawn(async move { Listing(id, names.await) });
 }

@@ -99,7 +99,8 @@ fn round_numbers(value: &mut Value) {
 
 /// Whether valid JSON contains a number that parsing would write differently, such as `1.10` or an integer of 30 digits.
 fn has_inexact_number(json: &[u8]) -> bool {
-    let (mut at, is_numeric) = (0, |byte: &&u8| byte.is_ascii_digit() || b"+-.eE".contains(*byte));
+    let mut at = 0;
+    let is_numeric = |byte: &&u8| byte.is_ascii_digit() || b"+-.eE".contains(*byte);
     while let Some(byte) = json.get(at) {
         at += 1;
         if *byte == b'"' {

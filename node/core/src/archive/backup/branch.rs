@@ -50,7 +50,8 @@ impl<'a> BranchReader<'a> {
             let broken = || Refused::data_loss("the records of the branch do not lead from this cluster's journal to its head");
             return (self.reached == self.head).then_some(None).ok_or_else(broken);
         };
-        let (first, before) = (self.reached.revision.0 + 1, self.reached.chain);
+        let first = self.reached.revision.0 + 1;
+        let before = self.reached.chain;
         let leaves = self.archive.read_copy(&store, file).await.map_err(Refused::data_loss)?.leaves;
         let leaves = leaves.into_iter().skip(first.saturating_sub(file.first) as usize).collect();
         let block = raft::offload(move || Block::new(first, before, leaves)).await;
@@ -67,7 +68,8 @@ pub(crate) fn write_branch(
     (identity_key, barrier): (&Key, &Barrier),
     out: &Path,
 ) -> io::Result<()> {
-    let (key, mut first) = (backup_key(identity_key, &barrier.cluster()), journal.first_seq().max(branch.after.0 + 1));
+    let key = backup_key(identity_key, &barrier.cluster());
+    let mut first = journal.first_seq().max(branch.after.0 + 1);
     while first <= branch.head.revision.0 {
         let block = read_block(journal, first, first..branch.head.revision.0 + 1, FILE_BYTES).map_err(io::Error::other)?;
         let file = AuditFile { first, last: block.next_seq() - 1, epoch: branch.epoch, node: Some(branch.node), bytes: 0 };
@@ -118,7 +120,8 @@ impl Archive {
             }
         }
         // The node may have been behind the promoted standby.
-        let (journal, head) = (self.engine.journal.clone(), branch.head);
+        let journal = self.engine.journal.clone();
+        let head = branch.head;
         let is_behind = move || {
             head.revision.0 < journal.head().next_seq && journal.chain_before(head.revision.0 + 1).ok() == Some(head.chain)
         };
@@ -138,7 +141,8 @@ impl Archive {
     /// The files with all records of a branch, in order.
     pub(super) async fn branch_files(&self, branch: &Branch) -> Result<Vec<(Store, AuditFile)>, Refused> {
         let mut files = self.readable_files(Some(branch.node)).await.map_err(Refused::RetryLater)?;
-        let (mut next, last) = (branch.after.0 + 1, branch.head.revision.0);
+        let mut next = branch.after.0 + 1;
+        let last = branch.head.revision.0;
         files.retain(|(_, file)| {
             let is_next = file.epoch == branch.epoch && file.last <= last && (file.first..=file.last).contains(&next);
             if is_next {

@@ -52,7 +52,8 @@ impl Archive {
 
     async fn continue_pass(&self, store: &Store, pass: &mut Pass, newest: u64) {
         if !self.is_listed(pass.next).await {
-            (pass.next, pass.problem) = (newest, None);
+            pass.next = newest;
+            pass.problem = None;
             if let Some(listing) = self.backup.uploaded.lock().await.as_ref() {
                 pass.verifier.retain(&listing.files);
             }
@@ -84,7 +85,8 @@ impl Archive {
     async fn step_back(&self, store: &Store, pass: &mut Pass, to: Position) -> Result<Position, AuditError> {
         let candidates =
             self.backup.uploaded.lock().await.as_ref().map(|listing| ChainVerifier::candidates(&listing.files, to.record));
-        let (candidates, epoch) = (candidates.unwrap_or_default(), self.engine.view().state.epoch());
+        let candidates = candidates.unwrap_or_default();
+        let epoch = self.engine.view().state.epoch();
         let step = pass.verifier.step_back(store, &candidates, to).await;
         if let Err(fault @ AuditError::Gap { lost, .. }) = &step
             && let Some(listing) = self.backup.uploaded.lock().await.as_mut()

@@ -65,10 +65,13 @@ impl<'a> Lineage<'a> {
         if next >= held.end {
             return None;
         }
-        let (mut small, mut start, mut bytes) = (Vec::new(), next, 0);
+        let mut small = Vec::new();
+        let mut start = next;
+        let mut bytes = 0;
         for file in files.iter().rev().filter(|file| file.epoch == self.epoch && file.first >= held.start) {
             if file.last + 1 == start && next - file.first < FILE_RECORDS && file.bytes <= MERGED_BYTES_MAX - bytes {
-                (start, bytes) = (file.first, bytes + file.bytes);
+                start = file.first;
+                bytes += file.bytes;
                 small.insert(0, *file);
             }
         }
@@ -79,7 +82,8 @@ impl<'a> Lineage<'a> {
 
 /// The oldest record from which the sorted `files` lead to `state` without a gap. That is the state's next record if they do not reach it.
 pub(crate) fn oldest_copied(files: &[AuditFile], state: &State) -> u64 {
-    let (lineage, mut oldest) = (Lineage::from_state(state), state.revision().0 + 1);
+    let lineage = Lineage::from_state(state);
+    let mut oldest = state.revision().0 + 1;
     for records in files.iter().rev().map(|file| lineage.records_in(file)) {
         if records.contains(&(oldest - 1)) {
             oldest = records.start;

@@ -33,7 +33,8 @@ impl Archive {
         if let Some(stored) = self.stored_copy(store, file, &block).await {
             return Ok(stored);
         }
-        let (key, barrier) = (self.copy_key(), self.engine.barrier.clone());
+        let key = self.copy_key();
+        let barrier = self.engine.barrier.clone();
         let encrypt = move || file.encrypt(&key, &block, barrier.entropy());
         let contents = raft::offload(encrypt).await.map_err(|error| error.to_string())?;
         let bytes = contents.len() as u64;

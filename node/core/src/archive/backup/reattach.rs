@@ -92,7 +92,9 @@ impl Archive {
         // A location that fails matters only while it may have records that a restore has left out.
         let failure = failure.filter(|_| self.missing_since_restore(first).is_some());
         *self.backup.readable.lock() = failure.is_none().then(|| Listing { at, files: files.clone() });
-        let (mut parts, mut start, mut before) = (Vec::new(), first, link);
+        let mut parts = Vec::new();
+        let mut start = first;
+        let mut before = link;
         while start > from {
             let part = match self.part_before(&files, start, before).await {
                 Ok(Some(part)) => part,
@@ -100,7 +102,8 @@ impl Archive {
                 // The next call starts here, and reports the cause.
                 Ok(None) | Err(_) => break,
             };
-            (start, before) = (part.first_seq, part.chain_before);
+            start = part.first_seq;
+            before = part.chain_before;
             parts.push(part.leaves);
         }
         if let Some(why) = failure.filter(|_| parts.is_empty()) {
@@ -160,7 +163,8 @@ impl Archive {
             stores.push(open_store(local_copy.display().to_string()).await);
         }
         stores.dedup_by(|one, other| one.as_ref().map(Store::location) == other.as_ref().map(Store::location));
-        let (mut files, mut error) = (Vec::new(), None);
+        let mut files = Vec::new();
+        let mut error = None;
         for store in stores {
             let listed = match &store {
                 Ok(store) => {

@@ -26,8 +26,10 @@ pub(super) struct RecentFiles {
 impl RecentFiles {
     /// `revision` is the newest record of `epoch`.
     pub(super) async fn list(store: &Store, cluster: &ClusterId, epoch: u32, revision: u64) -> Result<RecentFiles, StoreError> {
-        let (at, abandoned) = (Instant::now(), store.abandoned().await?);
-        let (folder, mut window) = (folder(cluster, None), WINDOW_RECORDS);
+        let at = Instant::now();
+        let abandoned = store.abandoned().await?;
+        let folder = folder(cluster, None);
+        let mut window = WINDOW_RECORDS;
         if let Some(all) = store.list_if_fewer(&folder, PAGE).await? {
             return Ok(RecentFiles { at, from: 0, files: parse(&all, cluster, &abandoned), abandoned, unusable: Vec::new() });
         }

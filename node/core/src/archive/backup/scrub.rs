@@ -61,8 +61,10 @@ impl Archive {
     async fn copy_again(&self, store: &Store, files: &[AuditFile], last: u64) -> Option<AuditFile> {
         let covered = files.iter().map(|file| file.last).filter(|end| *end < last).max().unwrap_or(0);
         let first = (covered.max(last.saturating_sub(FILE_RECORDS)) + 1).max(self.engine.journal.first_seq());
-        let (cluster, epoch) = (self.engine.barrier.cluster(), self.engine.view().state.epoch());
-        let (others, abandoned) = (ChainVerifier::candidates(files, last), store.abandoned().await.ok()?);
+        let cluster = self.engine.barrier.cluster();
+        let epoch = self.engine.view().state.epoch();
+        let others = ChainVerifier::candidates(files, last);
+        let abandoned = store.abandoned().await.ok()?;
         let is_taken = move |first, last| {
             let path = AuditFile { first, last, epoch, node: None, bytes: 0 }.path(&cluster);
             abandoned.contains(&path) || others.iter().any(|other| other.path(&cluster) == path)

@@ -35,7 +35,9 @@ impl UnrestoredSearch {
         let Readable { files: mut listed, failure } = archive.list_readable(None).await.map_err(ArchiveError::Backup)?;
         listed.sort_by_key(|(_, file)| (file.epoch, file.first));
         let view = archive.engine.view();
-        let (lineage, mut taken, mut files) = (Lineage::from_state(&view.state), BTreeMap::new(), Vec::new());
+        let lineage = Lineage::from_state(&view.state);
+        let mut taken = BTreeMap::new();
+        let mut files = Vec::new();
         for branch in view.state.recovery().failbacks().iter().filter_map(|failback| failback.branch.as_ref()) {
             let own = archive.branch_files(branch).await.map_err(|why| ArchiveError::Backup(why.to_string()))?;
             files.extend(own.into_iter().map(|(store, file)| (store, file, branch.after.0 + 1)));

@@ -30,7 +30,8 @@ pub async fn run_audit_backup(archive: Arc<Archive>, replica: Replica) {
     let mut complete_at = Instant::now();
     loop {
         tokio::time::sleep(Duration::from_millis(archive.config.copy_every_ms)).await;
-        let (began, through) = (Instant::now(), archive.engine.view().state.revision().0);
+        let began = Instant::now();
+        let through = archive.engine.view().state.revision().0;
         let mut copied = Ok(true);
         while copied == Ok(true) && replica.is_leader() && archive.engine.check_live().is_ok() {
             copied = archive.upload_with_timeout(through).await;
@@ -66,7 +67,8 @@ impl AuditBackup for Archive {
     }
 
     fn paths_after<'a>(&'a self, store: &'a Store, revision: u64) -> BoxFuture<'a, Result<Vec<String>, StoreError>> {
-        let (cluster, epoch) = (self.engine.barrier.cluster(), self.engine.view().state.epoch());
+        let cluster = self.engine.barrier.cluster();
+        let epoch = self.engine.view().state.epoch();
         Box::pin(async move { paths_after(store, &cluster, epoch, revision).await })
     }
 
@@ -101,11 +103,13 @@ impl Archive {
 
     /// Uploads one file if a record up to `through` is not backed up yet. Returns whether to continue.
     async fn upload(&self, through: u64) -> Result<bool, String> {
-        let (view, head) = (self.engine.view(), self.engine.journal.head());
+        let view = self.engine.view();
+        let head = self.engine.journal.head();
         if !view.state.is_initialized() || head.is_empty() {
             return Ok(false);
         }
-        let (lineage, cluster) = (Lineage::from_state(&view.state), view.state.cluster());
+        let lineage = Lineage::from_state(&view.state);
+        let cluster = view.state.cluster();
         let mut uploaded = self.backup.uploaded.lock().await;
         // Taken out, so that the store is listed again after an error or a timeout.
         let mut listing = match uploaded
@@ -125,8 +129,11 @@ impl Archive {
             *uploaded = Some(listing);
             return Ok(false);
         };
-        let (journal, first) = (self.engine.journal.clone(), replaces.first().map_or(next, |file| file.first));
-        let (abandoned, epoch, id) = (listing.abandoned.clone(), lineage.epoch, *cluster);
+        let journal = self.engine.journal.clone();
+        let first = replaces.first().map_or(next, |file| file.first);
+        let abandoned = listing.abandoned.clone();
+        let epoch = lineage.epoch;
+        let id = *cluster;
         let unusable = listing.unusable.clone();
         let is_taken = move |first, last| {
             let path = AuditFile { first, last, epoch, node: None, bytes: 0 }.path(&id);
@@ -182,7 +189,8 @@ pub(super) fn read_with_free_name(
 
 /// Reads all records from `first` up to the `new` ones, and as many of those as fit in a file, but at least one.
 pub(super) fn read_block(journal: &Journal, first: u64, new: Range<u64>, bytes_max: usize) -> Result<Block, JournalError> {
-    let (next, end) = (new.start, new.end);
+    let next = new.start;
+    let end = new.end;
     let merged = if first < next { journal.read(first, (next - first) as usize, usize::MAX)? } else { Vec::new() };
     let new = journal.read(next, (end - next).min(FILE_RECORDS) as usize, bytes_max)?;
     let Some(chain_after) = new.last().map(|record| record.chain).filter(|_| merged.len() as u64 == next - first) else {

@@ -50,9 +50,11 @@ impl BaselineId {
         rows: impl Iterator<Item = Result<Bytes, BaselineError>>,
         entropy: &dyn Entropy,
     ) -> Result<Vec<u8>, BaselineError> {
-        let (mut rows, mut contents) = (rows.peekable(), Vec::new());
+        let mut rows = rows.peekable();
+        let mut contents = Vec::new();
         while rows.peek().is_some() {
-            let (mut leaves, mut bytes) = (Vec::new(), 0);
+            let mut leaves = Vec::new();
+            let mut bytes = 0;
             while bytes < BLOCK_BYTES
                 && let Some(row) = rows.next().transpose()?
             {
@@ -82,10 +84,12 @@ pub struct Baseline {
 impl Baseline {
     /// `None` if the file was changed or damaged.
     pub(super) fn decrypt(id: BaselineId, key: &Key, contents: &[u8]) -> Option<Baseline> {
-        let (mut rest, mut blocks) = (contents, Vec::new());
+        let mut rest = contents;
+        let mut blocks = Vec::new();
         while blocks.is_empty() || !rest.is_empty() {
             let (mut header, body) = rest.split_at_checked(8)?;
-            let (offset, count) = (contents.len() - rest.len(), header.get_u32());
+            let offset = contents.len() - rest.len();
+            let count = header.get_u32();
             let (blob, after) = body.split_at_checked(header.get_u32() as usize)?;
             blocks.push((count, sealed::open_bulk(key, &id.binding(offset, count, after.is_empty()), blob).ok()?));
             rest = after;
@@ -109,7 +113,8 @@ mod tests {
 
     #[test]
     fn a_baseline_reads_back_unless_it_is_renamed_or_truncated() {
-        let (id, key) = (BaselineId { record: 7, stamp: Stamp(9), chain: [3; 32] }, Key::from_bytes([1; 32]));
+        let id = BaselineId { record: 7, stamp: Stamp(9), chain: [3; 32] };
+        let key = Key::from_bytes([1; 32]);
         assert_eq!(BaselineId::parse(&id.name()), Some(id));
         let rows = [Bytes::from(vec![0; BLOCK_BYTES]), Bytes::from_static(b"second block")];
         let contents = id.encrypt(&key, rows.iter().cloned().map(Ok), &OsEntropy).unwrap();

@@ -53,7 +53,8 @@ enum Source {
 impl Archive {
     /// The newest valid baseline whose last record is older than `before`.
     pub async fn baseline_before(self: &Arc<Self>, before: Stamp) -> Option<Baseline> {
-        let (archive, first_local) = (self.clone(), self.engine.journal.first_seq());
+        let archive = self.clone();
+        let first_local = self.engine.journal.first_seq();
         let local = raft::offload(move || archive.local_baselines()).await.unwrap_or_default();
         let (recent, mut older): (Vec<_>, Vec<_>) =
             local.into_iter().map(|id| (id, Source::Disk)).partition(|(id, _)| id.record >= first_local.saturating_sub(1));
@@ -82,15 +83,18 @@ impl Archive {
 
     /// Removes the baselines of records that have left this node, except the newest. The leader copies them to the backup store first.
     pub async fn archive_baselines(self: &Arc<Self>, is_leader: bool) -> Result<(), BaselineError> {
-        let (archive, first_local) = (self.clone(), self.engine.journal.first_seq());
+        let archive = self.clone();
+        let first_local = self.engine.journal.first_seq();
         let archived = self.engine.view().state.areas().archive.newest().0;
         let mut ids = raft::offload(move || archive.local_baselines()).await?;
         ids.retain(|id| id.record <= archived);
         let kept = ids.iter().rfind(|id| id.record < first_local).map_or(0, |id| id.record);
         for id in ids {
-            let (disk, path) = (self.disk.clone(), self.baseline_path(id));
+            let disk = self.disk.clone();
+            let path = self.baseline_path(id);
             if is_leader && self.has_location() && self.engine.check_live().is_ok() {
-                let (store, name) = (self.location.store().await?, format!("{}/{}", self.baseline_folder(), id.name()));
+                let store = self.location.store().await?;
+                let name = format!("{}/{}", self.baseline_folder(), id.name());
                 if store.object_version(&name).await?.is_none() {
                     store.put_file(&path, &name).await?;
                 }
@@ -114,7 +118,8 @@ impl Archive {
             };
             tracing::info!(file = id.name(), %error, "an access baseline is not used");
             if matches!((error, source), (BaselineError::Invalid, Source::Disk)) {
-                let (disk, path) = (self.disk.clone(), self.baseline_path(id));
+                let disk = self.disk.clone();
+                let path = self.baseline_path(id);
                 // Best effort: if removal fails, the file is skipped again next time.
                 let _ = raft::offload(move || disk.remove(&path)).await;
             }
@@ -126,7 +131,9 @@ impl Archive {
         if self.chain_at(id.record).await.map_err(|why| BaselineError::Record(Box::new(why)))? != id.chain {
             return Err(BaselineError::Invalid);
         }
-        let (disk, path, key) = (self.disk.clone(), self.baseline_path(id), self.baseline_key());
+        let disk = self.disk.clone();
+        let path = self.baseline_path(id);
+        let key = self.baseline_key();
         let contents = match source {
             Source::Disk => Bytes::from(raft::offload(move || disk::read_all(&*disk.open(&path)?, BYTES_MAX)).await??),
             Source::Store => {

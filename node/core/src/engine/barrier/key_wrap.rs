@@ -105,7 +105,8 @@ impl Barrier {
         if version >= newest {
             return if self.is_ahead(environment, seal, payload) { self.as_stored(seal, payload).map(Some) } else { Ok(None) };
         }
-        let (old, new) = (self.key(environment, version)?, self.key(environment, newest)?);
+        let old = self.key(environment, version)?;
+        let new = self.key(environment, newest)?;
         let sealed = SealedValue {
             key_version: version,
             value_id: seal.value_id,

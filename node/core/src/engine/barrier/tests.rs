@@ -51,7 +51,8 @@ fn two_environments_have_different_keys() {
 #[test]
 fn the_bytes_of_another_secret_or_version_do_not_open() {
     let world = fixture();
-    let (one, other) = (world.seal("production", "one"), world.seal("production", "other"));
+    let one = world.seal("production", "one");
+    let other = world.seal("production", "other");
     assert!(matches!(world.open("production", &one.seal, payload(&other)), Err(BarrierError::Digest)));
     let mixed = Payload { wrapped_key: payload(&one).wrapped_key.clone(), ciphertext: payload(&other).ciphertext.clone() };
     assert!(world.open("production", &one.seal, &mixed).is_err());

@@ -84,11 +84,14 @@ mod tests {
         }
 
         fn put(&mut self, path: &str, bytes: usize) -> (Batch, CommandReply) {
-            let (based_on, credential) = (self.head.revision(), Some(self.world.barrier.token_hash("hf_root")));
+            let based_on = self.head.revision();
+            let credential = Some(self.world.barrier.token_hash("hf_root"));
             let request = u128::from(based_on.0).to_be_bytes();
             let ask = RequestMeta { credential, request, fingerprint: 0, source: "1/test".into(), address: None };
-            let (environment, path) = (production(), SecretPath::parse(path).unwrap());
-            let (sealed, about) = (self.world.seal("production", &"x".repeat(bytes)), MetadataPatch::default());
+            let environment = production();
+            let path = SecretPath::parse(path).unwrap();
+            let sealed = self.world.seal("production", &"x".repeat(bytes));
+            let about = MetadataPatch::default();
             let command = Command::Put { environment, path, sealed, expect: None, about, patch: false };
             let (decision, answer) = self.head.decide(Stamp(0), ask, command).unwrap();
             (Batch { based_on, decisions: vec![decision] }, answer.unwrap())
@@ -135,7 +138,8 @@ mod tests {
 
     #[test]
     fn a_rebase_waits_for_enough_changes_and_for_the_state_of_the_accepted_batch() {
-        let (mut leader, empty) = (Leader::new(), OpenBatch::default());
+        let mut leader = Leader::new();
+        let empty = OpenBatch::default();
         let early = leader.commit(CHANGED_BYTES_MIN / 2);
         assert!(!leader.rebases(early, &empty), "too few changes");
         let accepted = leader.commit(CHANGED_BYTES_MIN / 2);

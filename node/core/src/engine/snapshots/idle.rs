@@ -32,7 +32,8 @@ impl IdleTrigger {
     /// Ends one check period. Returns whether a state with this many secrets should be saved now, if `turn` members go first.
     pub(crate) fn check(&mut self, secrets: u64, turn: u64) -> bool {
         let is_quiet = self.changes_since_check <= QUIET_CHANGES_MAX && self.records_since_check <= QUIET_RECORDS_MAX;
-        (self.changes_since_check, self.records_since_check) = (0, 0);
+        self.changes_since_check = 0;
+        self.records_since_check = 0;
         self.quiet_checks = if is_quiet { self.quiet_checks.saturating_add(1) } else { 0 };
         let delay = turn * (TURN_CHECKS_MIN + secrets / SECRETS_PER_CHECK);
         self.quiet_checks >= QUIET_CHECKS + delay && self.changes >= CHANGES_MIN.max(secrets / SECRETS_PER_CHANGE)

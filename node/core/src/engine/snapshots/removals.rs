@@ -42,7 +42,9 @@ mod tests {
 
     #[test]
     fn removals_are_kept_only_during_a_recording() {
-        let (removals, before, during) = (Removals::default(), (SecretId(1), 1), (SecretId(1), 2));
+        let removals = Removals::default();
+        let before = (SecretId(1), 1);
+        let during = (SecretId(1), 2);
         removals.add([before]);
         let recording = removals.record();
         removals.add([during]);

@@ -38,7 +38,8 @@ mod tests {
 
     #[test]
     fn the_lag_is_the_age_of_the_oldest_missing_entry() {
-        let (mut times, start) = (CommitTimes::default(), Instant::now());
+        let mut times = CommitTimes::default();
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         for (committed, seconds) in [(10, 0), (20, 1), (20, 2), (21, 60)] {
             times.record(committed, at(seconds));
@@ -48,12 +49,14 @@ mod tests {
 
     #[test]
     fn merged_samples_overstate_a_lag_by_little_and_never_understate_it() {
-        let (mut times, start) = (CommitTimes::default(), Instant::now());
+        let mut times = CommitTimes::default();
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         (1..=2000).for_each(|index| times.record(index, at(index)));
         assert_eq!(times.0.len(), SAMPLES_MAX);
         for acknowledged in 0..2000 {
-            let (lag, exact) = (times.lag(acknowledged, at(2000)).as_secs(), 1999 - acknowledged);
+            let lag = times.lag(acknowledged, at(2000)).as_secs();
+            let exact = 1999 - acknowledged;
             assert!((exact..=exact + exact / 50).contains(&lag), "{lag} for {exact}");
         }
     }

@@ -64,9 +64,11 @@ impl Standbys {
     }
 
     fn measure(&self) -> Vec<StandbyProgress> {
-        let (standbys, status) = (self.ids(), self.replica.status());
+        let standbys = self.ids();
+        let status = self.replica.status();
         let records_to_copy = self.checked_journals();
-        let (times, now) = (self.commit_times.lock(), Instant::now());
+        let times = self.commit_times.lock();
+        let now = Instant::now();
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let progress = |follower: &FollowerStatus| {
             let silent_ms = follower.acknowledged.map(millis).filter(|silent_ms| *silent_ms >= OUT_OF_SYNC_MS);

@@ -97,7 +97,8 @@ impl Standbys {
     }
 
     async fn wait_until_ready(&self, voters: &BTreeSet<u64>) -> Result<(), Refused> {
-        let (began, mut waiting) = (Instant::now(), voters.clone());
+        let began = Instant::now();
+        let mut waiting = voters.clone();
         loop {
             self.check_leading()?;
             let mut reasons = Vec::new();

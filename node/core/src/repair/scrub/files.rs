@@ -138,7 +138,8 @@ impl Scrub {
 
     /// Waits for the renewal task to write a new snapshot, then quarantines the damaged ones.
     fn replace_snapshots(&self, damaged: &[PathBuf]) -> Result<bool, Stopped> {
-        let (snapshots, repairs) = (&self.targets.snapshots, &self.targets.repair.repairs);
+        let snapshots = &self.targets.snapshots;
+        let repairs = &self.targets.repair.repairs;
         let deadline = Instant::now() + RENEWAL_TIMEOUT;
         while repairs.is_active(RepairPart::Snapshot) {
             if Instant::now() > deadline {

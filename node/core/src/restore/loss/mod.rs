@@ -109,7 +109,8 @@ impl Replay<'_> {
         let mut next = self.current.clone();
         let is_applied = next.apply(&decision).is_ok();
         if is_applied {
-            (self.current, self.bytes) = (next, bytes);
+            self.current = next;
+            self.bytes = bytes;
             self.events.extend(decision.events);
         }
         is_applied

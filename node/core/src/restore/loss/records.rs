@@ -55,7 +55,9 @@ impl Sources<'_> {
     }
 
     async fn read_epoch(&self, epoch: u32, mut after: Option<u64>, audit: &[AuditFile], visit: Visit<'_>) -> u64 {
-        let (mut files, mut newest, mut unreadable) = (Vec::new(), 0, 0);
+        let mut files = Vec::new();
+        let mut newest = 0;
+        let mut unreadable = 0;
         for entry in self.followed.entries.iter().filter(|entry| entry.epoch == epoch) {
             newest = newest.max(entry.revision);
             if entry.kind == EntryKind::Increment {

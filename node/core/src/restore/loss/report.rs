@@ -75,7 +75,8 @@ impl ChangeList {
         let key = (record.event.operation().word(), target.environment.to_owned(), subject);
         let count = self.changes.get(&key).map_or(1, |change| change.count + 1);
         if count > 1 || self.changes.len() < LISTED_MAX {
-            let ((operation, environment, subject), &Record { epoch, seq, stamp_us, .. }) = (key.clone(), record);
+            let (operation, environment, subject) = key.clone();
+            let &Record { epoch, seq, stamp_us, .. } = record;
             self.changes.insert(
                 key,
                 LostChange { operation, environment, subject, count, version: target.version, epoch, seq, stamp_us },

@@ -101,7 +101,7 @@ impl Versions {
 fn next_crl(state: &State, target: PkiTarget, newest: u64, now: ClockTime) -> Option<Event> {
     let settings = state.areas().pki.authority(&target.environment, &target.authority)?.settings();
     let settings = PkiSettings { crl_number: newest.max(settings.crl_number) + 1, crl_begins: now.as_stamp(), ..settings };
-    let (target, put) =
-        (PkiTarget { operation: Operation::VersionsReserved, ..target }, vec![PkiItem::Terms(Arc::new(settings))]);
+    let target = PkiTarget { operation: Operation::VersionsReserved, ..target };
+    let put = vec![PkiItem::Terms(Arc::new(settings))];
     Some(Event::Area(AreaEvent::Pki(PkiEvent::Changed { on: target, put, gone: Vec::new() })))
 }

@@ -132,7 +132,8 @@ impl Profile {
 
     /// Validates the profile's own fields, without consulting the state.
     pub(crate) fn check(&self) -> Result<(), Rejection> {
-        let (min, max) = (limits::BREAK_GLASS_APPROVALS_MIN, limits::APPROVALS_MAX);
+        let min = limits::BREAK_GLASS_APPROVALS_MIN;
+        let max = limits::APPROVALS_MAX;
         let why = if self.name.as_str() == ROOT {
             "the name root is reserved for the reviews of `operator root`: choose another name".to_owned()
         } else if self.description.len() > limits::TEXT_BYTES_MAX {
@@ -158,7 +159,8 @@ impl Profile {
         check_list("reviewer", self.reviewers.iter())?;
         let mut keys = BTreeSet::new();
         for Approver { name, ssh_keys } in &self.approvers {
-            let (max, max_bytes) = (limits::BREAK_GLASS_KEYS_MAX, limits::BREAK_GLASS_KEY_BYTES_MAX);
+            let max = limits::BREAK_GLASS_KEYS_MAX;
+            let max_bytes = limits::BREAK_GLASS_KEY_BYTES_MAX;
             if ssh_keys.len() > max || ssh_keys.iter().any(|key| key.len() > max_bytes) {
                 return Err(Rejection::invalid(format!("{name} can have at most {max} SSH keys of {max_bytes} bytes")));
             }

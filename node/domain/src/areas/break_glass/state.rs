@@ -109,7 +109,10 @@ impl BreakGlass {
                 }
                 incident.omitted += usage.omitted;
             }
-            Step::Reminded => (incident.reminders, incident.reminded) = (incident.reminders.saturating_add(1), now),
+            Step::Reminded => {
+                incident.reminders = incident.reminders.saturating_add(1);
+                incident.reminded = now;
+            }
             Step::Closed(closure) => incident.closure = Some(closure.clone()),
             Step::CleanedUp { exposures, is_complete } => {
                 for (key, state) in exposures {

@@ -47,7 +47,8 @@ impl Entities {
         let mut merged = entity.clone();
         let mut by_mount: BTreeMap<&str, EntryAndBody<'_, Alias>> =
             self.aliases_of(target.id).map(|(entry, alias)| (alias.mount.as_str(), (entry, alias))).collect();
-        let (mut removed, mut dropped) = (Vec::new(), Vec::new());
+        let mut removed = Vec::new();
+        let mut dropped = Vec::new();
         for (source, entity) in sources {
             if removed.contains(&source.id) {
                 continue;

@@ -83,7 +83,8 @@ impl Entities {
 
     /// The entities or groups whose names begin with `prefix` and come after `after`, sorted by their names in lower case.
     pub fn by_name<'a>(&'a self, is_group: bool, prefix: &str, after: &str) -> impl Iterator<Item = &'a Arc<Entry>> + use<'a> {
-        let (prefix, after) = (prefix.to_lowercase(), Key::name(is_group, after));
+        let prefix = prefix.to_lowercase();
+        let after = Key::name(is_group, after);
         let from = Key::name(is_group, &prefix).max(after.clone());
         let has_prefix = move |key: &Key| match key {
             Key::Entity(name) => !is_group && name.starts_with(&prefix),

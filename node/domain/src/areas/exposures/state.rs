@@ -230,7 +230,8 @@ impl Exposures {
 
     /// The values that have rows, of the secrets from `first` to `last`.
     pub(crate) fn values(&self, first: SecretId, last: SecretId) -> BTreeSet<ValueId> {
-        let (start, in_range) = (ValueId { secret: first, fingerprint: [0; 16] }, |value: &ValueId| value.secret <= last);
+        let start = ValueId { secret: first, fingerprint: [0; 16] };
+        let in_range = |value: &ValueId| value.secret <= last;
         let exposed = self.exposed.range((start, ExposureCause::Leak)..).map(|(key, _)| key.0).take_while(in_range);
         let signed = self.sign_offs.range((start, ExposureCause::Leak)..).map(|(key, _)| key.0).take_while(in_range);
         let held = self.holders.range((start, first_holder())..).map(|(key, _)| key.0).take_while(in_range);

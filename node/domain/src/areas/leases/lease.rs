@@ -71,7 +71,9 @@ impl Lease {
         principal: PrincipalName,
         now: Stamp,
     ) -> Lease {
-        let (phase, failures, last_failure) = (Phase::Making, 0, String::new());
+        let phase = Phase::Making;
+        let failures = 0;
+        let last_failure = String::new();
         Lease { environment, name, beginning: spec, principal, begun: now, phase, failures, last_failure, next_try: now }
     }
 

@@ -36,7 +36,8 @@ impl CredsRole {
     /// # Errors
     /// If a TTL is out of range, or the privileges are missing or invalid.
     pub fn check(&self) -> Result<(), Rejection> {
-        let (name, privileges) = (&self.name, &self.rights_of);
+        let name = &self.name;
+        let privileges = &self.rights_of;
         let max = if self.uses_statements() { limits::STATEMENTS_BYTES_MAX } else { limits::USER_BYTES_MAX };
         if privileges.is_empty() || privileges.len() > max || privileges.contains(char::is_control) {
             return Err(Rejection::invalid(format!(

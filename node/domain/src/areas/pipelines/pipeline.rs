@@ -75,7 +75,8 @@ impl Pipeline {
 
     /// The rules of its policy, each with its folder.
     pub(crate) fn rules(&self) -> Result<Vec<(&str, Rule)>, Rejection> {
-        let (read, write) = (Capabilities::parse(READ)?, Capabilities::parse(WRITE)?);
+        let read = Capabilities::parse(READ)?;
+        let write = Capabilities::parse(WRITE)?;
         let reads = self.read_folders.iter().map(|folder| (folder, read));
         let writes = self.write_folders.iter().map(|folder| (folder, write));
         let rules = reads.chain(writes).map(|(folder, capabilities)| {
@@ -83,7 +84,8 @@ impl Pipeline {
             if folder.contains('*') || folder.split('/').any(|segment| segment == "+") {
                 return Err(Rejection::invalid(format!("{folder} is a pattern: name a folder, or give a policy")));
             }
-            let (environment, path) = (Some(self.environment.clone()), PathPattern::parse(&format!("{folder}*"))?);
+            let environment = Some(self.environment.clone());
+            let path = PathPattern::parse(&format!("{folder}*"))?;
             Ok((folder.as_str(), Rule { environment, path, capabilities, deny: false, conditions: Conditions::default() }))
         });
         rules.collect()
@@ -117,7 +119,8 @@ impl Pipeline {
     /// Refuses what exceeds a limit, and a binding that would accept anyone's repository.
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         let refuse = |why: String| Err(Rejection::invalid(why));
-        let (bytes, max) = (limits::TEXT_BYTES_MAX, limits::PIPELINE_ALTERNATIVES_MAX);
+        let bytes = limits::TEXT_BYTES_MAX;
+        let max = limits::PIPELINE_ALTERNATIVES_MAX;
         let is_text = |text: &String| (1..=bytes).contains(&text.len());
         let is_list = |texts: &Vec<String>| (1..=max).contains(&texts.len()) && texts.iter().all(is_text);
         if !is_text(&self.url) || !is_list(&self.audiences) {

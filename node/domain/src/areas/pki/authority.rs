@@ -172,7 +172,9 @@ impl Authority {
     /// the name.
     pub(crate) fn canonical_path(&self, path: &str) -> String {
         let mut parts = path.splitn(3, '/');
-        let (kind, reference, rest) = (parts.next(), parts.next(), parts.next());
+        let kind = parts.next();
+        let reference = parts.next();
+        let rest = parts.next();
         let label = match (kind, reference) {
             (Some("issuer"), Some(reference)) => self.issuer_label(reference),
             (Some("key"), Some(reference)) => self.key_label(reference),

@@ -56,7 +56,8 @@ impl Finding {
     }
 
     pub(crate) fn limit_text(principal: &str, environment: &str, rule: &Rule) -> String {
-        let (limit, window) = (rule.threshold, single_unit(rule.window_ms));
+        let limit = rule.threshold;
+        let window = single_unit(rule.window_ms);
         format!("{principal} reached the limit of {limit} distinct secrets in {window}, and asked for one more in {environment}")
     }
 }

@@ -81,7 +81,8 @@ impl RuleKind {
     #[must_use]
     pub fn defaults(self) -> Rule {
         use RuleKind as K;
-        let (ten_minutes, week) = (10 * MINUTE_MS, 7 * 24 * HOUR_MS);
+        let ten_minutes = 10 * MINUTE_MS;
+        let week = 7 * 24 * HOUR_MS;
         let (threshold, window_ms, factor, learning_ms) = match self {
             K::Denials => (10, ten_minutes, 0, 0),
             K::Violations => (1, HOUR_MS, 0, 0),
@@ -141,8 +142,10 @@ impl Rule {
     #[must_use]
     pub fn description(&self) -> String {
         use RuleKind as K;
-        let (threshold, factor) = (self.threshold, self.factor);
-        let (window, learning) = (single_unit(self.window_ms), single_unit(self.learning_ms));
+        let threshold = self.threshold;
+        let factor = self.factor;
+        let window = single_unit(self.window_ms);
+        let learning = single_unit(self.learning_ms);
         match self.kind {
             K::Denials => format!("a principal is denied more than {threshold} times in {window}"),
             K::Violations => format!("the violations of a principal exceed {threshold} in {window}"),

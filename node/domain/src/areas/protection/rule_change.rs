@@ -56,7 +56,8 @@ impl RuleChange {
     }
 
     fn check_effect(&self, rule: &Rule) -> Result<(), Rejection> {
-        let (defaults, name) = (rule.kind.defaults(), rule.kind.word());
+        let defaults = rule.kind.defaults();
+        let name = rule.kind.word();
         let actions: Vec<_> = rule.actions.iter().chain(&rule.escalate_actions).copied().collect();
         let is_timed = actions.iter().any(|action| *action != Action::Rotate);
         let problems = [

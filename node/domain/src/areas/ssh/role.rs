@@ -122,7 +122,8 @@ impl SshRole {
     /// # Errors
     /// If it is unusable, too large, or has an invalid setting.
     pub fn check(&self) -> Result<(), Rejection> {
-        let (texts, bytes) = (self.texts(), self.size());
+        let texts = self.texts();
+        let bytes = self.size();
         if bytes > limits::SSH_TEXT_BYTES_MAX || texts.iter().any(|text| text.contains(char::is_control)) {
             let max = limits::SSH_TEXT_BYTES_MAX;
             return Err(Rejection::invalid(format!(

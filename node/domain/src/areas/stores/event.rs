@@ -177,7 +177,8 @@ impl Recorded for StoresEvent {
         match self {
             StoresEvent::Copy { copy, .. } => {
                 let copy = Arc::make_mut(copy);
-                (copy.digest, copy.digests) = (0, Vec::new());
+                copy.digest = 0;
+                copy.digests = Vec::new();
             }
             StoresEvent::Sending { copies, .. } => copies.clear(),
             StoresEvent::Store { .. } | StoresEvent::Route { .. } => return false,

@@ -223,7 +223,8 @@ impl TransitKey {
     pub fn signing_schedule(&self) -> (Vec<(u32, Stamp)>, Option<Stamp>) {
         let period_ms = self.settings.rotate_every_ms;
         let lead_ms = (period_ms / 2).min(24 * 60 * 60 * 1000);
-        let (mut starts, mut due) = (Vec::new(), None::<Stamp>);
+        let mut starts = Vec::new();
+        let mut due = None::<Stamp>;
         for version in self.versions.values() {
             let is_scheduled = due.is_some_and(|due| due <= version.created);
             let start = version.created.plus_ms(if is_scheduled { lead_ms } else { 0 });

@@ -19,8 +19,8 @@ impl Restore<'_> {
             Event::PolicyPut { name, rules, .. } => is_within(rules, &self.restored.policy(name)?.native()?.rules),
             Event::RolePut { name, description, policies: later, version } => {
                 let policies = self.remaining_policies(&self.restored.role(name)?.policies, later);
-                let (is_complete, is_new) =
-                    (policies == *later, self.current.role(name).is_none_or(|role| role.policies != policies));
+                let is_complete = policies == *later;
+                let is_new = self.current.role(name).is_none_or(|role| role.policies != policies);
                 let event = Event::RolePut { name: name.clone(), description: description.clone(), policies, version: *version };
                 return is_new.then_some(Revocation { event, is_complete });
             }
@@ -31,7 +31,8 @@ impl Restore<'_> {
 
     pub(super) fn login_revocation(&self, event: &IdentityEvent) -> Option<Revocation<IdentityEvent>> {
         use IdentityEvent as E;
-        let (restored, current) = (self.restored.identity(), self.current.identity());
+        let restored = self.restored.identity();
+        let current = self.current.identity();
         let is_revocation = match event {
             E::TotpRequirementSet { name, required } => {
                 // Lift the requirement only if the restored state did not have it, which merely undoes an earlier reapplied

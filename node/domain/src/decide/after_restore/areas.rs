@@ -140,7 +140,8 @@ impl Restore<'_> {
     fn exposed_by_grant(&self, event: &BreakGlassEvent) -> Option<Revocation<AreaEvent>> {
         let BreakGlassEvent::Stepped { id, step, .. } = event else { return None };
         let Step::CleanedUp { exposures, .. } = &**step else { return None };
-        let (state, cause) = (self.current, ExposureCause::BreakGlass(*id));
+        let state = self.current;
+        let cause = ExposureCause::BreakGlass(*id);
         let read = exposures.iter().map(|(key, _)| VersionId { secret: key.secret, number: key.version });
         let new = read.filter(|version| state.values_of(*version).iter().any(|value| !state.is_exposed_by(*value, &cause)));
         let versions: Vec<_> = new.map(|version| (version, Access::Read)).collect();

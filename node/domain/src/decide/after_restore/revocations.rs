@@ -15,7 +15,9 @@ impl Restore<'_> {
         let is_same = self.epoch == self.restored.epoch() || found.path == *path;
         let stored =
             versions.iter().copied().filter(|version| is_same && self.current.holds_value(environment, *secret, *version));
-        let (environment, path, versions) = (environment.clone(), found.path.clone(), stored.collect::<Vec<_>>());
+        let environment = environment.clone();
+        let path = found.path.clone();
+        let versions = stored.collect::<Vec<_>>();
         (!versions.is_empty())
             .then(|| Revocation::complete(Event::SecretVersionsDestroyed { environment, path, secret: *secret, versions }))
     }
@@ -39,8 +41,9 @@ impl Restore<'_> {
             PkiItemId::Role(name) => authority.roles.contains_key(name),
             PkiItemId::Certificate(_) => false,
         });
-        let (mut put, removed, settings): (Vec<_>, Vec<_>, _) =
-            (revoked.collect(), deleted.cloned().collect(), authority.settings());
+        let mut put: Vec<_> = revoked.collect();
+        let removed: Vec<_> = deleted.cloned().collect();
+        let settings = authority.settings();
         if removed.iter().any(|removed| matches!(removed, PkiItemId::Issuer(id) if id.as_str() == settings.issuer)) {
             put.push(PkiItem::Terms(Arc::new(PkiSettings { issuer: String::new(), ..settings })));
         }

@@ -28,7 +28,8 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &AclCommand) -> DecideRe
             ctx.permit_system(Capability::Policies, policy.name.as_str())?;
             let stored = ctx.state.policy(&policy.name).ok_or_else(|| Rejection::not_found("policy", &policy.name))?;
             if stored.version() != *version {
-                let (found, expected) = (format!("v{}", stored.version()), format!("v{version}"));
+                let found = format!("v{}", stored.version());
+                let expected = format!("v{version}");
                 return Err(Rejection::Conflict { path: format!("policy {}", policy.name), found, expected });
             }
             put(ctx, policy, stored.for_display().rules.clone())
@@ -174,7 +175,8 @@ fn protected_token(ctx: &RequestContext<'_>, request: &AclRequest, accessor: &Ac
 
 /// Whether the changes affect a principal with native policies. An entity can disable its logins or give them a deny rule.
 fn affects_native_login(ctx: &RequestContext<'_>, request: &AclRequest, changes: &[Change]) -> bool {
-    let (state, before) = (ctx.state, &ctx.state.areas.entities);
+    let state = ctx.state;
+    let before = &ctx.state.areas.entities;
     let mut after = before.clone();
     if after.apply(changes, ctx.context.stamp, &mut Digest::disabled()).is_err() {
         return true;

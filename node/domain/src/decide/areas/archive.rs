@@ -27,7 +27,8 @@ impl State {
     /// If it is not, or if the cluster's feature level does not support archiving.
     pub fn check_archivable(&self, segment: &ArchivedSegment) -> Result<(), Rejection> {
         self.check_feature(ARCHIVE_LEVEL, "an archive of the journal")?;
-        let (archive, ArchivedSegment { first, last, .. }) = (&self.areas().archive, *segment);
+        let archive = &self.areas().archive;
+        let ArchivedSegment { first, last, .. } = *segment;
         let newest = archive.newest();
         if last <= newest || last < first || last > self.revision() {
             let why = format!("records {} to {} are not next: the archive ends at record {}", first.0, last.0, newest.0);

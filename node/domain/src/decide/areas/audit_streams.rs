@@ -56,7 +56,8 @@ pub(super) fn system_command(state: &State, _context: &Context, system_command: 
     state.check_level(operation)?;
     let (AuditStreamsSystemCommand::Delivered { name, version, .. } | AuditStreamsSystemCommand::Failed { name, version, .. }) =
         system_command;
-    let (stream, name) = (find_stream(state, name)?, name.clone());
+    let stream = find_stream(state, name)?;
+    let name = name.clone();
     if stream.version != *version {
         return Err(Rejection::invalid(format!("the audit stream {name} was replaced")));
     }
@@ -113,7 +114,8 @@ fn build_stream(
     destination: &Destination,
     from: Option<Revision>,
 ) -> Result<Stream, Rejection> {
-    let (streams, version) = (&ctx.state.areas().audit_streams, ctx.seq(0));
+    let streams = &ctx.state.areas().audit_streams;
+    let version = ctx.seq(0);
     let old = streams.get(name.as_str());
     if old.is_none() && streams.all().count() >= limits::AUDIT_STREAMS_MAX {
         return Err(Rejection::Limit(format!("the limit of {} audit streams is reached: delete one", limits::AUDIT_STREAMS_MAX)));
@@ -140,7 +142,9 @@ fn build_stream(
         (None, Some(old)) => old.delivered,
         (from, _) => Revision(from.unwrap_or(version).0.saturating_sub(1)),
     };
-    let (name, description, destination) = (name.clone(), description.to_owned(), destination.clone());
+    let name = name.clone();
+    let description = description.to_owned();
+    let destination = destination.clone();
     Ok(Stream { name, version, description, destination, delivered, failure: None })
 }
 

@@ -48,7 +48,8 @@ pub(in crate::decide) fn accompanying_records(state: &State, token: &Token, even
     } else if change == Change::Password {
         // Until all members support this area, a reset can be recorded only as a break-glass event.
         for profile in state.areas.break_glass.profiles().filter(|profile| profile.is_approver_or_reviewer(&name)) {
-            let (subject, by) = (profile_path(profile.name.as_str()), callers(state, token));
+            let subject = profile_path(profile.name.as_str());
+            let by = callers(state, token);
             let reset = BreakGlassEvent::PasswordReset { subject, profile: profile.name.clone(), approver: name.clone(), by };
             records.push(Event::Area(AreaEvent::BreakGlass(reset)));
         }
@@ -143,7 +144,9 @@ fn history_after(state: &State, token: &Token, (user, change): (&PrincipalName, 
         Change::Password | Change::CreatedAgain => {
             history.formerly = distinct(history.reset_by.iter().chain(&history.formerly).chain(&history.created_under));
             history.created_under.clear();
-            (history.reset_by, history.replaced, history.is_password_own) = (callers(state, token), now, false);
+            history.reset_by = callers(state, token);
+            history.replaced = now;
+            history.is_password_own = false;
         }
         Change::Deleted if state.areas.credentials.count() >= limits::IDENTITIES_MAX => {
             return CredentialsEvent::Forgotten(user.clone());
@@ -156,7 +159,8 @@ fn history_after(state: &State, token: &Token, (user, change): (&PrincipalName, 
 
 /// Everyone who may be using this token, its principal first. That includes a person who logged in with a password that they had reset.
 fn callers(state: &State, token: &Token) -> Vec<PrincipalName> {
-    let (resetters, creators) = (resetters(state, token), state.creator_chain(token));
+    let resetters = resetters(state, token);
+    let creators = state.creator_chain(token);
     distinct(std::iter::once(&token.principal).chain(&resetters).chain(&creators))
 }
 

@@ -101,7 +101,9 @@ fn decide_changes(ctx: &RequestContext<'_>, operation: Operation, subject: &str,
     let emptied = external_groups::remove_stale_members(before, &after, changes);
     let after = apply_changes(&after, &emptied, ctx.context)?;
     let changes = &[changes, &emptied].concat();
-    let (mut granted, mut grantees, mut flags) = (BTreeSet::new(), BTreeSet::new(), PROPOSE);
+    let mut granted = BTreeSet::new();
+    let mut grantees = BTreeSet::new();
+    let mut flags = PROPOSE;
     for change in changes {
         match change {
             Change::Put(entry) if after.entry(entry.id).is_some() => {
@@ -253,7 +255,8 @@ fn check_entry(stored: &Entities, entry: &Entry) -> Result<(), Rejection> {
         return Err(Rejection::invalid("policies cannot contain root"));
     }
     if entry.references().len() > limits::GROUP_MEMBERS_MAX || entry.policies().len() > limits::TOKEN_POLICIES_MAX {
-        let (members, policies) = (limits::GROUP_MEMBERS_MAX, limits::TOKEN_POLICIES_MAX);
+        let members = limits::GROUP_MEMBERS_MAX;
+        let policies = limits::TOKEN_POLICIES_MAX;
         return Err(Rejection::Limit(format!("a group can have at most {members} members and {policies} policies")));
     }
     let found = stored.entry(entry.id).map_or(0, |stored| stored.version);

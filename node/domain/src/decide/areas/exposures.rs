@@ -88,7 +88,8 @@ pub(in crate::decide) fn emergency_exposure(state: &State, environment: &Environ
 /// Only a caller who could replace a value may declare it exposed.
 fn report(ctx: &RequestContext<'_>, cause: &ExposureCause, versions: &[(VersionId, Access)]) -> Events {
     ctx.permit_system(Capability::Audit, "")?;
-    let (state, access) = (ctx.state, ctx.access());
+    let state = ctx.state;
+    let access = ctx.access();
     let view = ExposureView::for_caller(state, &access);
     let may_replace = |version: VersionId| {
         let mut locations = state.values_of(version).into_iter().flat_map(|value| view.locations_of(value));
@@ -109,7 +110,8 @@ fn sign_off(
     reason: &str,
 ) -> Events {
     ctx.permit_operation(Operation::ExposureSignOff, environment, path.clone())?;
-    let (state, reason) = (ctx.state, parse_reason(reason)?);
+    let state = ctx.state;
+    let reason = parse_reason(reason)?;
     let secret = state.environment(environment)?.secret(path)?;
     if let Some(expected) = expected.filter(|expected| *expected != secret.newest) {
         return Err(Rejection::conflict(path, secret.newest, expected));
@@ -130,7 +132,9 @@ fn sign_off(
         };
         involved.map_or(Ok(()), |name| check_independent(ctx, name, (environment.as_str(), path.as_str())))?;
     }
-    let (environment, path, version) = (environment.clone(), path.clone(), VersionId { secret: secret.id, number });
+    let environment = environment.clone();
+    let path = path.clone();
+    let version = VersionId { secret: secret.id, number };
     Ok(vec![to_event(ExposuresEvent::SignedOff { environment, path, version, causes, reason })])
 }
 

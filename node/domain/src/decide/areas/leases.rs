@@ -242,7 +242,8 @@ fn close_leases(
     event: impl FnOnce(EnvironmentName, String, Vec<LeaseName>) -> LeasesEvent,
 ) -> DecideResult {
     let leases: Vec<_> = leases.take(limits::LEASES_REVOKED_MAX).map(|lease| lease.name.clone()).collect();
-    let (subject, count) = (selector.to_string(), leases.len() as u64);
+    let subject = selector.to_string();
+    let count = leases.len() as u64;
     let event = if leases.is_empty() {
         Event::Observed { operation, environment: Some(environment), subject }
     } else {
@@ -299,7 +300,8 @@ pub(super) fn system_command(state: &State, context: &Context, command: &LeasesS
 
 /// The subject is the connection, so all leases of an unreachable database share one alert.
 fn irrevocable_alert(state: &State, lease: &Lease, why: &str) -> Option<Event> {
-    let (environment, connection) = (&lease.environment, &lease.beginning.connection);
+    let environment = &lease.environment;
+    let connection = &lease.beginning.connection;
     let text = format!(
         "the lease {} in {environment} has ended, but its user {} could not be removed from {connection}: {why}",
         lease.name, lease.beginning.user

@@ -112,7 +112,8 @@ fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, r
 pub(super) fn system_command(state: &State, context: &Context, system_command: &PkiSystemCommand) -> DecideResult {
     let (environment, authority, endpoint) = system_command.target();
     let target = PkiTarget::new(environment, authority, endpoint)?;
-    let (ca, now) = (ca_or_default(state, environment, authority), context.clock);
+    let ca = ca_or_default(state, environment, authority);
+    let now = context.clock;
     match system_command {
         PkiSystemCommand::Keep { keys, .. } => rewrap_keys(state, target, &ca, keys),
         PkiSystemCommand::NextCrl { .. } if !ca.settings().is_crl_due(now) => {
@@ -138,7 +139,9 @@ fn ca_or_default(state: &State, environment: &EnvironmentName, authority: &PkiNa
 
 /// Rejects a new CA if the environment has reached its limit.
 fn check_ca_limit(state: &State, target: &PkiTarget) -> Result<(), Rejection> {
-    let (pki, environment, max) = (&state.areas.pki, &target.environment, limits::PKI_AUTHORITIES_MAX);
+    let pki = &state.areas.pki;
+    let environment = &target.environment;
+    let max = limits::PKI_AUTHORITIES_MAX;
     if pki.authority(environment, &target.authority).is_some() || pki.authorities(environment).count() < max {
         return Ok(());
     }
@@ -161,7 +164,8 @@ fn add(
     check_ca_limit(ctx.state, &target)?;
     permit_sharing_keys(ctx, &target, ca, source, (keys, issuers))?;
     let environment_keys = &ctx.state.environment(&target.environment)?.metadata.keys;
-    let (mut new_keys, mut new_issuers) = (Vec::new(), Vec::new());
+    let mut new_keys = Vec::new();
+    let mut new_issuers = Vec::new();
     for key in keys.iter().filter(|key| !ca.keys.contains_key(&key.id)) {
         if key.sealed.payload_bytes() > limits::TRANSIT_VERSION_BYTES_MAX {
             return Err(Rejection::Limit(format!("a key is at most {} bytes", limits::TRANSIT_VERSION_BYTES_MAX)));
@@ -385,7 +389,8 @@ fn revoke(target: PkiTarget, ca: &Authority, serial: &SerialNumber, now: ClockTi
 }
 
 fn tidy(target: PkiTarget, ca: &Authority, older_than_ms: u64, context: &Context) -> DecideResult {
-    let (now, retention) = (context.clock, context.retention.as_stamp());
+    let now = context.clock;
+    let retention = context.retention.as_stamp();
     let expired = ca.certificates.values().filter(|certificate| certificate.ends.plus_ms(older_than_ms) <= retention);
     let expired: Vec<_> = expired.take(limits::PKI_TIDIED_MAX).collect();
     if expired.is_empty() {

@@ -75,7 +75,8 @@ fn request(state: &State, first: u64, now: Stamp) -> Result<ProofsEvent, Rejecti
     if state.is_signing_checkpoint(first, now) {
         return Err(Rejection::invalid("a checkpoint is already being signed"));
     }
-    let (id, voters) = (state.revision().0, state.voter_ids());
+    let id = state.revision().0;
+    let voters = state.voter_ids();
     if first == 0 || first > id || voters.is_empty() {
         return Err(Rejection::invalid(format!("no tree can begin at record {first} yet")));
     }
@@ -102,7 +103,8 @@ fn complete(
     }
     signatures.sort_by_key(|signature| signature.node);
     let Round { id, epoch, first, size, .. } = *round;
-    let (root, voters) = (signature.root, round.voters.len() as u32);
+    let root = signature.root;
+    let voters = round.voters.len() as u32;
     let checkpoint = SignedCheckpoint { round: id, epoch, first, size, root, tail, signatures, voters, at };
     Ok(Some(ProofsEvent::Completed { checkpoint: Arc::new(checkpoint), tiles: tiles.to_vec() }))
 }

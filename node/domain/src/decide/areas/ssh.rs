@@ -95,7 +95,8 @@ impl RequestContext<'_> {
     }
 
     fn create_ssh_password(&self, target: SshTarget, spec: &PasswordSpec) -> DecideResult {
-        let (role, now) = (find_role(self.state, &target)?, self.context.stamp);
+        let role = find_role(self.state, &target)?;
+        let now = self.context.stamp;
         let user = if spec.user.is_empty() { role.default_user.clone() } else { spec.user.clone() };
         if user.len() > limits::USER_BYTES_MAX || user.contains(char::is_control) {
             return Err(Rejection::invalid(format!(
@@ -157,7 +158,8 @@ impl RequestContext<'_> {
         for role in others.map(|password| &password.role).collect::<BTreeSet<_>>() {
             authorize(self, operation, (environment, role, PathKind::Password))?;
         }
-        let (subject, count) = (format!("{}{roles}", PathKind::Password.folder()), selected.len() as u64);
+        let subject = format!("{}{roles}", PathKind::Password.folder());
+        let count = selected.len() as u64;
         let accessors: Vec<Accessor> = selected.iter().map(|password| password.accessor).collect();
         let event = if accessors.is_empty() {
             Event::Observed { operation, environment: Some(environment.clone()), subject }
@@ -177,7 +179,8 @@ pub(in crate::decide) fn redeem_otp(
     hash: &TokenHash,
 ) -> DecideResult {
     state.check_level(Operation::SshPasswordUse)?;
-    let (accessor, now) = (Accessor::from_hash(hash), context.stamp);
+    let accessor = Accessor::from_hash(hash);
+    let now = context.stamp;
     let found = state.areas.ssh.password(&accessor).filter(|password| {
         let is_match = password.hash == *hash && password.is_valid_at(now) && password.is_within(environment, folder);
         is_match && state.token_since(&password.token, password.created).is_some_and(|token| state.is_active_at(token, now))
@@ -205,7 +208,8 @@ fn done(event: SshEvent) -> DecideResult {
 }
 
 fn record_read(operation: Operation, target: SshTarget) -> DecideResult {
-    let (environment, subject) = (Some(target.environment), target.subject.to_string());
+    let environment = Some(target.environment);
+    let subject = target.subject.to_string();
     Ok((vec![Event::Observed { operation, environment, subject }], CommandReply::Done))
 }
 

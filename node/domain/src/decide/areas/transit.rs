@@ -70,7 +70,8 @@ pub(super) fn system_command(state: &State, context: &Context, system_command: &
     match system_command {
         TransitSystemCommand::Keep { environment, key, versions } => {
             let target = Target::new(environment, key, KeyOperation::Keep)?;
-            let (existing, keys) = (find_key(state, &target)?, &state.environment(environment)?.metadata.keys);
+            let existing = find_key(state, &target)?;
+            let keys = &state.environment(environment)?.metadata.keys;
             // Skips versions that were deleted or already re-encrypted.
             let is_renewal = |number: u32, seal: &crate::sealed::SealRef| {
                 existing.versions.get(&number).is_some_and(|version| version.sealed.seal.is_rewrapped_as(seal))
@@ -247,7 +248,8 @@ fn check_period(every_ms: u64) -> Result<(), Rejection> {
 
 /// Returns the key's settings after this change. The error messages match Vault's.
 fn updated_settings(key: &TransitKey, change: &KeySettingsChange) -> Result<KeySettings, Rejection> {
-    let (mut settings, newest) = (key.settings.clone(), key.newest());
+    let mut settings = key.settings.clone();
+    let newest = key.newest();
     let refused = |why: String| Err(Rejection::invalid(why));
     if let Some(requested) = change.min_decryption {
         if requested > newest {
@@ -261,7 +263,8 @@ fn updated_settings(key: &TransitKey, change: &KeySettingsChange) -> Result<KeyS
         }
         settings.min_encryption = requested;
     }
-    let (encryption, decryption) = (settings.min_encryption, settings.min_decryption);
+    let encryption = settings.min_encryption;
+    let decryption = settings.min_decryption;
     if encryption > 0 && encryption < decryption {
         return refused(format!(
             "cannot set min encryption/decryption values; min encryption version of {encryption} must be greater than or equal to min \

@@ -56,9 +56,11 @@ pub(super) fn records(ctx: &RequestContext<'_>, events: &[Event], budget: &mut R
     }
     events.iter().try_for_each(|event| check_webhook_schedule(ctx, event))?;
     let after = state.after_events(events, ctx.context.stamp, &ctx.token.principal)?;
-    let (mut records, mut unlisted) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut unlisted = 0;
     for (environment, scope) in scopes().collect::<BTreeSet<_>>() {
-        let (env, changed) = (state.environment(environment)?, after.environment(environment)?);
+        let env = state.environment(environment)?;
+        let changed = after.environment(environment)?;
         for secret in env.secrets.values_from::<str>(scope.start()).take_while(|secret| scope.contains(&secret.path)) {
             let Some(changed) = changed.secret_by_id(secret.id) else { continue };
             let previous = destinations(state, environment, secret);
@@ -128,7 +130,8 @@ fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {
 fn destinations<'a>(state: &'a State, environment: &EnvironmentName, secret: &Secret) -> Vec<Destination<'a>> {
     let env = state.areas.stores.of(environment);
     let stores = env.stores.values().filter_map(|store| {
-        let (route, account) = (env.selecting_route(&store.name, secret)?, (&store.options, store.credential.as_ref()));
+        let route = env.selecting_route(&store.name, secret)?;
+        let account = (&store.options, store.credential.as_ref());
         Some(Destination::Store { name: &store.name, account, remote_prefix: &route.remote_prefix, field: &route.field })
     });
     let connection =

@@ -97,7 +97,8 @@ impl<'a> Gate<'a> {
     /// unrelated tokens can have the same name. So the access is considered lost only if the creator still has a login, or a
     /// token whose policies have changed since, and cannot read the secret.
     fn check_creator(&self, wrapped: &Wrapped, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
-        let (state, creator) = (self.state, &wrapped.created_by);
+        let state = self.state;
+        let creator = &wrapped.created_by;
         let has_changed =
             |token: &Token| state.policy_stamps(token).iter().any(|stamp| stamp.is_none_or(|at| at > wrapped.created));
         let has_credential = || {

@@ -21,7 +21,8 @@ impl State {
 
     /// When each policy and role of a token was last written; `None` for a deleted one.
     pub(super) fn policy_stamps(&self, token: &Token) -> Vec<Option<Stamp>> {
-        let (roles, given) = (|| token.roles.iter().map(|name| self.roles.get(name)), self.policies_by_entity(token));
+        let roles = || token.roles.iter().map(|name| self.roles.get(name));
+        let given = self.policies_by_entity(token);
         let names = token.policies.iter().chain(roles().flatten().flat_map(|role| &role.policies)).chain(&given);
         // Vault's built-in policy is not stored until someone changes it.
         let stored = names.filter(|name| name.as_str() != "default" || self.policies.contains_key(*name));

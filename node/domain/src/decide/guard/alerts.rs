@@ -97,7 +97,9 @@ impl RecentDenials {
         }
         let (since, denied, has_write) = self.denials.entry(who.to_owned()).or_insert((now, 0, false));
         if expired(*since) {
-            (*since, *denied, *has_write) = (now, 0, false);
+            *since = now;
+            *denied = 0;
+            *has_write = false;
         }
         if is_write && std::mem::replace(has_write, true) {
             return false;

@@ -149,7 +149,8 @@ fn rotation_alert(state: &State, context: &Context, event: &RotationEvent) -> Op
     // Once readers have the new value, it is the revocation of the old one that can be overdue.
     let due = if run.is_published() { run.since } else { run.beginning.due };
     let days_late = |at: Stamp| at.0.saturating_sub(due.0) / (limits::LATE_MS * 1000);
-    let (before, now) = (days_late(run.failed), days_late(context.stamp));
+    let before = days_late(run.failed);
+    let now = days_late(context.stamp);
     let severity = match run.failures + 1 {
         _ if now > before => Severity::Critical,
         2 => Severity::Warning,

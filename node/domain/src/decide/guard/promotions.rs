@@ -39,7 +39,9 @@ impl RequestContext<'_> {
             format!("promote {} from {} to {}", quantity::count(plan.items.len(), "secret", "secrets"), plan.from, plan.to);
         let notification = alerts::approval_request(self.state, "promote", plan.id, &plan.requested_by, &summary, "")
             .filter(|_| self.state.approvals_needed(&plan) > 0);
-        let (id, to, reads) = (plan.id, plan.to.clone(), self.comparison_reads(&plan));
+        let id = plan.id;
+        let to = plan.to.clone();
+        let reads = self.comparison_reads(&plan);
         let mut events = vec![Event::Guard(GuardEvent::PromotionPlanned { plan: Box::new(plan) })];
         let creators = self.token_creators();
         if !creators.is_empty() {
@@ -143,7 +145,9 @@ impl RequestContext<'_> {
         if sealed.iter().map(Sealed::payload_bytes).sum::<usize>() > limits::TRANSACTION_BYTES_MAX {
             return Err(Rejection::Limit(format!("a promotion can copy at most {} bytes", limits::TRANSACTION_BYTES_MAX)));
         }
-        let (mut events, mut versions, mut sealed) = (Vec::new(), Vec::new(), sealed.into_iter());
+        let mut events = Vec::new();
+        let mut versions = Vec::new();
+        let mut sealed = sealed.into_iter();
         for item in &plan.items {
             versions.push(match item.is_written().then(|| sealed.next()).flatten() {
                 Some(sealed) => self.promote_one(&plan, item, sealed, &mut events)?,
@@ -217,7 +221,8 @@ impl RequestContext<'_> {
 
     /// Rejects a stale plan, naming both versions: applying it would differ from what was approved.
     fn check_fresh(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
-        let (source, target) = (self.state.environment(from)?, self.state.environment(to)?);
+        let source = self.state.environment(from)?;
+        let target = self.state.environment(to)?;
         for item in items {
             let stale = |environment: &EnvironmentName, path, found, expected| {
                 let name = |version: u64| if version == 0 { "absent".to_owned() } else { format!("v{version}") };
@@ -249,7 +254,8 @@ impl RequestContext<'_> {
         if plan.is_open(self.context.stamp) {
             return Ok(plan);
         }
-        let (found, expected) = (plan.word(0, self.context.stamp).to_owned(), "open".to_owned());
+        let found = plan.word(0, self.context.stamp).to_owned();
+        let expected = "open".to_owned();
         Err(Rejection::Conflict { path: format!("promotion {id}"), found, expected })
     }
 

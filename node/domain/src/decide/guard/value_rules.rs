@@ -116,7 +116,8 @@ impl State {
             why,
         };
         if let Some((name, why)) = checked.and_then(|checked| checked.broken.clone()) {
-            let (path, environment) = (path.to_string(), environment.to_string());
+            let path = path.to_string();
+            let environment = environment.to_string();
             return Err(Rejection::AgainstRule { path, environment, rule: name.to_string(), why });
         }
         let reused_in = reuse.as_ref().and_then(|value| self.other_environment_with(*value, environment));

@@ -78,7 +78,8 @@ impl RequestContext<'_> {
         let identity = &self.state.identity;
         self.check_can_create("machine", identity.counts()[1], identity.machine(&name).map(|machine| &machine.name))?;
         self.check_can_create("role id of machine", 0, identity.machine_by_role_id(&role_id).map(|machine| &machine.name))?;
-        let (created, created_by) = (self.context.stamp, self.token.principal.clone());
+        let created = self.context.stamp;
+        let created_by = self.token.principal.clone();
         let machine = Machine { name, role_id, grants, secret_ttl_ms, secret_uses, created, created_by };
         done(IdentityEvent::MachineCreated { machine: Box::new(machine) })
     }

@@ -46,7 +46,8 @@ impl RequestContext<'_> {
         self.permit_system(Capability::Identities, name.as_str())?;
         self.check_role_grants(&grants, Some(&Grantee::CertRole(name.clone())))?;
         let role = CertRole { name, names, common_names, grants, updated: self.context.stamp };
-        let (count, max) = (role.names().count() + role.common_names.len(), limits::CERTIFICATE_NAMES_MAX);
+        let count = role.names().count() + role.common_names.len();
+        let max = limits::CERTIFICATE_NAMES_MAX;
         let too_long = |name: &String| name.is_empty() || name.len() > limits::CERTIFICATE_NAME_BYTES_MAX;
         // `names` can also hold a separator and a second list of up to the same length.
         if count == 0 || count > max || role.names.len() > 2 * max + 1 || role.common_names.iter().any(too_long) {

@@ -42,7 +42,8 @@ impl RequestContext<'_> {
         }
         let identity = &self.state.identity;
         let before = identity.cubbyhole_entry(self.token.accessor, &path).map(|entry| entry.payload.len());
-        let (freed, added) = (before.unwrap_or(0), usize::from(before.is_none()));
+        let freed = before.unwrap_or(0);
+        let added = usize::from(before.is_none());
         let (count, bytes) = identity.cubbyhole_usage();
         let is_own = |entry: &&CubbyholeEntry| {
             self.state.token_by_accessor(&entry.token).is_some_and(|token| token.principal == self.token.principal)
@@ -56,7 +57,8 @@ impl RequestContext<'_> {
         if count + added > limits::CUBBYHOLES_MAX || bytes - freed + payload.len() > limits::ALL_CUBBYHOLE_BYTES_MAX {
             return Err(Rejection::Limit("the cluster's total cubbyhole storage is full: revoke tokens that use it".into()));
         }
-        let (token, written) = (self.token.accessor, self.context.stamp);
+        let token = self.token.accessor;
+        let written = self.context.stamp;
         let digest = *blake3::hash(&payload).as_bytes();
         done(IdentityEvent::CubbyholeWritten { kept: Box::new(CubbyholeEntry { token, path, payload, digest, written }) })
     }

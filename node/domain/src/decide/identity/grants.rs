@@ -65,7 +65,8 @@ pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Ve
         return Err(Rejection::Limit(format!("the limit of {} active tokens is reached: revoke some", limits::TOKENS_MAX)));
     }
     if token.login.is_auth_method() && state.has_logins(&token.principal, limits::OWN_LOGINS_MAX, context.stamp) {
-        let (who, max) = (&token.principal, limits::OWN_LOGINS_MAX);
+        let who = &token.principal;
+        let max = limits::OWN_LOGINS_MAX;
         let advice = match who.as_str().strip_prefix("machine/") {
             Some(name) => format!(
                 "`holdfast machine update {name} --policy …` revokes them all; have each run revoke its own with `holdfast token revoke \
@@ -115,7 +116,8 @@ impl RequestContext<'_> {
         check_counts(&all, &after.roles)?;
         // Check the additions together with the existing policies that the caller holds, because those may contain the deny rules
         // that must accompany an addition.
-        let (mut policies, mut roles) = (all, after.roles.clone());
+        let mut policies = all;
+        let mut roles = after.roles.clone();
         policies.retain(|name| {
             (after.policies.contains(name) && !before.policies.contains(name))
                 || (self.holds_policy(name) && !self.state.holds_temporarily(self.token, name))
@@ -147,7 +149,8 @@ impl RequestContext<'_> {
     /// Like `check_role_grants`, but an OIDC issuer need not grant any policy: its users then have only those of their entities
     /// and groups.
     pub(super) fn check_issuer_grants(&self, issuer: &Issuer) -> Result<(), Rejection> {
-        let (grants, role) = (&issuer.grants, Grantee::Issuer(issuer.name.clone()));
+        let grants = &issuer.grants;
+        let role = Grantee::Issuer(issuer.name.clone());
         if !(issuer.is_oidc_only() && grants.policies.is_empty() && grants.roles.is_empty()) {
             return self.check_role_grants(grants, Some(&role));
         }
@@ -192,7 +195,8 @@ impl RequestContext<'_> {
     /// Returns the expiry and limits of a requested token. Its networks and environments never exceed the caller's, and a child
     /// expires no later than its parent.
     pub(crate) fn new_token_limits(&self, spec: &TokenSpec) -> Result<(Option<Stamp>, TokenLimits), Rejection> {
-        let (own, now) = (&self.token.terms, self.context.stamp);
+        let own = &self.token.terms;
+        let now = self.context.stamp;
         if own.uses_left.is_some() {
             return Err(Rejection::invalid("a token with a use limit cannot create tokens: use a token without one"));
         }

@@ -45,7 +45,8 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &JwtLogin) -
     let mut token = issuer.grants.token(login.token, principal, Login::Jwt, false, context);
     // The token is not renewable unless the role explicitly allows that.
     if !state.token_limits(&token).role_has(AuthMount::RENEWABLE) {
-        (token.terms.expires_latest, token.terms.renewal_ms) = (token.expires, 0);
+        token.terms.expires_latest = token.expires;
+        token.terms.renewal_ms = 0;
     }
     let cut = |text: &str| limits::truncate(text.to_owned(), limits::CERTIFICATE_NAME_BYTES_MAX);
     let event = IdentityEvent::JwtLoggedIn { issuer: issuer.name.clone(), subject: cut(&login.subject), id: cut(&login.id) };

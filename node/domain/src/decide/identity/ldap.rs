@@ -23,7 +23,8 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &LdapLogin) 
     for role in roles.filter(|role| role.keys == base.keys && role_matches(role, login)) {
         grants.add(&role.grants);
     }
-    (token.policies, token.roles) = (grants.policies, grants.roles);
+    token.policies = grants.policies;
+    token.roles = grants.roles;
     // Fails instead of truncating, because a dropped policy could contain a deny rule.
     if token.policies.len() > limits::TOKEN_POLICIES_MAX || token.roles.len() > limits::TOKEN_ROLES_MAX {
         let max = limits::TOKEN_POLICIES_MAX;

@@ -63,7 +63,8 @@ impl RequestContext<'_> {
             (Login::Certificate, Some(LoginSource::CertRole(role))) => &role.grants,
             _ => return Ok(()),
         };
-        let (granted, held) = (policy_names(&grants.policies), policy_names(&token.policies));
+        let granted = policy_names(&grants.policies);
+        let held = policy_names(&token.policies);
         let escapes_denial = grants.policies.iter().any(|name| !token.policies.contains(name) && self.state.has_denials(name));
         if granted == held || (allow_added && granted.is_superset(&held) && !escapes_denial) {
             return Ok(());

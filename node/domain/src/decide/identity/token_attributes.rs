@@ -24,7 +24,8 @@ impl RequestContext<'_> {
         let VaultTokenSpec { spec, note: attributes } = request;
         self.state.check_feature(ENTITIES_LEVEL, "a token with metadata")?;
         check_metadata(&attributes)?;
-        let (mut policies, roles) = (spec.policies.clone(), spec.roles.clone());
+        let mut policies = spec.policies.clone();
+        let roles = spec.roles.clone();
         let holder = attributes.holder.clone().filter(|_| !self.is_copy_of_login(&spec, &attributes));
         if holder.as_ref().is_some_and(|holder| *holder == spec.principal && !holder.as_str().starts_with("token/")) {
             return Err(Rejection::invalid("only a child token with your own name, policies and roles can share your entity"));
@@ -216,7 +217,8 @@ fn check_metadata(attributes: &TokenAttributes) -> Result<(), Rejection> {
         attributes.metadata.iter().filter(|(name, value)| *name != TokenAttributes::PERIODIC || value.parse::<bool>().is_err())
     };
     let texts = || entries().flat_map(|(name, value)| [name, value]);
-    let (max, max_bytes) = (limits::TOKEN_METADATA_MAX, limits::TOKEN_METADATA_BYTES_MAX);
+    let max = limits::TOKEN_METADATA_MAX;
+    let max_bytes = limits::TOKEN_METADATA_BYTES_MAX;
     if entries().count() > max || texts().map(String::len).sum::<usize>() > max_bytes {
         return Err(Rejection::Limit(format!("a token has at most {max} entries of metadata, of {max_bytes} bytes in all")));
     }

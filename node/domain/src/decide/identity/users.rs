@@ -142,7 +142,9 @@ impl RequestContext<'_> {
     /// Where a second factor unlocks something, a stolen password must not be enough to enrol one. An administrator allows the enrolment by
     /// requiring the factor, which also stops further logins with the password alone.
     fn check_first_factor(&self, user: &User) -> Result<(), Rejection> {
-        let (state, token, name) = (self.state, self.token, &user.name);
+        let state = self.state;
+        let token = self.token;
+        let name = &user.name;
         let of_roles = token.roles.iter().filter_map(|role| state.role(role)).flat_map(|role| &role.policies);
         let inherited = state.policies_by_entity(token);
         let policy = state.policies_needing_mfa(token.policies.iter().chain(of_roles).chain(&inherited)).next();

@@ -42,9 +42,11 @@ pub(super) fn apply_mount_limits(
         let unknown = || Rejection::invalid("the role binds tokens to the client's address, which is unknown");
         token.terms.networks = vec![address.ok_or_else(unknown)?.into()];
     }
-    let (is_bare, is_batch) = (limits.role_has(NO_DEFAULT_POLICY), limits.is_batch());
+    let is_bare = limits.role_has(NO_DEFAULT_POLICY);
+    let is_batch = limits.is_batch();
     if is_batch {
-        (token.terms.renewal_ms, token.terms.expires_latest) = (0, token.expires);
+        token.terms.renewal_ms = 0;
+        token.terms.expires_latest = token.expires;
     }
     if (is_bare || is_batch) && state.members.level() >= ENTITIES_LEVEL {
         let attributes = attributes.get_or_insert_with(|| TokenAttributes::new(token.accessor));

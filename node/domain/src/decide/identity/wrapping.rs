@@ -60,7 +60,8 @@ impl RequestContext<'_> {
             created: now,
             created_by,
         };
-        let (hash, wrapped) = (wrapped.hash, Box::new(wrapped));
+        let hash = wrapped.hash;
+        let wrapped = Box::new(wrapped);
         events.push(Event::Identity(match spec.of {
             None => IdentityEvent::Wrapped { wrapped },
             Some((environment, secret, version)) => {

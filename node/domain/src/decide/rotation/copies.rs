@@ -65,7 +65,8 @@ impl State {
     fn equal_values<'a>(&'a self, access: &AccessContext<'_>, values: &[ValueAt<'a>]) -> Vec<(ValueAt<'a>, ValueAt<'a>)> {
         let may_read = |at: &ValueAt<'_>| self.may_compare(access, at.environment, at.secret.path.as_str());
         let mut named: BTreeSet<_> = values.iter().map(|at| (at.secret.id, at.version)).collect();
-        let (mut searched, mut found) = (BTreeSet::new(), Vec::new());
+        let mut searched = BTreeSet::new();
+        let mut found = Vec::new();
         for value in values.iter().copied().filter(may_read) {
             let Some(fingerprint) = value.secret.version(value.version).and_then(|version| version.reuse.whole()) else {
                 continue;
@@ -99,7 +100,8 @@ impl State {
         let mut found = Vec::new();
         for (environment, values) in oldest {
             let Some(env) = self.environments.get(environment) else { continue };
-            let (stores, visibility) = (self.areas.stores.of(environment), self.list_filter(access, environment));
+            let stores = self.areas.stores.of(environment);
+            let visibility = self.list_filter(access, environment);
             for row in stores.all_copies() {
                 let at_path = || env.secrets.get(&row.path).map(|secret| &**secret);
                 let confirmed = values.get(&row.secret).filter(|value| row.version == 0 || row.version >= value.version);

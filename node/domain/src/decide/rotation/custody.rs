@@ -105,7 +105,8 @@ impl State {
     /// Who can replace the current value of a secret.
     #[must_use]
     pub fn custody(&self, environment: &EnvironmentName, secret: &Secret) -> Custody {
-        let (rotation, stores) = (self.rotation.environment(environment), self.areas.stores.of(environment));
+        let rotation = self.rotation.environment(environment);
+        let stores = self.areas.stores.of(environment);
         let is_login = || {
             let is_of_store = stores.stores.values().any(|store| store.credential.as_ref() == Some(&secret.path));
             match rotation.schedule(secret) {

@@ -14,7 +14,8 @@ impl State {
     /// values from being regenerated. For any other value, the schedule is the only record that a rotation target uses it, and
     /// the API cannot tell whether the connection was omitted by mistake.
     pub(super) fn check_detachment(&self, environment: &EnvironmentName, new: &Schedule) -> Result<(), Rejection> {
-        let (rotation, secrets) = (self.rotation.environment(environment), self.environment(environment)?);
+        let rotation = self.rotation.environment(environment);
+        let secrets = self.environment(environment)?;
         let old = rotation.schedules.get(&new.target).and_then(|old| old.outside.as_ref());
         let Some(old) = old.filter(|_| new.outside.is_none()) else { return Ok(()) };
         let is_unprotected = |secret: &Arc<Secret>| {

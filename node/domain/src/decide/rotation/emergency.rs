@@ -83,7 +83,8 @@ impl RequestContext<'_> {
     }
 
     fn check_emergency_quota(&self, environment: &EnvironmentName) -> Result<(), Rejection> {
-        let (now, who) = (self.context.stamp, &self.token.principal);
+        let now = self.context.stamp;
+        let who = &self.token.principal;
         let waiting = self.state.rotation.environment(environment).emergencies.values().filter(|pending| now < pending.expires());
         let waiting: Vec<_> = waiting.collect();
         let all_names = self.state.areas.entities.all_logins_of(who);
@@ -93,7 +94,8 @@ impl RequestContext<'_> {
 
     pub(super) fn approve_emergency(&self, environment: &EnvironmentName, id: u64) -> DecideResult {
         let emergency = self.emergency_to_review(environment, id)?;
-        let (now, who) = (self.context.stamp, &self.token.principal);
+        let now = self.context.stamp;
+        let who = &self.token.principal;
         let request = (&emergency.asked_by, emergency.makers.as_slice(), emergency.asked);
         let why = self.why_not_independent("an emergency", request, &emergency.approved_by);
         if let Some(why) = why.or_else(|| self.why_lapsed(environment, emergency)) {
@@ -136,7 +138,8 @@ impl RequestContext<'_> {
     /// Why a request can no longer be approved. The rotation also runs on behalf of the requester, who must still have `update`
     /// on its secrets.
     fn why_lapsed(&self, environment: &EnvironmentName, emergency: &Emergency) -> Option<String> {
-        let (requester, paths) = (&emergency.asked_by, emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>());
+        let requester = &emergency.asked_by;
+        let paths = emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>();
         let is_allowed = self.state.could_access(requester, Capability::Update, (environment, &paths), self.context.stamp);
         (!is_allowed).then(|| {
             let requester = self.state.label(requester);

@@ -110,13 +110,15 @@ impl RequestContext<'_> {
     /// Returns the administrator's secret, with which the node tests the login. It is recorded as the caller's read.
     fn check_connection(&self, environment: EnvironmentName, name: &ConnectionName, admin: Option<SecretPath>) -> DecideResult {
         self.permit_connection(&environment, name)?;
-        let (mut events, mut readable) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut readable = Vec::new();
         if let Some(admin) = admin {
             let (event, found) = self.read_one(environment.clone(), admin, None, 0)?;
             events.push(event);
             readable.push(Ok(found));
         }
-        let (operation, subject) = (Operation::ConnectionCheck, name.to_string());
+        let operation = Operation::ConnectionCheck;
+        let subject = name.to_string();
         events.push(Event::Observed { operation, environment: Some(environment), subject });
         Ok((events, CommandReply::Readable(readable)))
     }
@@ -205,7 +207,8 @@ impl RequestContext<'_> {
         secret: &Secret,
         after: &SecretMetadata,
     ) -> Result<(), Rejection> {
-        let (rotation, kind) = (self.state.rotation.environment(environment), after.kind);
+        let rotation = self.state.rotation.environment(environment);
+        let kind = after.kind;
         let target_of = |kind| rotation.schedule_for(&secret.path, kind).map(|schedule| &schedule.target);
         let is_rescheduled = target_of(kind).is_some() && target_of(kind) != target_of(secret.about.kind);
         // Without a schedule, the type's date rotates a generated value.
@@ -277,8 +280,9 @@ impl RequestContext<'_> {
         (reason, is_emergency): (&str, bool),
         capability: Capability,
     ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
-        let (mut events, mut first_refusal, mut versions) =
-            (Vec::with_capacity(paths.len()), None, Vec::with_capacity(paths.len()));
+        let mut events = Vec::with_capacity(paths.len());
+        let mut first_refusal = None;
+        let mut versions = Vec::with_capacity(paths.len());
         let mut leaked = Vec::new();
         for path in paths {
             let found = self.permit(capability, environment, path.clone());
@@ -287,12 +291,16 @@ impl RequestContext<'_> {
                     versions.push(secret.newest);
                     leaked.extend(is_emergency.then_some(&**secret));
                     events.extend(self.state.abandon_stale_run(environment, secret));
-                    let (environment, path, reason) = (environment.clone(), path.clone(), reason.to_owned());
+                    let environment = environment.clone();
+                    let path = path.clone();
+                    let reason = reason.to_owned();
                     let wanted = RotationEvent::Wanted { environment, path, secret: secret.id, reason, is_emergency };
                     events.push(Event::Rotation(wanted));
                 }
                 Err(rejection) => {
-                    let (operation, subject, rejection) = (Operation::RotationNow, path.to_string(), rejection.sanitize());
+                    let operation = Operation::RotationNow;
+                    let subject = path.to_string();
+                    let rejection = rejection.sanitize();
                     first_refusal.get_or_insert_with(|| rejection.clone());
                     versions.push(0);
                     events.push(Event::Refused { operation, environment: environment.to_string(), subject, rejection });
@@ -315,7 +323,8 @@ impl RequestContext<'_> {
                 expected: "stopped after a failure".into(),
             });
         }
-        let (secret, run) = (run.secret, run.id);
+        let secret = run.secret;
+        let run = run.id;
         done(RotationEvent::RunStepped { environment, path, secret, run, step: RunStep::Resumed })
     }
 
@@ -328,7 +337,8 @@ impl RequestContext<'_> {
             let found = if run.is_published() { format!("v{} already", run.version) } else { "already finishing".into() };
             return Err(Rejection::Conflict { path: format!("the rotation of {path}"), found, expected: "in progress".into() });
         }
-        let (secret, run) = (run.secret, run.id);
+        let secret = run.secret;
+        let run = run.id;
         done(RotationEvent::RunStepped { environment, path, secret, run, step })
     }
 
@@ -397,7 +407,8 @@ impl State {
         let may_end = run.phase == Phase::Waiting || self.members.level() >= ROTATION_CANCEL_LEVEL;
         let is_stale = may_end && run.beginning.from != secret.newest && run.allows(&step);
         is_stale.then(|| {
-            let (environment, path) = (environment.clone(), secret.path.clone());
+            let environment = environment.clone();
+            let path = secret.path.clone();
             Event::Rotation(RotationEvent::RunStepped { environment, path, secret: secret.id, run: run.id, step })
         })
     }

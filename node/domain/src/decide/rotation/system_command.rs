@@ -58,7 +58,9 @@ pub(in crate::decide) fn system_command(state: &State, context: &Context, comman
             if !is_requested {
                 return Err(Rejection::not_found("rotation request for", &ctx.secret.path));
             }
-            let (environment, path, why) = (environment.clone(), ctx.secret.path.clone(), truncate(why));
+            let environment = environment.clone();
+            let path = ctx.secret.path.clone();
+            let why = truncate(why);
             vec![Event::Rotation(RotationEvent::Unwanted { environment, path, secret: *secret, why })]
         }
     };
@@ -265,7 +267,8 @@ impl<'a> RunContext<'a> {
     fn version_event(&self, run: u64, sealed: Sealed, event_index: usize) -> Event {
         let (environment, path, secret) = self.names();
         let env = self.state.environment(&environment).expect("the secret was found in its environment");
-        let (version, own_stamp) = (env.next_version(&path), Stamp(self.now.0 + event_index as u64));
+        let version = env.next_version(&path);
+        let own_stamp = Stamp(self.now.0 + event_index as u64);
         let oldest = (version + 1).saturating_sub(self.secret.about.versions_kept());
         // However frequent, rotations never prune a recently used version.
         let cluster = PrincipalName::parse(SYSTEM_PRINCIPAL).into_iter().collect();

@@ -71,7 +71,8 @@ impl State {
 impl<'a> Person<'a> {
     /// Also considers every valid token in this name.
     pub(crate) fn with_tokens(self, now: Stamp) -> Person<'a> {
-        let (state, name) = (self.state, self.name);
+        let state = self.state;
+        let name = self.name;
         let tokens: Vec<&'a Token> = state.tokens_of(name).filter(|token| state.is_active_at(token, now)).collect();
         let person = if tokens.iter().any(|token| state.outlives_resets(token)) { self.since(Stamp(0)) } else { self };
         person.with_ancestors(tokens.into_iter().flat_map(|token| state.lineage_principals(token)))

@@ -382,7 +382,8 @@ impl IdentityState {
                 user.credential += 1;
             }),
             E::TotpRemoved { name } => self.users.change(name, digest, |user| {
-                (user.totp, user.totp_pending) = (None, None);
+                user.totp = None;
+                user.totp_pending = None;
                 user.credential += 1;
             }),
             E::TotpRequirementSet { name, required } => self.users.change(name, digest, |user| user.requires_totp = *required),
@@ -458,7 +459,8 @@ impl IdentityState {
             self.wrapped.remove_existing(&hash, digest)?;
             self.wrap_sources.remove(&hash, digest);
         }
-        (self.wrap_expiries, self.wrapped_bytes) = (OrdSet::new(), 0);
+        self.wrap_expiries = OrdSet::new();
+        self.wrapped_bytes = 0;
         Ok(())
     }
 

@@ -46,7 +46,8 @@ impl Constraints {
     /// Whether a request with these parameters and this wrapping TTL satisfies the restrictions.
     #[must_use]
     pub fn permit(&self, operation: AclCapability, parameters: &[(&str, ParameterValue)], wrap_ms: Option<u64>) -> bool {
-        let (min, max) = (self.wrapping_min_ms, self.wrapping_max_ms);
+        let min = self.wrapping_min_ms;
+        let max = self.wrapping_max_ms;
         let is_wrap_valid = wrap_ms.map_or(min == 0 && max == 0, |ms| ms >= min && (max == 0 || ms <= max));
         let has_no_parameters = operation.is_listing() || operation == AclCapability::Delete;
         is_wrap_valid && (has_no_parameters || self.permit_parameters(parameters))

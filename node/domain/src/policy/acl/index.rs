@@ -74,7 +74,8 @@ impl RuleSet {
 impl RuleIndex {
     fn build(policies: &[(u32, &Arc<AclPolicy>)]) -> Arc<RuleIndex> {
         let mut rules = Vec::with_capacity(policies.iter().map(|(_, policy)| policy.rules.len()).sum());
-        let (mut with_plus, mut templates) = (Vec::new(), BTreeMap::new());
+        let mut with_plus = Vec::new();
+        let mut templates = BTreeMap::new();
         for &(number, policy) in policies {
             for (at, rule) in (0..).zip(&policy.rules) {
                 let mut indexed = IndexedRule { policy: policy.clone(), position: (number, at), widened: None };
@@ -152,7 +153,8 @@ fn descend<'a>(
         }
         rules = with_byte(rules, depth, rest.first().copied());
         let Some(after) = rest.get(1..) else { return found.push(rules) };
-        (depth, rest) = (depth + 1, after);
+        depth += 1;
+        rest = after;
     }
 }
 

@@ -20,7 +20,8 @@ pub(crate) fn matches(pattern: &str, path: &str) -> bool {
     if !has_plus(stem) {
         return if is_glob { path.starts_with(stem) } else { path == stem };
     }
-    let (mut wanted, mut found) = (stem.split('/').peekable(), path.split('/'));
+    let mut wanted = stem.split('/').peekable();
+    let mut found = path.split('/');
     while let Some(segment) = wanted.next() {
         let is_last_glob = is_glob && wanted.peek().is_none();
         let is_match = |name: &str| segment == "+" || segment == name || (is_last_glob && name.starts_with(segment));
@@ -34,10 +35,12 @@ pub(crate) fn matches(pattern: &str, path: &str) -> bool {
 /// Whether some path that starts with `prefix` matches.
 pub(crate) fn may_match_below(pattern: &str, prefix: &str) -> bool {
     let (stem, is_glob) = split(pattern);
-    let (mut wanted, mut found) = (stem.split('/').peekable(), prefix.split('/').peekable());
+    let mut wanted = stem.split('/').peekable();
+    let mut found = prefix.split('/').peekable();
     while let Some(name) = found.next() {
         let Some(segment) = wanted.next() else { return false };
-        let (is_partial, is_last_glob) = (found.peek().is_none(), is_glob && wanted.peek().is_none());
+        let is_partial = found.peek().is_none();
+        let is_last_glob = is_glob && wanted.peek().is_none();
         let is_match = segment == "+"
             || segment == name
             || (is_partial && segment.starts_with(name))

@@ -88,7 +88,8 @@ impl Acl<'_> {
     }
 
     fn evaluate_routes(&self, capability: Capability, routes: &[Route]) -> Verdict {
-        let (mut verdict, mut is_granted) = (Verdict::NoRule, true);
+        let mut verdict = Verdict::NoRule;
+        let mut is_granted = true;
         for route in routes {
             match self.outcome(route) {
                 Outcome::Denied(rule) => return Verdict::Denied(rule.to_rule_ref(capability)),

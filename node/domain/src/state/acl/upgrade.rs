@@ -136,11 +136,13 @@ impl State {
 
     fn changes(&self, after: &State, policies: &[PolicyName]) -> BTreeSet<Change> {
         let Ok(token) = synthetic_token(policies.to_vec(), Vec::new(), self.stamp) else { return BTreeSet::new() };
-        let (mut changes, mut compared) = (BTreeSet::new(), Vec::new());
+        let mut changes = BTreeSet::new();
+        let mut compared = Vec::new();
         let access = AccessContext::at(&token, self.stamp);
         let patterns: Vec<String> = after.rules_with_prefix(policies).map(|(prefix, rule)| prefix + &rule.pattern).collect();
         for rule in self.policies_of(policies, &[]).flat_map(PolicyView::native_rules) {
-            let (glob, environment) = (rule.path.to_string(), rule.environment.as_ref());
+            let glob = rule.path.to_string();
+            let environment = rule.environment.as_ref();
             let subject = pattern::sample(&glob);
             if environment.is_some_and(|env| is_internal(env, &subject)) {
                 continue;
@@ -171,7 +173,8 @@ impl State {
         let subject = pattern::sample(glob);
         let [was_allowed, is_allowed] =
             [self, after].map(|state| state.evaluate(access, capability, environment, &subject).is_allowed());
-        let (mut changes, mut is_reported) = (Vec::new(), false);
+        let mut changes = Vec::new();
+        let mut is_reported = false;
         for request in self.former_requests(capability, environment, &subject) {
             let vault_allows = after.vault_api_allows(access.token, &request).unwrap_or(is_allowed);
             if vault_allows != was_allowed {
@@ -202,7 +205,8 @@ impl State {
             let reached =
                 SYSTEM_PATHS.into_iter().filter(|path| !is_system && pattern::matches(&rule.pattern, &pattern::sample(path)));
             for relative in reached.chain(is_system.then_some(rule.pattern.as_str())) {
-                let (glob, sample) = (format!("{prefix}{relative}"), pattern::sample(relative));
+                let glob = format!("{prefix}{relative}");
+                let sample = pattern::sample(relative);
                 let was_allowed = self.allowed_system_path(access, &sample);
                 for operation in [
                     AclCapability::Create,

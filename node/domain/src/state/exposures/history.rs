@@ -43,13 +43,16 @@ impl State {
         let Some(origin) = sealed.reuse.origin() else { return };
         let (source, number) = origin.source;
         let Some((source_env, found)) = self.find_secret(source) else { return };
-        let (source_env, is_pruned, newest) = (source_env.clone(), found.version(number).is_none(), found.newest);
+        let source_env = source_env.clone();
+        let is_pruned = found.version(number).is_none();
+        let newest = found.newest;
         if origin.generated != GeneratedFor::No {
             self.rotation.inherit_generator((&source_env, source), (environment, path), (*secret, *version), &mut self.digest);
         }
         // A snapshot brings back a forgotten credential. The reader of any pruned version may know it.
         for fingerprint in sealed.reuse.credentials().iter().filter(|_| is_pruned) {
-            let (exposures, value) = (&mut self.areas.exposures, ValueId { secret: source, fingerprint: *fingerprint });
+            let exposures = &mut self.areas.exposures;
+            let value = ValueId { secret: source, fingerprint: *fingerprint };
             if exposures.lineage(value).is_none() {
                 exposures.copy_rows(ValueId::forgotten(source), value, &mut self.digest);
                 [1, newest].into_iter().for_each(|number| exposures.extend_lineage(value, number, &mut self.digest));
@@ -60,7 +63,9 @@ impl State {
     /// Stores the credentials of versions that an earlier release wrote. What is known about a whole value now applies to each of them.
     pub(super) fn fold_parsed(&mut self, id: SecretId, parsed: &[(u64, Fingerprints)]) {
         let Some((environment, secret)) = self.find_secret(id) else { return };
-        let (environment, mut secret, mut replaced) = (environment.clone(), secret.clone(), Vec::new());
+        let environment = environment.clone();
+        let mut secret = secret.clone();
+        let mut replaced = Vec::new();
         for (number, fingerprints) in parsed {
             let Some(version) = secret.version_mut(*number).filter(|version| version.is_unparsed()) else { continue };
             replaced.extend(ValueId::all_in(id, version).map(|whole| (whole, fingerprints.credentials())));

@@ -25,7 +25,8 @@ impl State {
     /// Whether the next rotation of its secret would revoke this replaced credential.
     #[must_use]
     pub fn is_revoked_by_rotation(&self, location: ValueLocation<'_>) -> bool {
-        let (rotations, secret) = (self.rotation.environment(location.environment), location.secret);
+        let rotations = self.rotation.environment(location.environment);
+        let secret = location.secret;
         let Some((target, live)) = rotations.target_of(secret).zip(secret.live()) else { return false };
         match self.areas.exposures.revocation(location.value) {
             Some(Revocation::Password(connection, account)) => connection == target && *account == live.reuse.account(),
@@ -39,7 +40,8 @@ impl State {
 
     /// Notes the credentials of `previous` that readers of a connected secret no longer get.
     pub(super) fn expect_revocations(&mut self, environment: &EnvironmentName, previous: &Version, secret: &Secret) {
-        let (rotations, exposures) = (self.rotation.environment(environment), &mut self.areas.exposures);
+        let rotations = self.rotation.environment(environment);
+        let exposures = &mut self.areas.exposures;
         let current = secret.live().map_or(&[][..], Version::credentials);
         // A password can be set again. A key stays revoked.
         for fingerprint in current.iter().filter(|_| !rotations.ledgers.contains_key(&secret.id)) {
@@ -62,7 +64,8 @@ impl State {
 
     /// Marks the revocations that a step proves as confirmed. Runs before the step is folded.
     pub(super) fn confirm_revocations(&mut self, environment: &EnvironmentName, id: SecretId, step: &RunStep) {
-        let (rotations, exposures) = (self.rotation.environment(environment), &self.areas.exposures);
+        let rotations = self.rotation.environment(environment);
+        let exposures = &self.areas.exposures;
         let (Some(run), Some((_, secret))) = (rotations.runs.get(&id), self.find_secret(id)) else { return };
         let (proved, current): (Vec<Revocation>, _) = match (step, &run.beginning.account) {
             (RunStep::KeyRevoked { id: key }, _) => {
@@ -90,8 +93,10 @@ impl State {
     /// Infers revocations from versions that predate the upgrade. These do not show whether a manually stored key was adopted and
     /// revoked.
     pub(super) fn adopt_revocations(&mut self, environment: &EnvironmentName, secret: &Secret) {
-        let (rotations, exposures) = (self.rotation.environment(environment), &mut self.areas.exposures);
-        let (replaced, run) = (rotations.in_target.get(&secret.id), rotations.runs.get(&secret.id));
+        let rotations = self.rotation.environment(environment);
+        let exposures = &mut self.areas.exposures;
+        let replaced = rotations.in_target.get(&secret.id);
+        let run = rotations.runs.get(&secret.id);
         let first_unrevoked = replaced.map(|versions| versions.end).or(run.map(|run| run.beginning.from));
         let Some(first_unrevoked) = first_unrevoked.filter(|_| rotations.target_of(secret).is_some()) else { return };
         let current = secret.live().map_or(&[][..], Version::credentials);

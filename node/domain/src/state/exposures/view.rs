@@ -96,7 +96,8 @@ impl<'a> ExposureView<'a> {
 
     /// Every secret that has or had a credential which is exposed by one of the `wanted` causes.
     pub fn list(&self, wanted: impl Fn(&ExposureCause) -> bool) -> Vec<ExposedCredential<'a>> {
-        let (mut searched, mut locations) = (BTreeSet::new(), BTreeMap::new());
+        let mut searched = BTreeSet::new();
+        let mut locations = BTreeMap::new();
         for value in self.exposed_values(&wanted) {
             let is_new = searched.insert(value.fingerprint) || self.state.members.level() < CREDENTIALS_LEVEL;
             let found = if is_new { self.state.locations_of(value).collect() } else { Vec::from_iter(self.state.locate(value)) };
@@ -109,7 +110,8 @@ impl<'a> ExposureView<'a> {
     #[must_use]
     pub fn for_secret(&self, environment: &'a EnvironmentName, secret: &'a Secret) -> Vec<ExposedCredential<'a>> {
         let kept = secret.versions.iter().rev().flat_map(|version| ValueId::all_in(secret.id, version));
-        let (unrevoked, mut seen) = (self.state.areas.exposures.revocations_of(secret.id), BTreeSet::new());
+        let unrevoked = self.state.areas.exposures.revocations_of(secret.id);
+        let mut seen = BTreeSet::new();
         let values = kept.chain(unrevoked.map(|(value, _)| value)).filter(|value| seen.insert(*value));
         let locations = values.map(|value| ValueLocation { environment, secret, value });
         locations.flat_map(|location| self.exposures_at(location)).filter(|exposed| exposed.status.is_in_use()).collect()
@@ -190,7 +192,8 @@ impl<'a> ExposureView<'a> {
     }
 
     fn exposures_at(&self, location: ValueLocation<'a>) -> Vec<ExposedCredential<'a>> {
-        let (exposures, mut decisive) = (&self.state.areas.exposures, BTreeMap::<&ExposureCause, &Exposure>::new());
+        let exposures = &self.state.areas.exposures;
+        let mut decisive = BTreeMap::<&ExposureCause, &Exposure>::new();
         for (source, cause, exposure) in exposures.exposures_of_credential(location.value) {
             let supersedes =
                 |other: &&Exposure| (other.record < exposure.record) == cause.reopens() && other.record != exposure.record;
@@ -210,7 +213,8 @@ impl<'a> ExposureView<'a> {
         if source == location.value {
             return true;
         }
-        let (exposures, other) = (&self.state.areas.exposures, self.state.locate(source));
+        let exposures = &self.state.areas.exposures;
+        let other = self.state.locate(source);
         let is_copy =
             exposures.are_linked(source, location.value) || other.is_some_and(|other| location.has_common_origin(other));
         if !location.is_confidential(is_copy).unwrap_or(is_copy || exposures.revocation(location.value).is_some()) {
@@ -224,7 +228,8 @@ impl<'a> ExposureView<'a> {
     /// Whether the caller may have written the credential there. Where its first version or its secret is gone, permission to write decides.
     fn may_be_guess(&self, caller: &Restriction<'_>, location: Option<ValueLocation<'_>>) -> bool {
         let Some(access) = caller.access.filter(|_| caller.is_auditor) else { return true };
-        let (state, mut writing) = (self.state, [Capability::Create, Capability::Update].into_iter());
+        let state = self.state;
+        let mut writing = [Capability::Create, Capability::Update].into_iter();
         let Some(location) = location else {
             return writing.any(|write| {
                 state.environments.keys().any(|name| state.authorize_under(access, write, name, String::new()).is_ok())

@@ -28,7 +28,8 @@ impl State {
         if self.members.level() < PEOPLE_LEVEL {
             return None;
         }
-        let (own, others) = (self.areas.entities.all_logins_of(one), self.areas.entities.all_logins_of(other));
+        let own = self.areas.entities.all_logins_of(one);
+        let others = self.areas.entities.all_logins_of(other);
         let pairs = || own.iter().flat_map(|one| others.iter().map(move |other| (one, other)));
         if own.contains(other) || pairs().any(|(one, other)| self.is_separated(one, other)) {
             return None;
@@ -97,11 +98,12 @@ impl State {
     }
 
     fn shared_attribute(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
-        let (a, b) = (self.login_names(one)?, self.login_names(other)?);
+        let a = self.login_names(one)?;
+        let b = self.login_names(other)?;
         if let Some(name) = common_name(account_names(a), account_names(b)) {
             let is_former = a.former.iter().chain(b.former).any(|former| former.eq_ignore_ascii_case(name));
-            let (verb, kind) =
-                (if is_former { "have had" } else { "have" }, if name.contains('@') { "email address" } else { "name" });
+            let verb = if is_former { "have had" } else { "have" };
+            let kind = if name.contains('@') { "email address" } else { "name" };
             return Some(format!("both {verb} the {kind} {name}"));
         }
         // One provider tells its own users apart, so namesakes there are two people.

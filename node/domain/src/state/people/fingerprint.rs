@@ -68,7 +68,8 @@ impl State {
     }
 
     fn issuer_settings(&self, issuer: &Issuer) -> Vec<String> {
-        let (url, client) = (&issuer.url, &issuer.audience);
+        let url = &issuer.url;
+        let client = &issuer.audience;
         let mut lines = vec![match &issuer.keys {
             _ if issuer.is_ldap() => url.clone(),
             IssuerKeys::Url(keys) => format!("{url}, client {client}, keys at {keys}"),

@@ -62,7 +62,8 @@ impl State {
             None if principal.as_str().starts_with("jwt/") => None,
             _ => return None,
         };
-        let (alias, profile) = (self.areas.entities.alias_for(principal), self.areas.people.profile(principal));
+        let alias = self.areas.entities.alias_for(principal);
+        let profile = self.areas.people.profile(principal);
         let account = alias.map(|(_, alias)| alias.name.as_str()).filter(|name| !name.starts_with("jwt/")).unwrap_or_default();
         // The state's own copy of the principal outlives the caller's.
         let stored = alias.and_then(|(_, alias)| alias.principals.iter().find(|own| *own == principal));

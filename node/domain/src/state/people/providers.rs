@@ -86,7 +86,8 @@ impl State {
     /// arrived at least once: otherwise a wrong claim name or scope would switch the denial off.
     #[must_use]
     pub fn may_omit_groups(&self, issuer: &Issuer) -> bool {
-        let (entities, providers) = (&self.areas.entities, self.group_providers(issuer));
+        let entities = &self.areas.entities;
+        let providers = self.group_providers(issuer);
         let has_arrived = |profile: &LoginProfile| {
             profile.attributes.groups.is_some() && self.issuer_of(&profile.principal).is_some_and(|own| own.name == issuer.name)
         };

@@ -6,8 +6,10 @@ use std::path::Path;
 #[test]
 fn every_limit_is_registered() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../src");
-    let (source, caps) = (text_below(&folder), text_below(&folder.join("capacity")));
-    let (declared, listed) = (declared_in(&source), named_in(include_str!("limits.txt")));
+    let source = text_below(&folder);
+    let caps = text_below(&folder.join("capacity"));
+    let declared = declared_in(&source);
+    let listed = named_in(include_str!("limits.txt"));
     let registered = &listed | &named_in(&caps);
     let missing = &declared - &registered;
     assert!(missing.is_empty(), "add these to node/domain/src/capacity if they can fill up, or else to limits.txt: {missing:?}");

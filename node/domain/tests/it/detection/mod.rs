@@ -37,7 +37,8 @@ impl Journal {
     }
 
     fn with(rules: &[Rule], rows: Vec<ProtectionRow>) -> Journal {
-        let (environment, created_by) = (EnvironmentName::parse("production").unwrap(), PrincipalName::parse("root").unwrap());
+        let environment = EnvironmentName::parse("production").unwrap();
+        let created_by = PrincipalName::parse("root").unwrap();
         let mut settings = Protection::default();
         settings.load_row(ProtectionRow::Canary(
             Canary { environment, secret: SecretId(CANARY), created_by, created: Stamp(0) }.into(),
@@ -99,7 +100,8 @@ impl Journal {
     }
 
     fn lift(&mut self, second: u64, who: &str) {
-        let (subject, principal) = ("protection/1".to_owned(), PrincipalName::parse(who).unwrap());
+        let subject = "protection/1".to_owned();
+        let principal = PrincipalName::parse(who).unwrap();
         let event =
             Event::Area(AreaEvent::Protection(ProtectionEvent::Lifted { subject, id: 1, principal, reason: String::new() }));
         self.add_all(

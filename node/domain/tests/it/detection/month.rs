@@ -27,14 +27,19 @@ struct Incident {
 /// Adds the records of the incident with this number, on this day.
 fn plant(number: u64, day: u64, workload: &mut Workload) -> Incident {
     use RuleKind as K;
-    let (person, service, pipeline) = (workload.among(PEOPLE), workload.among(1..SERVICES.end), workload.among(PIPELINES));
+    let person = workload.among(PEOPLE);
+    let service = workload.among(1..SERVICES.end);
+    let pipeline = workload.among(PIPELINES);
     let who = [person, service, service, person, person, pipeline, INTRUDER, service, service, person][number as usize];
     let known = &workload.principals[who.min(INTRUDER - 1)];
-    let (network, own, start) = (known.networks[0], known.secrets.clone(), workload.principals[person].seconds);
+    let network = known.networks[0];
+    let own = known.secrets.clone();
+    let start = workload.principals[person].seconds;
     let second = day * DAY + (start + workload.seconds(0..HOUR) + if number == 3 { 18 * HOUR } else { 3 * HOUR }) % DAY;
     let first_new = workload.requests.len();
     let mut add = |client, pause_ms, secrets: Vec<usize>| workload.add_reads((second, pause_ms), client, &secrets);
-    let (unread, repeated) = (|count| UNREAD.take(count).collect(), |count| own.iter().copied().cycle().take(count).collect());
+    let unread = |count| UNREAD.take(count).collect();
+    let repeated = |count| own.iter().copied().cycle().take(count).collect();
     let (story, rule, secret) = match number {
         0 => ("a person tries 20 paths, one every 2 s", K::Denials, None),
         1 => ("a service's token is used from another network", K::NewNetwork, None),
@@ -66,13 +71,16 @@ fn plant(number: u64, day: u64, workload: &mut Workload) -> Incident {
 
 fn simulate(seed: u64, rules: &[Rule]) -> (Journal, Vec<Incident>) {
     let names = |count, name: fn(usize) -> String| (0..count).map(name).collect::<Vec<_>>();
-    let (principals, paths) = (names(INTRUDER + 1, |index| format!("p{index}")), names(SECRETS, |index| format!("s{index}")));
+    let principals = names(INTRUDER + 1, |index| format!("p{index}"));
+    let paths = names(SECRETS, |index| format!("s{index}"));
     let sources = names(FOREIGN_NETWORK + 2, |index| {
         let address = [1 + (index / 256) as u8, index as u8, 0, 1].into();
         let user_agents = ["holdfast holdfast-rust/0.2.0", "app.py holdfast-python", "Go-http-client/2.0", "curl/8.5.0", ""];
         Source::for_client(1, Some(address), user_agents[index % user_agents.len()])
     });
-    let (mut workload, mut journal, mut incidents) = (Workload::new(seed), Journal::new(rules), Vec::new());
+    let mut workload = Workload::new(seed);
+    let mut journal = Journal::new(rules);
+    let mut incidents = Vec::new();
     let mut order: Vec<u64> = (0..10).collect();
     workload.dice.shuffle(&mut order);
     for day in 0..30 {
@@ -101,13 +109,15 @@ fn report(seed: u64, rules: &[Rule]) -> bool {
         incidents.iter().any(|incident| delay_ms(incident, finding).is_some_and(|ms| ms < 5 * MINUTE * 1000))
     };
     let false_alerts: Vec<_> = journal.findings.iter().filter(|finding| !is_planted(finding)).collect();
-    let (mut found, mut slowest_ms) = (0, 0);
+    let mut found = 0;
+    let mut slowest_ms = 0;
     for incident in &incidents {
         let matching = journal.findings.iter().filter(|finding| finding.rule == incident.rule);
         let delay = matching.filter_map(|finding| delay_ms(incident, finding)).min().map(|ms| ms + POLLING_MS);
         match delay.filter(|ms| *ms <= MINUTE * 1000) {
             Some(ms) => {
-                (found, slowest_ms) = (found + 1, slowest_ms.max(ms));
+                found += 1;
+                slowest_ms = slowest_ms.max(ms);
                 println!("  found after {:.1} s by {}: {}", ms as f64 / 1000.0, incident.rule.word(), incident.story);
             }
             None => println!("  MISSED: {} ({})", incident.story, incident.subject),
@@ -116,7 +126,8 @@ fn report(seed: u64, rules: &[Rule]) -> bool {
     for finding in &false_alerts {
         println!("  false alert on day {}: {}", (finding.at.as_ms() / 1000 - START) / DAY, finding.text);
     }
-    let (records, count) = (journal.seq, false_alerts.len());
+    let records = journal.seq;
+    let count = false_alerts.len();
     println!(
         "seed {seed}: {records} records, {count} false alerts, {found} of 10 incidents found, the slowest after {slowest_ms} ms"
     );

@@ -80,7 +80,8 @@ fn fifteen_hundred_reads_of_a_new_principal_are_found_and_then_learned() {
 
 #[test]
 fn replicas_count_as_one_but_a_loop_among_them_is_found() {
-    let (mut journal, morning) = (established(20), 10 * DAY + 9 * HOUR);
+    let mut journal = established(20);
+    let morning = 10 * DAY + 9 * HOUR;
     for pod in 0..30 {
         journal.read(morning + pod * 30, ("ana", &format!("1/10.1.7.{pod}")), 1..=45);
     }
@@ -112,7 +113,8 @@ fn a_secret_that_many_replicas_poll_is_reported_for_information_until_one_of_the
 
 #[test]
 fn secrets_are_new_unless_the_principal_has_read_or_written_them() {
-    let (mut journal, morning) = (established(5), 10 * DAY + 9 * HOUR);
+    let mut journal = established(5);
+    let morning = 10 * DAY + 9 * HOUR;
     journal.add_all(morning, ANA, 100..200, (Operation::SecretPut, Outcome::Done, &[]));
     journal.read(morning + MINUTE, ANA, (100..200).chain(200..250));
     assert_eq!(journal.news(), NOTHING);
@@ -175,7 +177,8 @@ fn a_finding_recurs_when_its_measure_has_ended_and_counts_start_again_after_a_li
 
 #[test]
 fn a_silence_covers_its_rule_and_principal_until_it_ends() {
-    let (created_by, ends) = (PrincipalName::parse("root").unwrap(), Stamp((START + MINUTE) * 1_000_000));
+    let created_by = PrincipalName::parse("root").unwrap();
+    let ends = Stamp((START + MINUTE) * 1_000_000);
     let silence = Silence {
         id: 1,
         rule: RuleKind::Denials,
@@ -207,7 +210,8 @@ fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals
     let mut journal = established(100);
     let add_crowd = |journal: &mut Journal, principals: std::ops::Range<u64>| {
         for number in principals {
-            let (who, source) = (format!("p{number}"), format!("1/2001:{:x}:{:x}::1", number >> 16, number & 0xffff));
+            let who = format!("p{number}");
+            let source = format!("1/2001:{:x}:{:x}::1", number >> 16, number & 0xffff);
             journal.add(
                 10 * DAY * 1000 + number,
                 (&who, &source),
@@ -215,7 +219,8 @@ fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals
                 (Operation::SecretRead, Outcome::Done, &[]),
             );
         }
-        let (count, bytes) = (journal.detector.principal_count(), journal.detector.memory_bytes());
+        let count = journal.detector.principal_count();
+        let bytes = journal.detector.memory_bytes();
         println!("{count} principals remembered, each with its own secret and network: {} MiB", bytes >> 20);
         (count, bytes)
     };

@@ -68,13 +68,15 @@ impl Workload {
 
     /// Adds the requests of one day. Some reach into the next.
     pub(super) fn add_day(&mut self, day: u64) {
-        let (midnight, is_weekday) = (day * DAY, day % 7 < 5);
+        let midnight = day * DAY;
+        let is_weekday = day % 7 < 5;
         SERVICES.for_each(|service| self.add_service(service, midnight, is_weekday));
         let network = self.principals[0].networks[0];
         self.add_reads((midnight + 2 * HOUR, 50), (0, network), &NIGHTLY.collect::<Vec<_>>());
         for pipeline in PIPELINES {
             for _ in 0..self.among(if is_weekday { 2..30 } else { 0..2 }) {
-                let (second, network) = (midnight + self.seconds(6 * HOUR..23 * HOUR), self.among(10..14));
+                let second = midnight + self.seconds(6 * HOUR..23 * HOUR);
+                let network = self.among(10..14);
                 self.add_own_reads(second, pipeline, network);
             }
         }
@@ -82,7 +84,8 @@ impl Workload {
     }
 
     fn add_service(&mut self, service: usize, midnight: u64, is_weekday: bool) {
-        let (period, network) = (self.principals[service].seconds, self.principals[service].networks[0]);
+        let period = self.principals[service].seconds;
+        let network = self.principals[service].networks[0];
         for round in 0..DAY / period {
             let second = midnight + round * period + (service as u64 * 97) % period + self.seconds(0..30);
             self.add_own_reads(second, service, network);
@@ -102,10 +105,12 @@ impl Workload {
     }
 
     fn add_person(&mut self, person: usize, midnight: u64, is_weekday: bool) {
-        let (start, networks) = (midnight + self.principals[person].seconds, self.principals[person].networks.clone());
+        let start = midnight + self.principals[person].seconds;
+        let networks = self.principals[person].networks.clone();
         // On call: a look at a few secrets, at any hour.
         if self.dice.once_in(25) {
-            let (second, secrets) = (midnight + self.seconds(0..DAY), self.some_folder(1..8));
+            let second = midnight + self.seconds(0..DAY);
+            let secrets = self.some_folder(1..8);
             self.add_reads((second, 20_000), (person, networks[1]), &secrets);
         }
         let is_off = if is_weekday { self.dice.once_in(8) } else { !self.dice.once_in(15) };
@@ -126,7 +131,8 @@ impl Workload {
         }
         // An export of another team's folder, and an evening's work.
         if self.dice.once_in(20) {
-            let (second, secrets) = (start + self.seconds(0..9 * HOUR), self.some_folder(10..45));
+            let second = start + self.seconds(0..9 * HOUR);
+            let secrets = self.some_folder(10..45);
             self.add_reads((second, 10), (person, network), &secrets);
         }
         if self.dice.once_in(15) {

@@ -181,7 +181,8 @@ impl Model {
         self.stamp = self.at + records - 1;
         let (told, _, changed) = outcome?;
         if changed {
-            let (record, stamp) = (self.records, self.stamp);
+            let record = self.records;
+            let stamp = self.stamp;
             self.receipts.push(Receipt {
                 request: asking.request,
                 token: asking.token,
@@ -534,7 +535,8 @@ impl Model {
     /// Adds a version, by the `nth` record of this request.
     fn add(&mut self, me: &Token, (place, path): (&str, &str), digest: [u8; 32], said: &Said, nth: u64) -> (u64, Option<u64>) {
         let may_destroy = self.may(me, "destroy", Some(place), path).is_ok();
-        let (now, record) = (self.at + nth, self.first + nth);
+        let now = self.at + nth;
+        let record = self.first + nth;
         if self.find(place, path).is_none() {
             let at_path = |left: &(String, String, u64, u64)| (left.0.as_str(), left.1.as_str()) == (place, path);
             let newest = self.left.iter().find(|left| at_path(left)).map_or(0, |left| left.3);
@@ -554,7 +556,9 @@ impl Model {
                 versions: Vec::new(),
             });
         }
-        let (at, by, self_who) = (self.at, self.who.clone(), self.who.clone());
+        let at = self.at;
+        let by = self.who.clone();
+        let self_who = self.who.clone();
         let secret = self.find_mut(place, path);
         tell(secret, said);
         secret.newest += 1;
@@ -824,7 +828,8 @@ fn tell(secret: &mut Secret, said: &Said) {
 /// Whether `subject` fits a pattern: some start of it does where the pattern ends in `*`, all of it otherwise; `+` is one segment.
 fn fits(pattern: &str, subject: &str) -> bool {
     let same = |pattern: &str, subject: &str| {
-        let (wanted, found): (Vec<_>, Vec<_>) = (pattern.split('/').collect(), subject.split('/').collect());
+        let wanted: Vec<_> = pattern.split('/').collect();
+        let found: Vec<_> = subject.split('/').collect();
         wanted.len() == found.len() && wanted.iter().zip(found).all(|(wanted, found)| *wanted == "+" || *wanted == found)
     };
     match pattern.strip_suffix('*') {

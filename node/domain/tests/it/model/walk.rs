@@ -64,13 +64,15 @@ impl Walk {
         let asking = Asking { now: walk.now, token: None, request: u64::MAX, content: 0 };
         walk.decide(&asking, founding).expect("a new cluster can be founded");
         // Its only member understands all that there is.
-        let (member, build) = ((1, Placement { zone: String::new(), voter: true }), Build { level: 2, version: String::new() });
+        let member = (1, Placement { zone: String::new(), voter: true });
+        let build = Build { level: 2, version: String::new() };
         for upkeep in [MembersSystemCommand::See { members: vec![member] }, MembersSystemCommand::Announce { node: 1, build }] {
             let asking = Asking { now: walk.now, token: None, request: walk.draw(), content: 0 };
             walk.decide(&asking, Command::System(Box::new(SystemCommand::Members(upkeep))))
                 .expect("members are taken as they are");
         }
-        (walk.model.records, walk.model.stamp) = (walk.replayed.revision().0, walk.replayed.stamp().0);
+        walk.model.records = walk.replayed.revision().0;
+        walk.model.stamp = walk.replayed.stamp().0;
         walk.people();
         walk
     }
@@ -108,20 +110,24 @@ impl Walk {
             self.root_wishes(Wish::CreateToken { number, principal: principal.into(), policies, ttl_ms });
         }
         for path in ["a", "a", "a", "db/a", "db/a", "db/x/a", "web"] {
-            let (value, expect, said) = (self.seal(DraftValue::Honest), Expect::Anything, Said::default());
+            let value = self.seal(DraftValue::Honest);
+            let expect = Expect::Anything;
+            let said = Said::default();
             self.root_wishes(Wish::Put { place: "one".into(), path: path.into(), value, expect, said, patch: false });
         }
     }
 
     fn root_wishes(&mut self, wish: Wish) {
         self.now += 1000;
-        let (request, content) = (self.draw(), self.draw());
+        let request = self.draw();
+        let content = self.draw();
         self.ask(Past { token: 0, request, content, wish });
     }
 
     pub(super) fn step(&mut self, draft: &Draft) {
         self.now = self.now.saturating_add_signed(draft.tick_us);
-        let (request, content) = (self.draw(), self.draw());
+        let request = self.draw();
+        let content = self.draw();
         let fresh = |walk: &mut Walk, request| Past { token: draft.token, request, content, wish: walk.wish(&draft.ask) };
         let asked = match draft.ticket {
             Ticket::Fresh => fresh(self, request),
@@ -195,7 +201,8 @@ impl Walk {
         }
         // Alerts stand beside what was asked: the model knows nothing of them but their records.
         let noticed = decision.events.iter().filter(|event| event.is_side_effect()).count() as u64;
-        (self.model.records, self.model.stamp) = (self.model.records + noticed, self.model.stamp + noticed);
+        self.model.records += noticed;
+        self.model.stamp += noticed;
         for event in &decision.events {
             *self.seen.entry(sight(event)).or_default() += 1;
         }
@@ -205,7 +212,8 @@ impl Walk {
 
     /// Compares all that can be seen of the state with the model.
     fn compare(&self) {
-        let (state, model) = (&self.replayed, &self.model);
+        let state = &self.replayed;
+        let model = &self.model;
         assert_eq!((state.revision().0, state.stamp().0), (model.records, model.stamp));
         let places: Vec<_> = state.environments().map(|environment| environment.metadata.name.to_string()).collect();
         assert_eq!(places, model.places);
@@ -277,7 +285,8 @@ impl Walk {
         match ask {
             DraftAsk::Put(place, path, value, expect, said, patch) => {
                 let expect = if *patch { draft::door_expects(*expect) } else { *expect };
-                let (expect, value) = (draft::expectation(expect, self.newest(place, path)), self.seal(*value));
+                let expect = draft::expectation(expect, self.newest(place, path));
+                let value = self.seal(*value);
                 Wish::Put { place: text(place), path: text(path), value, expect, said: said.clone(), patch: *patch }
             }
             DraftAsk::Read(place, path, version) => {
@@ -298,8 +307,8 @@ impl Walk {
             DraftAsk::History(place, path) => Wish::History { place: text(place), path: text(path) },
             DraftAsk::Rollback(place, path, back, value, expect) => {
                 let to = self.version(place, path, *back);
-                let (expect, value) =
-                    (draft::expectation(*expect, self.newest(place, path)), self.fetch(place, path, Some(to), *value));
+                let expect = draft::expectation(*expect, self.newest(place, path));
+                let value = self.fetch(place, path, Some(to), *value);
                 Wish::Rollback { place: text(place), path: text(path), to, value, expect }
             }
             DraftAsk::Delete(place, path, which) => {
@@ -312,8 +321,8 @@ impl Walk {
                 Wish::Destroy { place: text(place), path: text(path), which: self.which(place, path, which) }
             }
             DraftAsk::Copy(place, from, to, value, expect) => {
-                let (expect, value) =
-                    (draft::expectation(*expect, self.newest(place, to)), self.fetch(place, from, None, *value));
+                let expect = draft::expectation(*expect, self.newest(place, to));
+                let value = self.fetch(place, from, None, *value);
                 Wish::Copy { place: text(place), from: text(from), to: text(to), value, expect }
             }
             DraftAsk::Move(place, from, to) => Wish::Move { place: text(place), from: text(from), to: text(to) },

@@ -180,7 +180,8 @@ impl Wish {
                 Command::SetMetadata { environment: place(home), path: at(path), about: about(said), held: None }
             }
             Wish::Look { place: home, prefix, operation } => {
-                let (environment, prefix) = (place(home), prefix.clone());
+                let environment = place(home);
+                let prefix = prefix.clone();
                 match operation {
                     Operation::SecretSearch => Command::Search { environment, prefix },
                     Operation::SecretWatch => Command::Watch { environment, prefix, after: 0 },

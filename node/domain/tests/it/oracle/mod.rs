@@ -114,7 +114,9 @@ fn engine(state: &State, token: &Token, question: &Question) -> bool {
 #[test]
 fn a_hundred_thousand_random_questions_are_answered_as_the_documentation_says() {
     let mut dice = Dice::new(0x5EED_0F04);
-    let (mut asked, mut allowed, mut denied_by_rule) = (0, 0, 0);
+    let mut asked = 0;
+    let mut allowed = 0;
+    let mut denied_by_rule = 0;
     for world in 0..worlds() {
         let book = Book::draw(&mut dice);
         let state = state(&book);
@@ -126,7 +128,8 @@ fn a_hundred_thousand_random_questions_are_answered_as_the_documentation_says() 
             let said = engine(&state, &tokens[at], &question);
             assert_eq!(said, expected.allowed, "world {world}: {:?}\n{question:?}\n{:#?}", book.holders[at], book);
             if let Some(place) = question.place.as_ref().filter(|_| !question.listing) {
-                let (place, word) = (EnvironmentName::parse(place).unwrap(), Capability::parse(question.word).unwrap());
+                let place = EnvironmentName::parse(place).unwrap();
+                let word = Capability::parse(question.word).unwrap();
                 let unbound = Token { terms: TokenLimits::default(), ..tokens[at].clone() };
                 let at_times = state.token_could(&unbound, word, Some(&place), &question.subject);
                 assert_eq!(at_times, book.counts_still(&book.holders[at], &question), "world {world}: {question:?}\n{book:#?}");

@@ -11,7 +11,8 @@ use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
 fn segment(first: u64, last: u64) -> ArchivedSegment {
-    let (first, last) = (Revision(first), Revision(last));
+    let first = Revision(first);
+    let last = Revision(last);
     ArchivedSegment { first, last, chain: [1; 32], stamp: Stamp(9), digest: [0xAB; 32], bytes: 16 << 20 }
 }
 

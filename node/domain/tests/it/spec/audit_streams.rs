@@ -57,7 +57,8 @@ fn saved_cursors_alone_never_cause_another_record() {
 #[test]
 fn a_replaced_stream_keeps_its_cursor_and_ignores_reports_about_the_old_receiver() {
     let mut world = given([done(put_stream("siem", None)), added("live", 1)]);
-    let (cursor, late) = (stream(&world, "siem").delivered, caught_up("siem")(&mut world));
+    let cursor = stream(&world, "siem").delivered;
+    let late = caught_up("siem")(&mut world);
     let world = world.when("root", put_stream("siem", None)).then_is_done();
     assert_eq!(stream(&world, "siem").delivered, cursor);
     let asked = world.when("nobody", Box::new(|_| late)).then_refuses("the audit stream siem was replaced");
@@ -175,7 +176,8 @@ fn report(upkeep: AuditStreamsSystemCommand) -> Command {
 
 fn caught_up(called: &'static str) -> Request {
     Box::new(move |world| {
-        let (version, through) = (stream(world, called).version, world.state.revision());
+        let version = stream(world, called).version;
+        let through = world.state.revision();
         report(AuditStreamsSystemCommand::Delivered { name: name(called), version, through })
     })
 }

@@ -112,7 +112,8 @@ impl Turnover {
         (self.create)(&mut world, 1);
         let rounds = self.caps.iter().map(|name| {
             let Usage { cap, used, .. } = fullest(&world, name);
-            let (step, reserve) = (used - fullest(&empty, name).used, cap.max / 4);
+            let step = used - fullest(&empty, name).used;
+            let reserve = cap.max / 4;
             (cap.max + reserve.min(RESERVE_MAX * step)).checked_div(step).expect("the gauge rises") + 1
         });
         let rounds = rounds.filter(|rounds| *rounds <= rounds_max).max().unwrap_or(2);

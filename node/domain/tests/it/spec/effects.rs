@@ -15,7 +15,8 @@ fn a_break_glass_grant_may_make_every_query() {
 
 #[test]
 fn every_record_has_the_stated_effect_and_a_restore_hides_no_change_of_access() {
-    let (full, mut faults) = (full_world().uncompared(), Vec::new());
+    let full = full_world().uncompared();
+    let mut faults = Vec::new();
     for operation in Operation::ALL {
         let (mut world, request) = match sample(*operation) {
             Sample::Asked(request) | Sample::Open(request) | Sample::Itself(request) => (full.clone(), request),
@@ -40,7 +41,8 @@ fn every_record_has_the_stated_effect_and_a_restore_hides_no_change_of_access() 
 fn wrong_effect(event: &Event, before: &State, after: &State) -> Option<&'static str> {
     let secrets = |state: &State| state.environments().flat_map(|home| home.secrets.values().cloned()).collect::<Vec<_>>();
     // `audit totals` counts the records that name a secret.
-    let (effect, names_secret) = (event.operation().effect(), event.audit_target().secret > 0);
+    let effect = event.operation().effect();
+    let names_secret = event.audit_target().secret > 0;
     if effect == Effect::Query && (event.is_change() || before.digest() != after.digest()) {
         Some("a query changes the state")
     } else if names_secret && (effect == Effect::SecretChange) != (secrets(before) != secrets(after)) {

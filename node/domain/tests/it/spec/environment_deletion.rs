@@ -22,7 +22,8 @@ pub(super) fn delete_environment(name: &str) -> Request {
 }
 
 fn recreate(version: u32) -> Request {
-    let (environment, wrapped_key) = (environment(HOME), wrapped_key("new"));
+    let environment = environment(HOME);
+    let wrapped_key = wrapped_key("new");
     keys::ask(KeysCommand::RecreateEnvironment { environment, id: [3; 16], description: String::new(), version, wrapped_key })
 }
 
@@ -87,7 +88,8 @@ fn a_deletion_bypasses_no_other_control() {
 /// Whatever an operation stores about an environment either prevents its deletion, is removed with it, or is listed here.
 #[test]
 fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
-    let (mut deletions, mut leftovers) = (0, Vec::new());
+    let mut deletions = 0;
+    let mut leftovers = Vec::new();
     let full = matrix::full_world().uncompared();
     for operation in Operation::ALL.iter().copied() {
         let (Sample::Asked(request) | Sample::Itself(request)) = sample(operation) else { continue };

@@ -32,7 +32,8 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         })),
         Operation::AccountSignOff => Sample::Asked(Box::new(|world| {
             world.establish_all([put_policy("guests", vec![rule("list", "none")]), create_user("guest", &["guests"])]);
-            let (account, leavers) = (principal("guest"), vec![principal("root")]);
+            let account = principal("guest");
+            let leavers = vec![principal("root")];
             ask(AreaCommand::Exposures(ExposuresCommand::SignOffAccount { account, leavers, reason: "checked".into() }))(world)
         })),
         _ => return None,
@@ -60,7 +61,8 @@ fn upkeep(step: ExposuresSystemCommand) -> Request {
 
 fn leak(at: &'static str) -> Request {
     Box::new(move |world| {
-        let (environment, version) = (environment("production"), world.secret(at).newest);
+        let environment = environment("production");
+        let version = world.secret(at).newest;
         ask(AreaCommand::Scan(ScanCommand::RecordLeak { environment, path: path(at), version, is_current: true }))(world)
     })
 }
@@ -70,7 +72,9 @@ fn report(versions: Vec<(VersionId, Access)>) -> Request {
 }
 
 fn sign_off(at: &str, reason: &str) -> Request {
-    let (environment, path, reason) = (environment("production"), path(at), reason.to_owned());
+    let environment = environment("production");
+    let path = path(at);
+    let reason = reason.to_owned();
     ask(AreaCommand::Exposures(ExposuresCommand::SignOff { environment, path, version: None, causes: Vec::new(), reason }))
 }
 
@@ -227,10 +231,8 @@ fn all_fingerprints() -> Vec<Fingerprints> {
 #[test]
 fn versions_of_earlier_releases_keep_their_bytes() {
     for (whole, expires) in [(None, None), (Some([3; 16]), Some(Stamp(u64::MAX)))] {
-        let (bytes, new) = (
-            codec::encode(Kind::Row, &(whole, expires)),
-            (whole.map_or(Fingerprints::None, Fingerprints::Unparsed), expires.into()),
-        );
+        let bytes = codec::encode(Kind::Row, &(whole, expires));
+        let new = (whole.map_or(Fingerprints::None, Fingerprints::Unparsed), expires.into());
         assert_eq!(codec::decode::<(Fingerprints, OptionalStamp)>(Kind::Row, &bytes).unwrap(), new);
         assert_eq!(codec::encode(Kind::Row, &new), bytes);
     }
@@ -240,8 +242,12 @@ fn versions_of_earlier_releases_keep_their_bytes() {
 fn events_and_rows_keep_their_bytes() {
     use exposures::{Departure, Exposure, ExposuresRow as R, Fact as F, Holder, Lineage, Progress, SignOff, ValueId};
     use {ExposureCause as C, ExposuresEvent as E};
-    let (ana, secret, record, at) = (|| principal("ana"), SecretId(7), Revision(9), Stamp(5));
-    let (version, value) = (VersionId { secret, number: 2 }, ValueId { secret, fingerprint: [3; 16] });
+    let ana = || principal("ana");
+    let secret = SecretId(7);
+    let record = Revision(9);
+    let at = Stamp(5);
+    let version = VersionId { secret, number: 2 };
+    let value = ValueId { secret, fingerprint: [3; 16] };
     let causes = vec![C::Leak, C::BreakGlass(4), C::Compromised(ana()), C::Leaver(ana())];
     let facts = vec![F::Copied { from: version, to: version }, F::Leaked(version), F::Known(version, ana(), Access::Entered)];
     let events = [

@@ -33,8 +33,10 @@ fn stored(state: &State) -> Vec<FinalAnswer> {
 
 #[test]
 fn no_change_of_the_operation_table_is_applied_after_its_refusal() {
-    let (full, refusal) = (full_world().uncompared(), Rejection::invalid("not in that state"));
-    let (mut covered, mut faults) = (Vec::new(), Vec::new());
+    let full = full_world().uncompared();
+    let refusal = Rejection::invalid("not in that state");
+    let mut covered = Vec::new();
+    let mut faults = Vec::new();
     for operation in Operation::ALL.iter().copied() {
         let (mut world, request) = match sample(operation) {
             Sample::Asked(request) => (full.clone(), request),
@@ -164,10 +166,12 @@ fn a_flood_of_refusals_is_bounded_and_evicts_no_receipt() {
     for (text_bytes, kept) in [(1, limits::RECEIPTS_MAX), (1024, limits::FINAL_ANSWERS_BYTES_MAX / 1024)] {
         let refused = given([current(), added("a", 1)])
             .when("root", refused_by_node(Operation::SecretPut, Rejection::invalid("x".repeat(text_bytes))));
-        let (mut state, mut decision) = (refused.world.state, refused.decision);
+        let mut state = refused.world.state;
+        let mut decision = refused.decision;
         let before = receipts(&state);
         for key in 1..=kept as u64 + 3 {
-            (decision.stamp, decision.fingerprint) = (Stamp(state.stamp().0 + 1), key);
+            decision.stamp = Stamp(state.stamp().0 + 1);
+            decision.fingerprint = key;
             state.apply(&decision).unwrap();
         }
         let answers = stored(&state);

@@ -61,7 +61,8 @@ fn a_founding_names_at_most_256_environments() {
 
 #[test]
 fn a_new_cluster_has_its_feature_level_before_any_member_has_announced_one() {
-    let (founding, level) = (Box::new(founding_of(["production"], [0; 32])), node_domain::operation::NEWEST_LEVEL);
+    let founding = Box::new(founding_of(["production"], [0; 32]));
+    let level = node_domain::operation::NEWEST_LEVEL;
     let world =
         newborn().when("nobody", Box::new(move |_| Command::FoundAtLevel { founding, level })).by("holdfast").then_is_done();
     assert_eq!(world.state.members().level(), level);

@@ -201,7 +201,8 @@ fn a_rule_may_grant_everything_but_says_so() {
 #[test]
 fn what_no_entry_of_the_log_holds_is_refused_before_it_is_decided() {
     let observed = |bytes: usize| {
-        let (operation, environment) = (node_domain::operation::Operation::SecretList, None);
+        let operation = node_domain::operation::Operation::SecretList;
+        let environment = None;
         vec![Event::Observed { operation, environment, subject: "x".repeat(bytes) }]
     };
     assert!(testing::check_size(observed(1000)).is_ok());

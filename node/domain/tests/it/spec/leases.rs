@@ -399,8 +399,11 @@ fn name_of(event: &LeasesEvent) -> &'static str {
 
 #[test]
 fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
-    let (place, lease) = (|| environment(HOME), || LeaseName::parse("orders/1842").unwrap());
-    let (about, leases, why) = ("orders/*".to_owned(), vec![lease()], "away".to_owned());
+    let place = || environment(HOME);
+    let lease = || LeaseName::parse("orders/1842").unwrap();
+    let about = "orders/*".to_owned();
+    let leases = vec![lease()];
+    let why = "away".to_owned();
     let events = [
         LeasesEvent::RolePut { environment: place(), role: Box::new(role(1000, 2000)) },
         LeasesEvent::RoleDeleted { environment: place(), name: role_name() },
@@ -417,7 +420,8 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
     let mut lines: Vec<_> = events
         .into_iter()
         .map(|event| {
-            let (name, event) = (name_of(&event).to_owned(), Event::Area(AreaEvent::Leases(event)));
+            let name = name_of(&event).to_owned();
+            let event = Event::Area(AreaEvent::Leases(event));
             let bytes = codec::encode(Kind::Event, &event);
             assert_eq!(codec::decode::<Event>(Kind::Event, &bytes).unwrap(), event, "{name} reads back");
             assert!(bytes.len() <= event.size_hint(), "{name}");

@@ -253,7 +253,8 @@ fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_sa
         let asked = world.clone().when("root", request);
         let recorded = asked.decision.events.iter().find(|event| event.operation() == *operation);
         let Some(replay::Requirement::All(rights)) = recorded.map(replay::Requirement::from_event) else { continue };
-        let (right, one) = (&rights[0], format!("{}x", rights[0].subject));
+        let right = &rights[0];
+        let one = format!("{}x", rights[0].subject);
         if PathPattern::parse(&one).is_err() {
             continue;
         }

@@ -28,7 +28,8 @@ fn plan(items: &'static [(&'static str, DifferenceKind)]) -> Request {
             to_version: newest(HOME, at),
             difference: Difference { kind: *kind, ..Difference::default() },
         };
-        let (from, to) = (environment(ELSEWHERE), environment(HOME));
+        let from = environment(ELSEWHERE);
+        let to = environment(HOME);
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items: items.iter().map(item).collect() }))
     })
 }
@@ -127,7 +128,8 @@ fn bound_to_staging(who: &'static str) -> Fact {
     Box::new(move |world| {
         let name = policy(format!("of-{who}").leak());
         let wish = TokenSpec::plain(world.draw_hash(), principal(who), vec![name], 0);
-        let (hash, environments) = (wish.hash, vec![environment(ELSEWHERE)]);
+        let hash = wish.hash;
+        let environments = vec![environment(ELSEWHERE)];
         world.establish(Command::CreateToken(Box::new(TokenSpec { environments, ..wish })));
         world.hold(who, hash);
     })
@@ -204,7 +206,8 @@ fn a_user() -> [Fact; 2] {
 fn logs_in(password_fits: bool, token: [u8; 32]) -> Request {
     Box::new(move |world| {
         let credential = world.state.identity().user(&called("ursula")).unwrap().credential;
-        let (user, factor) = (called("ursula"), SecondFactor::None);
+        let user = called("ursula");
+        let factor = SecondFactor::None;
         Command::Login(Box::new(LoginCommand::Password(PasswordLogin { user, credential, password_fits, factor, token })))
     })
 }
@@ -376,7 +379,9 @@ fn a_login_never_leaves_a_receipt_and_a_door_that_asks_again_for_the_same_token_
 fn whoever_does_not_hold_what_a_user_is_given_chooses_no_second_factor_for_him() {
     let enrol = || -> Request {
         Box::new(|_| {
-            let (name, sealed, recovery) = (called("ursula"), wrapped_key("totp"), vec![[3; 32]]);
+            let name = called("ursula");
+            let sealed = wrapped_key("totp");
+            let recovery = vec![[3; 32]];
             identity(IdentityCommand::EnrolTotp(TotpSpec { name, sealed, recovery }))
         })
     };

@@ -12,7 +12,8 @@ use node_domain::{Event, State};
 /// Creates an entry, moves it away and back, and deletes it. `is_found` builds the index before each change.
 fn follows(at: &str, settings: &[(&str, &str)], is_found: impl Fn(&State) -> bool) {
     let mut world = given([done(create_environment(VAULT))]);
-    let (home, secret) = (|| environment(VAULT), SecretId(1));
+    let home = || environment(VAULT);
+    let secret = SecretId(1);
     let custom = settings.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
     let added = Event::SecretVersionAdded {
         environment: home(),

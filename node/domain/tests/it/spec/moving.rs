@@ -11,7 +11,8 @@ fn a_copy_takes_the_newest_value_and_what_is_said_about_it() {
         .then_writes(1)
         .that_expires_in(Some(30 * DAY_MS))
         .recording(["secret.read production a v2 done", "secret.copy production b v1 done"]);
-    let (source, copied) = (asked.world.secret("a"), asked.world.secret("b"));
+    let source = asked.world.secret("a");
+    let copied = asked.world.secret("b");
     assert_eq!(copied.versions[0].seal, source.versions[1].seal);
     assert_eq!((&copied.about.tags, copied.about.kind), (&source.about.tags, SecretType::Token));
     assert_eq!(copied.about.max_versions, 0, "how many versions are kept is not copied");
@@ -65,7 +66,8 @@ fn a_copy_of_bytes_that_are_the_newest_no_more_is_refused() {
             "root",
             Box::new(|world| {
                 let sealed = world.fetch("production", "a", Some(1));
-                let (from, to) = (path("a"), path("b"));
+                let from = path("a");
+                let to = path("b");
                 node_domain::Command::Copy { environment: environment("production"), from, to, sealed, expect: None }
             }),
         )

@@ -449,7 +449,8 @@ fn keys_of_authorities_are_brought_under_the_newest_key_of_their_environment() {
     let sealed_by_first = |world: &World| world.state.areas().sealed_by(&environment(HOME), 1);
     assert_eq!(sealed_by_first(&world), Some("the key of a certificate authority"));
     let key = web(&world).keys[&name("key")].clone();
-    let (seal, payload) = (&key.sealed.seal, key.sealed.payload.clone().unwrap());
+    let seal = &key.sealed.seal;
+    let payload = key.sealed.payload.clone().unwrap();
     let anew = Sealed::new(2, seal.value_id, seal.size_bytes, false, payload);
     let kept =
         PkiSystemCommand::Keep { environment: environment(HOME), authority: name("web"), keys: vec![(key.id.clone(), anew)] };
@@ -466,7 +467,9 @@ fn bytes_of_every_event_and_row_never_drift() {
     let payload = Payload { wrapped_key: vec![0xAA; 4].into(), ciphertext: vec![0xBB; 8].into() };
     let sealed = Sealed::new(3, [0xCC; 16], 64, false, payload);
     let key = PkiItem::Key(Arc::new(CaKey { id: name("key"), name: "first".into(), kind: EC, sealed }));
-    let (begins, ends, revoked) = (Stamp(1_000_000), Stamp(9_000_000), Some(Stamp(5)));
+    let begins = Stamp(1_000_000);
+    let ends = Stamp(9_000_000);
+    let revoked = Some(Stamp(5));
     let issuer = PkiItem::Issuer(Arc::new(Issuer {
         id: name("root"),
         name: String::new(),

@@ -245,7 +245,8 @@ fn a_replay_says_what_a_policy_would_change_and_what_it_cannot_know() {
     for (last, decision) in &decisions {
         let first = last + 1 - decision.events.len() as u64;
         for (seq, event) in (first..).zip(&decision.events) {
-            let (actor, stamp) = (decision.actor.as_ref().map_or("-", |actor| actor.as_str()), decision.stamp);
+            let actor = decision.actor.as_ref().map_or("-", |actor| actor.as_str());
+            let stamp = decision.stamp;
             replay.replay(&RecordedRequest { seq, stamp, actor, accessor: decision.accessor, address: None, event });
         }
     }

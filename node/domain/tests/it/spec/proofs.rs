@@ -178,13 +178,15 @@ fn signatures_of_other_nodes_and_hashes_that_do_not_fit_are_refused() {
 
 #[test]
 fn the_bytes_of_proof_events_and_rows_never_change() {
-    let (signatures, destination) = (vec![signature(1, 7)], Destination::Webhook);
+    let signatures = vec![signature(1, 7)];
+    let destination = Destination::Webhook;
     let round =
         Round { id: 9, epoch: 2, first: 3, size: 7, base: 1, voters: vec![1], at: Stamp(4), signatures: signatures.clone() };
     let tail = Some([8; 32]);
     let checkpoint =
         SignedCheckpoint { round: 9, epoch: 2, first: 3, size: 7, root: [7; 32], tail, signatures, voters: 1, at: Stamp(5) };
-    let (round, checkpoint) = (Arc::new(round), Arc::new(checkpoint));
+    let round = Arc::new(round);
+    let checkpoint = Arc::new(checkpoint);
     let cosignature = Cosignature { checkpoint: checkpoint.clone(), bytes: vec![3; 76] };
     let refusal = WitnessRefusal::Discarded { first: 4, last: 6 };
     let status =

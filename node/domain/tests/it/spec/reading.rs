@@ -88,7 +88,8 @@ fn one_call_reads_1_to_256_secrets() {
 #[test]
 fn reading_changes_nothing_but_the_count_of_records() {
     let world = given([added("a", 1)]);
-    let (digest, revision) = (world.state.digest(), world.state.revision().0);
+    let digest = world.state.digest();
+    let revision = world.state.revision().0;
     let world = world.when("root", read("a")).when("root", list("")).when("root", history("a")).then_is_done();
     assert_eq!(world.state.digest(), digest);
     assert_eq!(world.state.revision().0, revision + 3);
@@ -108,7 +109,8 @@ fn a_listing_a_search_and_a_watch_leave_one_record_with_their_prefix() {
 #[test]
 fn a_watch_of_named_secrets_needs_read_on_each_and_list_only_on_its_folder() {
     let named = |names: [&'static str; 2], prefix: Option<&'static str>| -> Request {
-        let (environment, paths) = (environment(super::world::HOME), Vec::from(names.map(path)));
+        let environment = environment(super::world::HOME);
+        let paths = Vec::from(names.map(path));
         Box::new(move |_| Command::WatchPaths { environment, paths, prefix: prefix.map(str::to_owned) })
     };
     given([

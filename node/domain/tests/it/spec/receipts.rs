@@ -11,8 +11,10 @@ use node_domain::{CommandReply, Event, limits, testing};
 #[track_caller]
 fn assert_done_once<const N: usize>(facts: [Fact; N], request: fn() -> Request) {
     let first = given(facts).when_under((1, 1), "root", request());
-    let (answer, last) = (first.answer.clone().unwrap(), first.world.state.revision());
-    let (what, line) = (first.decision.events.last().unwrap().operation(), first.lines().pop().unwrap());
+    let answer = first.answer.clone().unwrap();
+    let last = first.world.state.revision();
+    let what = first.decision.events.last().unwrap().operation();
+    let line = first.lines().pop().unwrap();
     let digest = first.world.state.digest();
     let second = first.and(later_ms(5_000)).when_under((1, 1), "root", request()).then_answers(answer);
     assert_eq!(second.world.state.digest(), digest, "it was done twice");
@@ -201,7 +203,8 @@ fn the_oldest_receipts_are_forgotten_beyond_a_hundred_thousand() {
     // The founding's receipt has the same id as the first of these: not even that may keep the oldest from going.
     for at in 1..=limits::RECEIPTS_MAX as u64 + 3 {
         let request = u128::from(at).to_be_bytes();
-        let (actor, stamp) = (principal("root"), Stamp(start.0 + at));
+        let actor = principal("root");
+        let stamp = Stamp(start.0 + at);
         state
             .load_row(StateRow::Receipt(Receipt {
                 request,

@@ -6,7 +6,8 @@ use super::*;
 /// Asks in two worlds, and asserts that answer and record are the same in both.
 #[track_caller]
 fn assert_alike(one: World, other: World, who: &str, request: fn() -> Request) {
-    let (one, other) = (one.when(who, request()), other.when(who, request()));
+    let one = one.when(who, request());
+    let other = other.when(who, request());
     assert!(one.rejection().is_denial(), "{}", one.rejection());
     assert_eq!(one.rejection(), other.rejection());
     assert_eq!(one.lines(), other.lines());
@@ -82,7 +83,8 @@ fn a_denied_revocation_does_not_tell_whose_token_it_is_or_that_it_is_one() {
 #[test]
 fn a_denied_grant_does_not_tell_whether_the_policy_exists() {
     let facts = || [granted("ana", "tokens", "*")];
-    let (one, other) = (given(facts()), given(facts()).and(done(put_policy("p", vec![]))));
+    let one = given(facts());
+    let other = given(facts()).and(done(put_policy("p", vec![])));
     assert_alike(one, other, "ana", || create_token("carol", &["of-ana", "p"]));
 }
 
@@ -101,7 +103,8 @@ fn a_user_whose_name_comes_from_a_value_is_told_to_who_may_read_that() {
         world.state.may_see_user(&asking, &environment("production"), &path("db/a"), user)
     };
     let sees = |world: &World, who: &str| sees_him(world, who, "svc-7f");
-    let (of_value, of_schedule) = (named(""), named("svc-7f"));
+    let of_value = named("");
+    let of_schedule = named("svc-7f");
     assert_eq!((sees(&of_value, "ana"), sees(&of_value, "bob"), sees(&of_schedule, "ana")), (false, true, true));
     assert!(!sees_him(&of_value, "ana", ""), "nor what the outside system said before he was known");
 }

@@ -136,7 +136,8 @@ fn password_for(user: &'static str, address: &'static str, hash: [u8; 32]) -> Re
 pub(crate) fn log_in(hash: [u8; 32]) -> Request {
     Box::new(move |world| {
         members::all_understand(SSH_LEVEL)(world);
-        let (environment, folder) = (environment(HOME), String::new());
+        let environment = environment(HOME);
+        let folder = String::new();
         Command::Login(Box::new(LoginCommand::SshPassword { environment, folder, hash }))
     })
 }
@@ -194,7 +195,8 @@ fn nothing_is_signed_that_a_role_does_not_allow() {
 
 #[test]
 fn who_is_held_by_a_usual_option_neither_leaves_it_out_nor_changes_it() {
-    let (backup, anywhere) = (("force-command", "/bin/backup"), ("source-address", "0.0.0.0/0"));
+    let backup = ("force-command", "/bin/backup");
+    let anywhere = ("source-address", "0.0.0.0/0");
     let signed = |allowed: &[&str], asked: &[(&str, &str)]| {
         let critical_options = OptionRules { usual: options(&[backup]), allowed: texts(allowed) };
         let role = signing(CertificateSettings { critical_options, ..for_users() });
@@ -358,7 +360,8 @@ fn bytes_of_every_event_and_row_never_drift() {
     let role = Arc::new(SshRole { version: 3, ..signing(for_users()) });
     let certificate =
         Certificate { critical_options: options(&[("force-command", "ls")]), ..role.certificate("web", "ana", &wish()).unwrap() };
-    let (password, accessor) = (Arc::new(password()), Accessor::from_hash(&PASSWORD));
+    let password = Arc::new(password());
+    let accessor = Accessor::from_hash(&PASSWORD);
     let about = "ssh/creds/".to_owned();
     let events = [
         ("AuthorityPut", SshEvent::AuthorityPut { place: place("ca", PathKind::Authority), authority: authority.clone() }),

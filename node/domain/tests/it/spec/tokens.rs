@@ -325,7 +325,9 @@ fn a_token_for_which_there_is_no_room_is_refused_unless_some_have_ended() {
     let make = |after_ms| {
         let stamp = founded.stamp().plus_ms(after_ms);
         let context = Context { credential: Some([0; 32]), request: [1; 16], fingerprint: 1, ..Context::at(stamp) };
-        let (hash, principal, policies) = ([9; 32], principal("bob"), vec![policy("root")]);
+        let hash = [9; 32];
+        let principal = principal("bob");
+        let policies = vec![policy("root")];
         decide(&full, &context, Command::CreateToken(Box::new(TokenSpec::plain(hash, principal, policies, 0))))
             .map(|(events, _)| events.len())
     };

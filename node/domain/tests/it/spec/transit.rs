@@ -71,7 +71,8 @@ fn cards(asking: Asking) -> Request {
 
 pub(crate) fn uses(deed: KeyOperation) -> Asking {
     Box::new(move |_| {
-        let (environment, key) = (environment(HOME), path("cards"));
+        let environment = environment(HOME);
+        let key = path("cards");
         TransitCommand::Use { environment, key, operation: deed, version: 0, texts: 1 }
     })
 }
@@ -209,7 +210,8 @@ fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_e
     assert_eq!(sealed_by_first(&world), Some("a transit key"));
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().clone();
     let anew = |version: &Arc<KeyVersion>| {
-        let (seal, payload) = (&version.sealed.seal, version.sealed.payload.clone().unwrap());
+        let seal = &version.sealed.seal;
+        let payload = version.sealed.payload.clone().unwrap();
         (version.number, Sealed::new(2, seal.value_id, seal.size_bytes, false, payload))
     };
     let versions: Vec<_> = key.versions.values().map(anew).collect();

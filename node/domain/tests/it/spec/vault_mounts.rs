@@ -84,7 +84,8 @@ fn no_mount_gets_a_folder_in_which_secrets_of_another_stand() {
     let told = format!("eve may not write mount team in the system: {ELSEWHERE}");
     let world = world.when("eve", say("mounts/team", [("at", "kv/team/"), ("version", "2")])).then_denies(&told);
     let destroy: Request = Box::new(|_| {
-        let (environment, path) = (environment(VAULT), path("kv/team/ceo"));
+        let environment = environment(VAULT);
+        let path = path("kv/team/ceo");
         Command::Destroy { environment, path, versions: Selection::All }
     });
     assert_eq!(folder(&world.and(done(destroy)), "team", ("version", "2")).unwrap(), "kv/team/");
@@ -221,7 +222,8 @@ fn secret_leads_to_production_or_to_the_only_environment() {
 fn nothing_is_said_of_an_authority_before_it_is_mounted_or_by_the_address_of_its_cluster() {
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "mounts/ca", 1)]), keeper("ana"));
     let follows = ("default_follows_latest_issuer", "yes");
-    let (at, kind) = (("at", "pki/ca/"), ("type", "pki"));
+    let at = ("at", "pki/ca/");
+    let kind = ("type", "pki");
     let told = |setting: &str| format!("ana may not update pki/ca/config/{setting} in vault: no rule allows it");
     let world = world.when("ana", say("mounts/ca", [("off", "true"), follows])).then_is_done();
     let world = world.when("ana", say("mounts/ca", [at, kind, follows])).then_denies(&told("issuers"));

@@ -44,12 +44,15 @@ fn a_mount_has_a_folder_of_its_own_name() {
 #[test]
 fn a_rule_is_about_a_mount_by_its_name_or_that_of_a_folder_around_it() {
     let is_about = |path: &str, (engine, folder): (&str, &str)| {
-        let (environment, path) = (Some(environment(VAULT)), PathPattern::parse(path).unwrap());
-        let (capabilities, conditions) = (Capabilities::EVERY, Conditions::default());
+        let environment = Some(environment(VAULT));
+        let path = PathPattern::parse(path).unwrap();
+        let capabilities = Capabilities::EVERY;
+        let conditions = Conditions::default();
         let said = [("type", engine), (FOLDER, folder)].map(|(name, text)| (name.to_owned(), text.to_owned()));
         targets_mount(&Rule { environment, path, capabilities, deny: false, conditions }, &said.into())
     };
-    let (secrets, flat) = (("", "kv/team/hr/"), ("", "kv/team~2Fhr/"));
+    let secrets = ("", "kv/team/hr/");
+    let flat = ("", "kv/team~2Fhr/");
     for path in ["kv/team/hr/*", "kv/team/hr/pay/ceo", "kv/team/*", "kv/team/+/ceo"] {
         assert!(is_about(path, secrets) && !is_about(path, flat), "{path}");
     }

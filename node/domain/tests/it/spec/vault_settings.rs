@@ -66,10 +66,12 @@ fn giving_payments() -> [Fact; 7] {
     let grants = || Grants { policies: vec![policy("payments")], ttl_ms: 60_000, ..Grants::default() };
     let ask = |command| -> Fact { done(Box::new(move |_| Command::Identity(Box::new(command)))) };
     let role = |name: &str| {
-        let (common_names, name) = (vec![name.to_owned()], IdentityName::parse(name).unwrap());
+        let common_names = vec![name.to_owned()];
+        let name = IdentityName::parse(name).unwrap();
         ask(IdentityCommand::PutCertRole { name, names: Vec::new(), common_names, grants: grants() })
     };
-    let (name, role_id) = (IdentityName::parse("ci").unwrap(), [1; 16]);
+    let name = IdentityName::parse("ci").unwrap();
+    let role_id = [1; 16];
     let machine = IdentityCommand::CreateMachine { name, role_id, grants: grants(), secret_ttl_ms: 0, secret_uses: 0 };
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let name = IdentityName::parse("zed").unwrap();
@@ -245,7 +247,9 @@ fn whoever_wrote_some_of_a_text_stays_known_whatever_others_change_in_it() {
     ]);
     let put = |expect: Option<Expectation>, custom| -> Request {
         Box::new(move |world| {
-            let (environment, path, sealed) = (environment(VAULT), path("policies/team"), world.seal("a policy"));
+            let environment = environment(VAULT);
+            let path = path("policies/team");
+            let sealed = world.seal("a policy");
             let about = MetadataPatch { custom, ..MetadataPatch::default() };
             Command::Put { environment, path, sealed, expect, about, patch: expect.is_some() }
         })
@@ -282,7 +286,9 @@ fn whoever_wrote_a_text_that_was_copied_stays_known_when_the_copy_is_brought_bac
         Command::Copy { environment: environment(VAULT), from: path("kv/team"), to: path("policies/team"), sealed, expect: None }
     });
     let anew: Request = Box::new(|world| {
-        let (environment, path, sealed) = (environment(VAULT), path("policies/team"), world.seal("another policy"));
+        let environment = environment(VAULT);
+        let path = path("policies/team");
+        let sealed = world.seal("another policy");
         let about = MetadataPatch { custom: Some(BTreeMap::new()), ..MetadataPatch::default() };
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     });
@@ -302,14 +308,17 @@ fn about_newest(command: fn(EnvironmentName, SecretPath, Selection) -> Command, 
 }
 
 fn move_to_role() -> Request {
-    let (from, to) = (path("kv/app"), path("roles-elsewhere/jwt/app"));
+    let from = path("kv/app");
+    let to = path("roles-elsewhere/jwt/app");
     Box::new(|_| Command::Move { environment: environment(VAULT), from, to, held: None })
 }
 
 fn promote_to_role() -> Request {
-    let (from, to) = (path("kv/app"), path("roles-elsewhere/jwt/app"));
+    let from = path("kv/app");
+    let to = path("roles-elsewhere/jwt/app");
     let item = PromotionItem { from, from_version: 1, to, to_version: 0, difference: Difference::default() };
-    let (from, to) = (environment("production"), environment(VAULT));
+    let from = environment("production");
+    let to = environment(VAULT);
     guard::guard(GuardCommand::PlanPromotion { from, to, items: vec![item] })
 }
 

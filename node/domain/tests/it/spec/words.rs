@@ -148,7 +148,9 @@ pub(crate) fn patch_if(at: &'static str, version: u64) -> Request {
 
 pub(crate) fn patch_expecting(at: &'static str, expect: Option<Expectation>) -> Request {
     Box::new(move |world| {
-        let (environment, path, sealed) = (environment(HOME), path(at), world.seal("patched value"));
+        let environment = environment(HOME);
+        let path = path(at);
+        let sealed = world.seal("patched value");
         Command::Put { environment, path, sealed, expect, about: MetadataPatch::default(), patch: true }
     })
 }

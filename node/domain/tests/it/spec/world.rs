@@ -49,7 +49,8 @@ pub(crate) fn given<const N: usize>(facts: [Fact; N]) -> World {
 pub(crate) fn newborn() -> World {
     let state = State::empty([7; 16]);
     let tokens = BTreeMap::from([("root".to_owned(), [0; 32])]);
-    let (rules, values) = (BTreeMap::new(), HashMap::new());
+    let rules = BTreeMap::new();
+    let values = HashMap::new();
     let head = ComparedHead::new(state.clone());
     World { head, state, now: Stamp(DAWN_US), tokens, rules, values, drawn: 0, address: None, is_compared: true }
 }

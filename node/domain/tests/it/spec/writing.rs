@@ -414,7 +414,8 @@ fn metadata_is_encoded_alike_however_it_is_kept_in_memory() {
     for about in
         [SecretMetadata::default(), SecretMetadata { owner: "team-db".into(), ttl_ms: Some(0), ..SecretMetadata::default() }]
     {
-        let (bytes, stored) = (encode(Kind::Row, &about), StoredMetadata::from(about.clone()));
+        let bytes = encode(Kind::Row, &about);
+        let stored = StoredMetadata::from(about.clone());
         assert_eq!(*stored, about);
         assert_eq!(encode(Kind::Row, &stored), bytes);
         assert_eq!(decode::<StoredMetadata>(Kind::Row, &bytes).unwrap(), stored);

@@ -53,7 +53,8 @@ pub(super) async fn link_principal(
     }
     let entities = &view.state.areas().entities;
     let mount = mount.accessor();
-    let (current, wanted) = (entities.alias_for(&principal), entities.alias_at(false, &mount, name));
+    let current = entities.alias_for(&principal);
+    let wanted = entities.alias_at(false, &mount, name);
     if let Some((entry, alias)) = current {
         let is_same = wanted.is_some_and(|(wanted, _)| wanted.id == entry.id);
         // While a mount is being reconfigured, its issuers briefly lack its keys and yield no alias names. Keep the existing

@@ -132,7 +132,8 @@ mod tests {
             networks: convert::networks(&texts(["10.0.0.0/8", "192.0.2.1/32"])).unwrap(),
             ..Default::default()
         };
-        let (policies, networks) = (texts(["other", "app"]), texts(["192.0.2.1", "10.0.0.0/8"]));
+        let policies = texts(["other", "app"]);
+        let networks = texts(["192.0.2.1", "10.0.0.0/8"]);
         let wanted = v1::Grants { policies, networks, ..Default::default() };
         assert!(is_unchanged(&known, &wanted));
         assert!(!is_unchanged(&known, &v1::Grants { networks: Vec::new(), ..wanted.clone() }));

@@ -93,12 +93,14 @@ mod tests {
         let values = [0, 60_000, 3_600_000, TTL_MS_MAX, 2 * TTL_MS_MAX];
         for written in values.into_iter().flat_map(|ttl_ms| values.map(|max_ms| Lifetimes { ttl_ms, max_ms })) {
             for period_ms in [0, 120_000] {
-                let (mut grants, mut settings) = (v1::Grants::default(), Entry::new());
+                let mut grants = v1::Grants::default();
+                let mut settings = Entry::new();
                 written.apply(&mut grants, period_ms);
                 assert!(0 < grants.ttl_ms && grants.ttl_ms <= grants.ttl_ms_max && grants.ttl_ms_max <= TTL_MS_MAX);
                 written.store(&grants, &mut settings);
                 assert_eq!(Lifetimes::load(&grants, &settings), written, "period {period_ms}");
-                (grants.ttl_ms, grants.ttl_ms_max) = (1000, 2000);
+                grants.ttl_ms = 1000;
+                grants.ttl_ms_max = 2000;
                 assert_eq!(Lifetimes::load(&grants, &settings), Lifetimes { ttl_ms: 1000, max_ms: 2000 });
             }
         }

@@ -83,7 +83,8 @@ pub(super) fn is_mounted(vault: &Vault, rest: &str) -> bool {
 
 /// Whether a path below `auth/` belongs to an auth mount of this namespace.
 pub(super) fn is_in_namespace(vault: &Vault, namespace: &str, rest: &str) -> bool {
-    let (prefix, full_path) = (format!("{namespace}/"), format!("{namespace}/{rest}"));
+    let prefix = format!("{namespace}/");
+    let full_path = format!("{namespace}/{rest}");
     find_mount(&vault.auth_mounts_above(&full_path), &full_path).is_some_and(|(mount, _)| mount.path.starts_with(&prefix))
 }
 
@@ -216,7 +217,8 @@ impl<'a> Mount<'a> {
         if !self.is_built_in() || owner.is_built_in() {
             return Ok(());
         }
-        let (prefix, path) = (name_prefix(owner.path), owner.path);
+        let prefix = name_prefix(owner.path);
+        let path = owner.path;
         Err(Refusal::invalid(format!(
             "names that begin with {prefix:?} belong to auth/{path}: use that path, or choose another name"
         )))
@@ -247,7 +249,8 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
 
 /// Whether a write to this path below `auth/` creates a role or a user. Vault checks this only for these paths.
 pub(super) fn would_create(vault: &Vault, call: &Call, rest: &str) -> bool {
-    let (mounts, view) = (vault.auth_mounts_above(rest), vault.services.view());
+    let mounts = vault.auth_mounts_above(rest);
+    let view = vault.services.view();
     let Some((mount, rest)) = find_mount(&mounts, rest) else { return false };
     let Some((folder, name)) = rest.trim_end_matches('/').split_once('/').filter(|(_, name)| !name.contains('/')) else {
         return false;

@@ -95,7 +95,8 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     call.refuse_any(&["bound_cidrs", "token_bound_cidrs"], "Create the token with a token role that has token_bound_cidrs")?;
     let text = custom_id(call, vault.services.authn.passwords.characters_min())?;
     let parent = vault.authenticate(call).await?;
-    let (no_parent, acl_sudo) = (call.is_on("no_parent")?, vault.acl_sudo(call));
+    let no_parent = call.is_on("no_parent")?;
+    let acl_sudo = vault.acl_sudo(call);
     check_sudo(vault, call, &parent, text.is_some()).await?;
     let principal = choose_principal(vault, call, &parent).await?;
     let role = match role {
@@ -226,7 +227,8 @@ impl Lifetime {
         let period = role.number("period").or(duration("period")?);
         let ttl_ms = duration("ttl")?.or(duration("lease")?);
         let tuned = |name: &str| Some(number(mount, name).saturating_mul(1000)).filter(|ms| *ms > 0);
-        let (default_ms, max_ms) = (tuned("default_lease_ttl").unwrap_or(TTL_MS_MAX), tuned("max_lease_ttl"));
+        let default_ms = tuned("default_lease_ttl").unwrap_or(TTL_MS_MAX);
+        let max_ms = tuned("max_lease_ttl");
         let initial = period.or(ttl_ms).or((!is_root || explicit_max.is_some()).then_some(default_ms));
         let initial = initial.map(|ms| ms.min(max_ms.unwrap_or(u64::MAX)));
         let default_max = if is_root { max_ms.filter(|_| initial.is_some()) } else { max_ms.or(Some(TTL_MS_MAX)) };

@@ -119,7 +119,8 @@ impl Role {
         requested: Option<Vec<String>>,
         parent: impl FnOnce() -> Vec<String>,
     ) -> Result<Vec<String>, Refusal> {
-        let (allowed, globs) = (self.list("allowed_policies"), self.list("allowed_policies_glob"));
+        let allowed = self.list("allowed_policies");
+        let globs = self.list("allowed_policies_glob");
         let allows_all = allowed.is_empty() && globs.is_empty();
         let matches_glob =
             |name: &str| matches_any(&globs, name) || matches_any(&self.lowercase_list("allowed_policies_glob"), name);
@@ -135,7 +136,8 @@ impl Role {
             None if allows_all => parent(),
             None => allowed,
         };
-        let (refused, globs) = (self.lowercase_list("disallowed_policies"), self.lowercase_list("disallowed_policies_glob"));
+        let refused = self.lowercase_list("disallowed_policies");
+        let globs = self.lowercase_list("disallowed_policies_glob");
         let is_refused = |name: &String| refused.contains(name) || matches_any(&globs, name);
         match chosen.iter().find(|name| is_refused(&name.to_lowercase())) {
             Some(name) => Err(Refusal::invalid(format!("token policy {name:?} is disallowed by this role")).recorded()),
@@ -204,7 +206,8 @@ impl Role {
         // Also return the deprecated names, because some clients read only those.
         for (name, current) in DURATIONS {
             let seconds = self.number(name).unwrap_or(0) / 1000;
-            (data[name], data[current]) = (seconds.into(), seconds.into());
+            data[name] = seconds.into();
+            data[current] = seconds.into();
         }
         if let Some(uses) = self.number("num_uses") {
             data["token_num_uses"] = uses.into();
@@ -226,7 +229,8 @@ pub(super) async fn route(vault: &Vault, call: &Call, name: &str) -> Result<Repl
     match (call.verb, name) {
         (Verb::List, "") => {
             vault.authorize(call, "tokens", "", "").await?;
-            let (roles, prefix) = (vault.entries(KIND).into_iter().filter(|(_, role)| is_own(role)), call.qualify(""));
+            let roles = vault.entries(KIND).into_iter().filter(|(_, role)| is_own(role));
+            let prefix = call.qualify("");
             Reply::keys(roles.filter_map(|(name, _)| name.strip_prefix(&prefix).map(str::to_owned)).collect())
         }
         (_, "") => Err(Refusal::unsupported_path()),

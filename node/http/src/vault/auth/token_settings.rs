@@ -128,7 +128,8 @@ mod tests {
             policies: policies.iter().map(|name| (*name).to_owned()).collect(),
             ..v1::Grants::default()
         };
-        let (mut settings, mut told) = (Entry::new(), Vec::new());
+        let mut settings = Entry::new();
+        let mut told = Vec::new();
         for (body, policies) in [
             (json!({ "token_num_uses": 3 }), &[][..]),
             (json!({ "token_no_default_policy": true }), &["default"]),

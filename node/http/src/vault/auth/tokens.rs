@@ -96,9 +96,11 @@ fn token_to_json(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> V
 
 /// Looks up a wrapping token by its accessor, if the ordinary lookup was permitted but `failed` with `NotFound`.
 fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -> Option<Reply> {
-    let (view, accessor) = (vault.services.view(), Accessor::parse(accessor).ok()?);
+    let view = vault.services.view();
+    let accessor = Accessor::parse(accessor).ok()?;
     let wrapped = view.state.identity().wrapped_by_accessor(&accessor, call.now).filter(|_| failed.code() == Code::NotFound)?;
-    let (created_ms, expires_ms) = (wrapped.created.as_ms(), wrapped.expires.as_ms());
+    let created_ms = wrapped.created.as_ms();
+    let expires_ms = wrapped.expires.as_ms();
     let seconds_from = |ms: u64| seconds_between(ms, expires_ms);
     Some(Reply::data(json!({
         "accessor": accessor.to_string(),
@@ -344,7 +346,9 @@ mod tests {
             ("jwt", "jwt/corp.people/ana", "auth/corp/login/ana"),
             ("token", "ana", "auth/token/create"),
         ] {
-            let (login, principal, parent) = (login.to_owned(), principal.to_owned(), "0a".to_owned());
+            let login = login.to_owned();
+            let principal = principal.to_owned();
+            let parent = "0a".to_owned();
             let token = v1::Token { login, principal, parent, ..Default::default() };
             assert_eq!(token_path(&logins, &token), path);
         }

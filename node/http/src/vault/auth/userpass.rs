@@ -30,7 +30,9 @@ pub(super) const USERS: &str = "users";
 pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
     let mut segments = rest.splitn(3, '/');
     let mut next = || segments.next().unwrap_or_default();
-    let (resource, name, part) = (next(), next(), next());
+    let resource = next();
+    let name = next();
+    let part = next();
     let user = mount.identity(&mount.stored_name(name));
     if resource == "users" {
         mount.check_ownership(vault, &user)?;

@@ -111,9 +111,11 @@ async fn read_vault_fields(call: &Call, environment: &str, name: &str) -> Result
 
 /// Returns a connection's settings from local state. Expose them only after a service has authorized the caller.
 fn effective_settings(vault: &Vault, environment: &str, name: &str) -> Option<Value> {
-    let (view, environment_name) = (vault.services.view(), EnvironmentName::parse(environment).ok()?);
+    let view = vault.services.view();
+    let environment_name = EnvironmentName::parse(environment).ok()?;
     let found = view.state.rotation().environment(&environment_name).connections.get(name)?;
-    let (kind, tls_off) = (found.kind.word(), matches!(found.tls, SystemTls::Off));
+    let kind = found.kind.word();
+    let tls_off = matches!(found.tls, SystemTls::Off);
     let address = Address { server: found.servers().0.to_owned(), database: found.database.clone(), tls_off };
     let mode = if kind == "postgres" && matches!(found.tls, SystemTls::CaOnly { .. }) { "?sslmode=verify-ca" } else { "" };
     let mut effective = json!({
@@ -167,7 +169,8 @@ async fn store_vault_fields(
     if !is_new && fields.json.is_empty() {
         return Ok(());
     }
-    let (environment, path) = (environment.to_owned(), format!("{CONNECTIONS}{name}"));
+    let environment = environment.to_owned();
+    let path = format!("{CONNECTIONS}{name}");
     // Native rules may allow changing a connection without allowing writes to this path. A restriction that cannot be stored is
     // still an error.
     let restricts = call.texts("allowed_roles")?.is_some_and(|roles| !roles.iter().any(|role| role == "*"));
@@ -226,9 +229,10 @@ fn check_trust(call: &Call, connection: &v1::Connection) -> Result<(), Refusal> 
 pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let [user, password] =
         parse_credentials(&connection_url(call)?.unwrap_or_default()).map_or([None, None], |login| login.map(Some));
-    let (user_param, password) = (call.text("username")?, call.text("password")?.or(password));
-    let (existing, vault_fields) =
-        (find(call, environment, name).await?, parse_vault_fields(call, user_param.as_deref().or(user.as_deref()))?);
+    let user_param = call.text("username")?;
+    let password = call.text("password")?.or(password);
+    let existing = find(call, environment, name).await?;
+    let vault_fields = parse_vault_fields(call, user_param.as_deref().or(user.as_deref()))?;
     // Terraform sends an empty name if the user is in the URL.
     let user = user_param.clone().filter(|name| !name.is_empty()).or(user).or(user_param);
     let is_new = existing.is_none();
@@ -256,7 +260,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         if primary(&connection) != address.server {
             connection.address = address.server;
         }
-        (connection.database, connection.tls_off) = (address.database, address.tls_off);
+        connection.database = address.database;
+        connection.tls_off = address.tls_off;
     } else if let Some(host) = call.text("host")? {
         connection.address = format!("{host}:{}", call.text("port")?.unwrap_or_else(|| port.to_string()));
         connection.tls_off = !call.is_on("tls")?;

@@ -119,7 +119,8 @@ async fn fetch_all(call: &Call, environment: &str, prefix: &str) -> Result<Vec<v
 async fn look_up(call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let found = fetch_all(call, environment, name).await?.into_iter().find(|lease| lease.name == name);
     let lease = found.ok_or_else(|| Refusal::invalid("invalid lease").recorded())?;
-    let (id, is_renewable) = (format!("{CREDENTIALS}{name}"), lease.state == "active");
+    let id = format!("{CREDENTIALS}{name}");
+    let is_renewable = lease.state == "active";
     Ok(Reply::lease(&id, (lease.created_at_ms, lease.expires_at_ms), is_renewable, call.now))
 }
 

@@ -72,7 +72,8 @@ pub(super) fn would_create(vault: &Vault, mount: &Mount, rest: &str) -> bool {
     else {
         return false;
     };
-    let (view, name) = (vault.services.view(), format!("{}{name}", mount.name_prefix()));
+    let view = vault.services.view();
+    let name = format!("{}{name}", mount.name_prefix());
     let rotation = view.state.rotation().environment(&env);
     match kind {
         "config" => !rotation.connections.keys().any(|existing| existing.as_str() == name),

@@ -55,10 +55,13 @@ pub(super) async fn ttl_ms_from_mount(
 ) -> Result<u64, Refusal> {
     let ms = |setting: &str| mount.map(|mount| mount.lease_seconds(setting).saturating_mul(1000)).filter(|ms| *ms > 0);
     let find_role = || {
-        let (environment, name) = (EnvironmentName::parse(environment).ok()?, CredsRoleName::parse(name).ok()?);
+        let environment = EnvironmentName::parse(environment).ok()?;
+        let name = CredsRoleName::parse(name).ok()?;
         let view = vault.services.view();
         let role = view.state.areas().leases.role(&environment, &name)?;
-        let (privileges, ttl_ms, ttl_ms_max) = (role.rights_of.clone(), role.ttl_ms, role.ttl_ms_max);
+        let privileges = role.rights_of.clone();
+        let ttl_ms = role.ttl_ms;
+        let ttl_ms_max = role.ttl_ms_max;
         Some(v1::CredentialRole { rights_of: privileges, ttl_ms, ttl_ms_max, ..Default::default() })
     };
     let Some((default_ms, role)) = ms("default_lease_ttl").and_then(|ms| Some((ms, find_role()?))) else { return Ok(0) };
@@ -87,7 +90,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let request = existing
         .as_ref()
         .map_or_else(|| with_default_ttls(call), |existing| verbatim.complete_request(&effective_settings(existing)));
-    let (call, existing) = (&request, existing.unwrap_or_default());
+    let call = &request;
+    let existing = existing.unwrap_or_default();
     call.refuse_any(&["credential_type"], "Database users always get a password").map_err(Refusal::recorded)?;
     let statements = statements(call)?.replace("{{username}}", "{{name}}");
     let privileges = if statements.is_empty() {
@@ -118,7 +122,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         request.body.remove("creation_statements");
     }
     verbatim.store(&request, effective_settings(&role)).await?;
-    let (view, env) = (vault.services.view(), EnvironmentName::parse(environment));
+    let view = vault.services.view();
+    let env = EnvironmentName::parse(environment);
     let exists = env.is_ok_and(|env| view.state.rotation().environment(&env).connections.contains_key(connection.as_str()));
     let warning = (!exists).then(|| format!("the role cannot issue credentials until the connection {db_name:?} exists"));
     Ok(Reply::done(warning.into_iter().collect()))
@@ -180,7 +185,8 @@ fn format_statements(privileges: &str) -> String {
 /// Extracts the statements that grant privileges, followed by those that set defaults, or just `GRANT` if there are neither.
 /// Returns `None` if another statement does more than create the user, or if there are defaults without grants.
 fn parse_grants(statements: &str) -> Option<String> {
-    let (mut grants, mut defaults) = (Vec::new(), Vec::new());
+    let mut grants = Vec::new();
+    let mut defaults = Vec::new();
     for statement in statements.split(';') {
         let words: Vec<&str> = statement.split_whitespace().collect();
         let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();

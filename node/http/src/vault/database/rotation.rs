@@ -55,7 +55,8 @@ pub(super) async fn rotate_now(vault: &Vault, call: &Call, environment: &str, pa
 
 impl Rotation<'_> {
     async fn start(&self) -> Result<(), Status> {
-        let (environment, paths) = (self.environment.to_owned(), vec![self.path.to_owned()]);
+        let environment = self.environment.to_owned();
+        let paths = vec![self.path.to_owned()];
         let request = v1::RotateNowRequest { environment, paths, ..Default::default() };
         client!(self.call.requester(), rotations_client::RotationsClient).now(request).await.map(drop)
     }
@@ -66,7 +67,8 @@ impl Rotation<'_> {
 
     /// Returns the rotation that is in progress or in its grace period.
     fn current_run(&self) -> Option<Arc<Run>> {
-        let (view, env) = (self.vault.services.view(), EnvironmentName::parse(self.environment).ok()?);
+        let view = self.vault.services.view();
+        let env = EnvironmentName::parse(self.environment).ok()?;
         let secret = view.state.environment(&env).ok()?.secrets.get(self.path)?;
         view.state.rotation().environment(&env).runs.get(&secret.id).cloned()
     }

@@ -82,7 +82,8 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
 
 /// Returns a role's settings from local state. Call this only after a service has authorized the caller.
 fn effective_settings(vault: &Vault, environment: &str, name: &str) -> Option<Value> {
-    let (view, env) = (vault.services.view(), EnvironmentName::parse(environment).ok()?);
+    let view = vault.services.view();
+    let env = EnvironmentName::parse(environment).ok()?;
     let secret = view.state.environment(&env).ok()?.secrets.get(format!("{FOLDER}{name}").as_str())?;
     let schedule = view.state.rotation().environment(&env).schedules.get(&Target::Secret(secret.path.clone()))?;
     let external = schedule.outside.as_ref()?;
@@ -188,7 +189,8 @@ pub(super) async fn rotate(vault: &Vault, call: &Call, environment: &str, name: 
 /// Deletes a static role. Its user stays in the database, with its last password.
 pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let settings_key = (environment, KIND, name);
-    let (environment, path) = (environment.to_owned(), format!("{FOLDER}{name}"));
+    let environment = environment.to_owned();
+    let path = format!("{FOLDER}{name}");
     let request = v1::DeleteScheduleRequest { environment: environment.clone(), path: path.clone(), ..Default::default() };
     match client!(call.requester(), schedules_client::SchedulesClient).delete(request).await {
         Err(status) if status.code() == Code::NotFound => return Ok(Reply::NoContent),
@@ -202,7 +204,8 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
 
 /// Returns the rotation period from local state, so that readers of the password need no permission on schedules.
 fn stored_period_ms(vault: &Vault, environment: &str, path: &str) -> Option<u64> {
-    let (view, name) = (vault.services.view(), EnvironmentName::parse(environment).ok()?);
+    let view = vault.services.view();
+    let name = EnvironmentName::parse(environment).ok()?;
     let secret = view.state.environment(&name).ok()?.secrets.get(path)?;
     match view.state.rotation().environment(&name).schedule(secret)?.when {
         When::Every(ms) => Some(ms),

@@ -233,7 +233,8 @@ mod tests {
     fn whoever_writes_an_alias_of_certificates_again_adds_nobody() {
         let principal = |name: &str| PrincipalName::parse(name).unwrap();
         let found = vec![principal("cert/people/ana"), principal("cert/partners/ana")];
-        let (ana, bob) = (EntityId([1; 16]), EntityId([2; 16]));
+        let ana = EntityId([1; 16]);
+        let bob = EntityId([2; 16]);
         let after = |mount: &str, of: EntityId| {
             let alias = Alias {
                 of: ana,

@@ -173,7 +173,8 @@ impl IdentityContext<'_> {
     /// Parses a list of ids and removes duplicates.
     pub(super) fn ids(&self, field: &str, error_prefix: &str) -> Result<Option<Vec<EntityId>>, Refusal> {
         let Some(texts) = self.call.texts(field)? else { return Ok(None) };
-        let (mut ids, mut seen) = (Vec::with_capacity(texts.len()), BTreeSet::new());
+        let mut ids = Vec::with_capacity(texts.len());
+        let mut seen = BTreeSet::new();
         for text in texts {
             let id = parse_id(&text).ok_or_else(|| Refusal::invalid(format!("{error_prefix} {text:?}")))?;
             if seen.insert(id) {

@@ -36,7 +36,8 @@ impl Selector<'_> {
 pub(super) async fn route(ctx: &IdentityContext<'_>, rest: &[&str]) -> Result<Reply, Refusal> {
     match (rest, ctx.call.verb) {
         ([], Verb::Write) => {
-            let (id, name) = (ctx.call.text("id")?.unwrap_or_default(), ctx.call.text("name")?);
+            let id = ctx.call.text("id")?.unwrap_or_default();
+            let name = ctx.call.text("name")?;
             write(ctx, &id, name).await
         }
         (["id", id], Verb::Write) => write(ctx, id, ctx.call.text("name")?).await,
@@ -75,7 +76,8 @@ impl EntitySpec {
 
 async fn write(ctx: &IdentityContext<'_>, id: &str, name: Option<String>) -> Result<Reply, Refusal> {
     let name = name.filter(|name| !name.is_empty());
-    let (disabled, metadata) = (ctx.call.flag("disabled")?, ctx.string_map("metadata")?);
+    let disabled = ctx.call.flag("disabled")?;
+    let metadata = ctx.string_map("metadata")?;
     let path = ctx.subject(false, name.as_deref().unwrap_or_default());
     let name = name.map(|name| ctx.scope.stored_name(&name));
     let spec = EntitySpec { name, policies: ctx.policies().await?, disabled, metadata };

@@ -20,7 +20,8 @@ fn subject(name: &str) -> String {
 pub(super) async fn route(ctx: &IdentityContext<'_>, rest: &[&str]) -> Result<Reply, Refusal> {
     match (rest, ctx.call.verb) {
         ([], Verb::Write) => {
-            let (id, name) = (ctx.call.text("id")?.unwrap_or_default(), ctx.call.text("name")?);
+            let id = ctx.call.text("id")?.unwrap_or_default();
+            let name = ctx.call.text("name")?;
             write(ctx, &id, name).await
         }
         (["id", id], Verb::Write) => write(ctx, id, ctx.call.text("name")?).await,
@@ -122,7 +123,8 @@ fn plan_write(entities: &Entities, scope: &Scope, id: &str, spec: &GroupSpec, fr
         entities: spec.entities.clone().unwrap_or(before.entities),
         groups: spec.groups.clone().unwrap_or(before.groups),
     };
-    let (subject, name) = (subject(&after.name), scope.local_name(&after.name).to_owned());
+    let subject = subject(&after.name);
+    let name = scope.local_name(&after.name).to_owned();
     let (entry, reply) = match entry {
         Some(entry) => (entry.next_version(EntryBody::Group(after)), Reply::NoContent),
         None => (Entry::new(fresh_id, EntryBody::Group(after)), Reply::data(json!({ "id": format_id(fresh_id), "name": name }))),

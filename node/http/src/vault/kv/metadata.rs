@@ -54,7 +54,8 @@ pub(super) async fn write(target: &Target<'_>) -> Result<Reply, Refusal> {
         return Err(Refusal::invalid("metadata_cas and metadata_cas_required are not supported by Holdfast"));
     }
     let max_versions = call.number_u32("max_versions")?;
-    let (ttl_ms, cas_required) = (call.signed_duration_ms("delete_version_after")?, call.flag("cas_required")?);
+    let ttl_ms = call.signed_duration_ms("delete_version_after")?;
+    let cas_required = call.flag("cas_required")?;
     // Validate the metadata before anything is created.
     merge_custom(call, BTreeMap::new())?;
     if call.verb == Verb::Patch && !call.is_merge_patch {

@@ -106,7 +106,8 @@ pub(super) fn check_scan(vault: &Vault, call: &Call) -> Result<(), Refusal> {
 
 /// Rejects callers who may not list anything at this location. The request is audited either way.
 async fn check_may_list(call: &Call, location: &Location) -> Result<(), Refusal> {
-    let (environment, prefix) = (location.environment.clone(), location.folder.clone());
+    let environment = location.environment.clone();
+    let prefix = location.folder.clone();
     let request = v1::ListRequest { environment, prefix, limit: 1, ..Default::default() };
     client!(call.requester(), secrets_client::SecretsClient).list(request).await?;
     Ok(())

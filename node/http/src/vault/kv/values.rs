@@ -98,7 +98,8 @@ impl Target<'_> {
 
     pub(super) fn put(&self, data: &Map<String, Value>, cas: Option<u64>) -> impl Future<Output = Result<Reply, Refusal>> + Send {
         async move {
-            let (mut tries, mut with_metadata) = (ATTEMPTS_MAX, true);
+            let mut tries = ATTEMPTS_MAX;
+            let mut with_metadata = true;
             loop {
                 tries -= 1;
                 let stored = self.stored();
@@ -121,7 +122,8 @@ impl Target<'_> {
                         if self.settings.ttl_ms > 0 {
                             self.call.warn("delete_version_after of the mount was not applied: the token may not change this secret's metadata");
                         }
-                        (tries, with_metadata) = (tries + 1, false);
+                        tries += 1;
+                        with_metadata = false;
                     }
                     Err(status) if cas.is_some() && is_state_error(&status) && self.version_offset() != offset && tries > 0 => {}
                     Err(status) => return Err(write_error(status, cas)),
@@ -242,7 +244,8 @@ pub(super) async fn read(target: &Target<'_>) -> Result<Reply, Refusal> {
 }
 
 pub(super) async fn write(target: &Target<'_>) -> Result<Reply, Refusal> {
-    let (data, (cas, is_missing)) = (target.request_data()?, target.required_cas()?);
+    let data = target.request_data()?;
+    let (cas, is_missing) = target.required_cas()?;
     let put = target.put(&data, cas).await;
     if is_missing { put.map_err(missing_cas_error) } else { put }
 }
@@ -253,7 +256,8 @@ pub(super) async fn patch(target: &Target<'_>) -> Result<Reply, Refusal> {
         let why = "PATCH requires Content-Type of application/merge-patch+json".into();
         return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, vec![why]));
     }
-    let (change, (cas, is_missing)) = (target.request_data()?, target.required_cas()?);
+    let change = target.request_data()?;
+    let (cas, is_missing) = target.required_cas()?;
     let patched = apply_patch(target, &change, cas).await;
     if is_missing { patched.map_err(missing_cas_error) } else { patched }
 }
@@ -383,7 +387,9 @@ mod tests {
         let refused =
             |rejection: Rejection| missing_cas_error(write_error(Refused::from(rejection).into(), Some(NO_VERSION))).errors;
         assert_eq!(refused(Rejection::conflict(&path, 2, 1)), ["check-and-set parameter required for this call"]);
-        let (environment, rule, why) = ("production".to_owned(), "long".to_owned(), "it is too short".to_owned());
+        let environment = "production".to_owned();
+        let rule = "long".to_owned();
+        let why = "it is too short".to_owned();
         let weak = Rejection::AgainstRule { path: path.to_string(), environment, rule, why };
         assert_eq!(refused(weak), ["rule long refuses the value of check-and-set/db in production: it is too short"]);
         let moved = Rejection::RulesMoved { path: path.to_string(), rules: Revision(8) };

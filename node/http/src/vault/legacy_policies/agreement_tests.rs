@@ -121,7 +121,8 @@ impl Text {
 
 fn fits(pattern: &str, path: &str) -> bool {
     let (stem, is_open) = pattern.strip_suffix('*').map_or((pattern, false), |stem| (stem, true));
-    let (wanted, found): (Vec<&str>, Vec<&str>) = (stem.split('/').collect(), path.split('/').collect());
+    let wanted: Vec<&str> = stem.split('/').collect();
+    let found: Vec<&str> = path.split('/').collect();
     let is_last = |at: usize| is_open && at + 1 == wanted.len();
     let is_long_enough = if is_open { found.len() >= wanted.len() } else { found.len() == wanted.len() };
     let mut pairs = wanted.iter().zip(&found).enumerate();
@@ -223,7 +224,8 @@ impl Trial {
             version: 1,
             updated: Stamp(1),
         };
-        let (own, grants) = (rows(mounts.values()), Grants::compile([Arc::new(policy)]));
+        let own = rows(mounts.values());
+        let grants = Grants::compile([Arc::new(policy)]);
         Some(Trial { text, mounts, is_of_cluster, own, grants, told: OnceCell::new() })
     }
 
@@ -253,7 +255,8 @@ impl Trial {
 
     /// Holds a request against the text. Says whether it is allowed, and whether it is denied.
     fn check(&self, row: &Row, name: &str) -> [bool; 2] {
-        let (path, written) = (format!("{}{name}", row.start), &self.text.written);
+        let path = format!("{}{name}", row.start);
+        let written = &self.text.written;
         let subject = format!("{}{}", row.mount.location.folder, to_holdfast(name));
         let verdicts: Vec<(&str, Verdict)> =
             row.needs.split(',').map(|right| (right, self.verdict(row, right, &subject))).collect();
@@ -309,7 +312,9 @@ impl Trial {
 
 #[test]
 fn no_policy_gives_more_than_its_text_says_or_loses_a_denial() {
-    let (mut dice, mut allowed, mut denied) = (Dice(7), 0, 0);
+    let mut dice = Dice(7);
+    let mut allowed = 0;
+    let mut denied = 0;
     for _ in 0..POLICIES {
         let Some(trial) = Trial::draw(&mut dice) else { continue };
         let rows = trial.rows();
@@ -324,7 +329,8 @@ fn no_policy_gives_more_than_its_text_says_or_loses_a_denial() {
                     continue;
                 }
                 let [is_allowed, is_denied] = trial.check(row, name);
-                (allowed, denied) = (allowed + usize::from(is_allowed), denied + usize::from(is_denied));
+                allowed += usize::from(is_allowed);
+                denied += usize::from(is_denied);
                 if row.word == "list" && row.mount.engine().is_none() {
                     ["", name].into_iter().for_each(|folder| trial.check_list(row, folder));
                 }

@@ -24,7 +24,8 @@ pub(super) fn warnings(secrets: &[v1::Rule], explicit: &[v1::Rule]) -> Vec<Strin
         let reached =
             FOLDERS.into_iter().filter(|(folder, _, granted_by)| is_reached((secrets, explicit), rule, (folder, granted_by)));
         let reached: Vec<String> = reached.map(|(folder, description, _)| format!("{description} ({folder})")).collect();
-        let (path, environment) = (&rule.path, &rule.environment);
+        let path = &rule.path;
+        let environment = &rule.environment;
         let remedy = "use folders that contain only secrets, such as \"secret/data/app/*\"";
         (!reached.is_empty()).then(|| format!("{path:?} in {environment} also reaches {}: {remedy}", reached.join(", ")))
     });

@@ -167,7 +167,8 @@ pub(super) fn split_list_rules(policy: &AclPaths, mount: &Mount) -> (AclPaths, V
         }
         return (all, Vec::new());
     }
-    let (folder, prefix) = (mount.engine_folder(), mount.name_prefix());
+    let folder = mount.engine_folder();
+    let prefix = mount.name_prefix();
     let collections = match mount.engine() {
         Some(DATABASE) => vec![
             ("config", format!("{CONNECTIONS}{prefix}*")),
@@ -177,11 +178,13 @@ pub(super) fn split_list_rules(policy: &AclPaths, mount: &Mount) -> (AclPaths, V
         Some(SSH) => vec![("roles", format!("{SSH}/roles/{folder}*"))],
         _ => vec![("keys", format!("{TRANSIT}/keys/{folder}*"))],
     };
-    let (mut rest, mut rules) = (policy.clone(), Vec::new());
+    let mut rest = policy.clone();
+    let mut rules = Vec::new();
     for (collection, all) in collections {
         let path = format!("{}{collection}", mount.path);
         let is_explicit = [path.clone(), format!("{path}/")].iter().any(|path| policy.contains_key(path));
-        let (mut lists, mut deny) = (false, false);
+        let mut lists = false;
+        let mut deny = false;
         let mut take = |path: &str, cap: &str| {
             let caps = rest.remove(&format!("{}{path}", mount.path)).unwrap_or_default();
             lists |= caps.contains(cap);

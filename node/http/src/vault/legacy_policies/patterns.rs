@@ -28,7 +28,8 @@ pub(super) fn relative_to(pattern: &str, prefix: &str) -> Option<String> {
 
 /// Whether every path that matches `inner` also matches `outer`.
 pub(super) fn covers(outer: &str, inner: &str) -> bool {
-    let ((outer, outer_glob), (inner, inner_glob)) = (split(outer), split(inner));
+    let (outer, outer_glob) = split(outer);
+    let (inner, inner_glob) = split(inner);
     for (at, wanted) in outer.iter().enumerate() {
         let Some(found) = inner.get(at) else { return false };
         if outer_glob && at + 1 == outer.len() {
@@ -95,7 +96,8 @@ mod tests {
         }
         for outer in patterns {
             for inner in patterns {
-                let (one, two) = (PathPattern::parse(outer).unwrap(), PathPattern::parse(inner).unwrap());
+                let one = PathPattern::parse(outer).unwrap();
+                let two = PathPattern::parse(inner).unwrap();
                 let tried = paths.iter().all(|path| !two.matches(path) || one.matches(path));
                 // Of a pattern whose paths all fit by chance it may say no: that is the safe side.
                 assert!(tried || !covers(outer, inner), "{outer} and {inner}");

@@ -25,7 +25,8 @@ struct RegionAccess {
 
 impl RegionAccess {
     fn new(policy: &AclPaths, mount: &Mount, table: Table, region: &str) -> RegionAccess {
-        let (mut granted, mut denied) = (BTreeSet::new(), BTreeSet::new());
+        let mut granted = BTreeSet::new();
+        let mut denied = BTreeSet::new();
         for &(needed, actions) in table {
             for &(operation, cap) in actions {
                 let Some(caps) = capabilities_at(policy, mount, operation, region) else { continue };

@@ -100,7 +100,8 @@ fn could_change_as(state: &State, author: &str, policy: &str) -> bool {
 /// Whether the caller could change a policy, according to local state. This avoids denials, which are audited and raise an alert
 /// when frequent.
 fn could_change(vault: &Vault, call: &Call, name: &str) -> bool {
-    let ((credential, address), view) = (call.token_and_ip(), vault.services.view());
+    let (credential, address) = call.token_and_ip();
+    let view = vault.services.view();
     let token = credential.and_then(|hash| view.state.token(&hash)).zip(PolicyName::parse(name).ok());
     token.is_some_and(|(token, name)| {
         let access = AccessContext { token, address, now: call.now, clock: call.clock, vault: None };
@@ -154,7 +155,8 @@ fn last_change(vault: &Vault) -> Stamp {
 
 /// Returns the policies that deny a path whose target may have changed since they were translated.
 fn with_stale_denials(vault: &Vault) -> BTreeSet<String> {
-    let (changed, last) = (vault.services.view().state.paths_changed(), last_change(vault));
+    let changed = vault.services.view().state.paths_changed();
+    let last = last_change(vault);
     let change_at = |first: &str| if first == super::ANYWHERE { Some(last) } else { changed.get(first).copied() };
     let is_stale = |(name, stored): &(String, Entry)| {
         let change = match stored.get(DENIES) {
@@ -169,7 +171,9 @@ fn with_stale_denials(vault: &Vault) -> BTreeSet<String> {
 /// Retranslates the `affected` policies after a change of mounts or environments, and the stale denials of all others. Returns
 /// warnings about those that failed.
 pub(in crate::vault) async fn retranslate_all(vault: &Vault, call: &Call, affected: Vec<String>) -> Vec<String> {
-    let (mut warnings, mut missing, mut has_skipped) = (Vec::new(), Vec::new(), false);
+    let mut warnings = Vec::new();
+    let mut missing = Vec::new();
+    let mut has_skipped = false;
     let affected: BTreeSet<String> = affected.into_iter().collect();
     let mut names: Vec<String> = affected.union(&with_stale_denials(vault)).cloned().collect();
     // Policies with denials come first, starting with those that the caller cannot change. If one of their denials cannot be
@@ -190,7 +194,8 @@ pub(in crate::vault) async fn retranslate_all(vault: &Vault, call: &Call, affect
         let is_whole = affected.contains(&name) || stored.contains_key(AWAITS_MOUNT);
         let extent = if is_whole { Extent::Whole } else { Extent::Denials };
         let call = &call.with_namespace(stored.get(NAMESPACE).cloned());
-        let (missing_len, mut tries) = (missing.len(), ATTEMPTS_MAX);
+        let missing_len = missing.len();
+        let mut tries = ATTEMPTS_MAX;
         let result = loop {
             tries -= 1;
             match retranslate(vault, call, (name.as_str(), extent), &mut missing).await {
@@ -228,7 +233,9 @@ fn may_deny(vault: &Vault, name: &str) -> bool {
 
 /// Returns a deny-all rule that represents the denials of an untranslated policy, since they could cover anything.
 fn unknown_denials(vault: &Vault, name: &str) -> Option<Rule> {
-    let (path, capabilities, conditions) = (PathPattern::every(), Capabilities::EVERY, Conditions::default());
+    let path = PathPattern::every();
+    let capabilities = Capabilities::EVERY;
+    let conditions = Conditions::default();
     may_deny(vault, name).then_some(Rule { environment: None, path, capabilities, deny: true, conditions })
 }
 

@@ -191,7 +191,8 @@ pub(super) fn system_rules(policy: &AclPaths) -> Result<Vec<v1::Rule>, String> {
 /// Translates the paths that create tokens.
 pub(super) fn token_rules(policy: &AclPaths) -> Vec<v1::Rule> {
     let has = |path: &str, cap: &str| best_match(policy, "auth/token/", path).is_some_and(|(_, caps)| caps.contains(cap));
-    let (creates, creates_orphans) = (has("create", "update"), has("create-orphan", "update"));
+    let creates = has("create", "update");
+    let creates_orphans = has("create-orphan", "update");
     let own = (creates || creates_orphans).then(|| system_rule(VAULT_ENV, OWN_TOKENS, "tokens"));
     // With `sudo`, `auth/token/create` can also create orphans.
     let orphans = if creates && has("create", "sudo") { Some(ORPHANS) } else { creates_orphans.then_some(ORPHAN_ENDPOINT) };

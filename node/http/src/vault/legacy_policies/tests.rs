@@ -233,7 +233,8 @@ fn a_policy_of_a_namespace_gives_nothing_in_the_system() {
     let text = path("*", "create read update delete list sudo");
     let rules = translate(&parse(&text).unwrap(), &mounts(), false).unwrap();
     let places: BTreeSet<_> = rules.iter().map(|rule| format!("{}:{}", rule.environment, rule.path)).collect();
-    let (own, tokens) = (["production:*", "vault:kv/old/*"], ["vault:token/create", "vault:token/create-orphan"]);
+    let own = ["production:*", "vault:kv/old/*"];
+    let tokens = ["vault:token/create", "vault:token/create-orphan"];
     assert_eq!(places, own.into_iter().chain(tokens).map(str::to_owned).collect());
 }
 

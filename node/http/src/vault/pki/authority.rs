@@ -10,7 +10,8 @@ use serde_json::{Map, Value, json};
 
 /// Generates a root certificate, or a CSR for an intermediate CA. `kind` is `internal`, `exported` or `existing`.
 pub(super) async fn generate(ctx: &PkiContext<'_>, kind: &str, intermediate: bool) -> Result<Reply, Refusal> {
-    let (call, format) = (ctx.call, Format::parse(ctx.call)?);
+    let call = ctx.call;
+    let format = Format::parse(ctx.call)?;
     let (exported, key) = match kind {
         "exported" => (true, String::new()),
         "internal" => (false, String::new()),
@@ -26,7 +27,8 @@ pub(super) async fn generate(ctx: &PkiContext<'_>, kind: &str, intermediate: boo
     let mut warnings = Vec::new();
     let ttl_ms = if spec.ttl_ms == 0 { ctx.ttl_ms } else { spec.ttl_ms };
     if ttl_ms > ctx.ttl_ms_max && !intermediate {
-        let (request, max) = (go_duration(ttl_ms), go_duration(ctx.ttl_ms_max));
+        let request = go_duration(ttl_ms);
+        let max = go_duration(ctx.ttl_ms_max);
         warnings.push(format!("TTL \"{request}\" is longer than permitted maxTTL \"{max}\", so maxTTL is being used"));
     }
     spec.ttl_ms = ttl_ms;
@@ -70,7 +72,8 @@ fn csr_response(created: &v1::CreatePkiResponse, format: Format) -> Map<String, 
 }
 
 fn root_response(created: &v1::CreatePkiResponse, format: Format) -> Map<String, Value> {
-    let (issuer, key) = (created.issuer.clone().unwrap_or_default(), created.key.clone().unwrap_or_default());
+    let issuer = created.issuer.clone().unwrap_or_default();
+    let key = created.key.clone().unwrap_or_default();
     let certificate = format.encode(&issuer.certificate);
     let data = json!({
         "expiration": issuer.ends_at_ms / 1000,
@@ -92,7 +95,8 @@ pub(super) async fn import(ctx: &PkiContext<'_>, signed: bool) -> Result<Reply, 
         (None, None) => return Err(Refusal::invalid("'pem_bundle' and 'certificate' parameters were empty")),
         (Some(text), None) | (None, Some(text)) => text,
     };
-    let (environment, authority) = (ctx.environment.clone(), ctx.authority.clone());
+    let environment = ctx.environment.clone();
+    let authority = ctx.authority.clone();
     let request = v1::ImportPkiRequest { environment, authority, bundle, signed, ..v1::ImportPkiRequest::default() };
     let imported = ctx.service().import(request).await?.into_inner();
     let ca = ctx.local_ca().unwrap_or_default();
@@ -121,7 +125,9 @@ pub(super) async fn import(ctx: &PkiContext<'_>, signed: bool) -> Result<Reply, 
 pub(super) async fn add_standalone_key(ctx: &PkiContext<'_>, kind: Option<&str>) -> Result<Reply, Refusal> {
     let call = ctx.call;
     let text = |name: &str| Ok::<_, Refusal>(call.text(name)?.unwrap_or_default());
-    let (environment, authority, key_name) = (ctx.environment.clone(), ctx.authority.clone(), text("key_name")?);
+    let environment = ctx.environment.clone();
+    let authority = ctx.authority.clone();
+    let key_name = text("key_name")?;
     let Some(kind) = kind else {
         let bundle = text("pem_bundle")?;
         let request = v1::ImportPkiRequest { environment, authority, bundle, key_only: true, key_name, ..Default::default() };

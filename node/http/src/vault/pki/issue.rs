@@ -28,7 +28,8 @@ impl PkiContext<'_> {
 }
 
 pub(super) async fn issue(ctx: &PkiContext<'_>, issuer: &str, role: &str) -> Result<Reply, Refusal> {
-    let (call, format) = (ctx.call, Format::parse(ctx.call)?);
+    let call = ctx.call;
+    let format = Format::parse(ctx.call)?;
     let request = v1::IssueCertificateRequest {
         environment: ctx.environment.clone(),
         authority: ctx.authority.clone(),
@@ -54,7 +55,8 @@ fn not_found_message(role: &str) -> String {
 
 pub(super) async fn sign(ctx: &PkiContext<'_>, issuer: &str, role: &str, kind: v1::SigningKind) -> Result<Reply, Refusal> {
     use v1::SigningKind::{Authority, SelfIssued, Verbatim};
-    let (call, format) = (ctx.call, Format::parse(ctx.call)?);
+    let call = ctx.call;
+    let format = Format::parse(ctx.call)?;
     let request = call.text(if kind == SelfIssued { "certificate" } else { "csr" })?.unwrap_or_default();
     let mut spec = ctx.build_spec(issuer, role, kind == Authority)?;
     if kind == Verbatim {
@@ -115,7 +117,8 @@ pub(super) async fn list(ctx: &PkiContext<'_>, revoked: bool) -> Result<Reply, R
 
 /// Fetches all stored certificates of the CA, or only the revoked ones.
 pub(super) async fn fetch_all(ctx: &PkiContext<'_>, revoked: bool) -> Result<Vec<v1::Certificate>, Refusal> {
-    let (mut certificates, mut cursor) = (Vec::new(), String::new());
+    let mut certificates = Vec::new();
+    let mut cursor = String::new();
     loop {
         let request = v1::ListCertificatesRequest {
             environment: ctx.environment.clone(),
@@ -156,7 +159,8 @@ pub(super) async fn revoke(ctx: &PkiContext<'_>, needs_key: bool) -> Result<Repl
             return Err(Refusal::invalid(format!("private_key is not the key of a stored certificate with serial {serial}")));
         }
     }
-    let (environment, authority) = (ctx.environment.clone(), ctx.authority.clone());
+    let environment = ctx.environment.clone();
+    let authority = ctx.authority.clone();
     let request = v1::CertificateRequest { environment, authority, serial: serial.clone() };
     let missing = invalid_if_missing(format!("certificate with serial {serial} not found."));
     let revoked = ctx.service().revoke(request).await.map_err(missing)?.into_inner();

@@ -80,7 +80,8 @@ pub(super) async fn write(ctx: &PkiContext<'_>, reference: &str) -> Result<Reply
     if let Some(enabled) = truncates {
         ctx.set_truncates(&id, enabled).await?;
     }
-    let (verbatim, effective) = (ctx.load_verbatim(&format!("issuer/{id}"), SETTINGS).await?, load_response(ctx, &id)?);
+    let verbatim = ctx.load_verbatim(&format!("issuer/{id}"), SETTINGS).await?;
+    let effective = load_response(ctx, &id)?;
     let request = verbatim.complete_request(&effective);
     Ok(Reply::data(verbatim.store(&request, effective).await?))
 }
@@ -89,7 +90,8 @@ pub(super) async fn write(ctx: &PkiContext<'_>, reference: &str) -> Result<Reply
 fn parse_urls(ctx: &PkiContext<'_>, reference: &str) -> Result<[Option<Vec<String>>; 3], Refusal> {
     let [issuing, crl, ocsp] = URL_LISTS.map(|list| ctx.call.texts(list));
     let lists = [issuing?, crl?, ocsp?];
-    let (sent, templating): (Vec<&String>, _) = (lists.iter().flatten().flatten().collect(), ctx.call.flag(TEMPLATING)?);
+    let sent: Vec<&String> = lists.iter().flatten().flatten().collect();
+    let templating = ctx.call.flag(TEMPLATING)?;
     if !sent.is_empty() {
         ctx.vault.check_level(ACL_LEVEL, "an issuer can have its own URLs")?;
     }
@@ -145,7 +147,8 @@ pub(super) async fn revoke(ctx: &PkiContext<'_>, reference: &str) -> Result<Repl
 async fn change(ctx: &PkiContext<'_>, reference: &str, name: Option<String>, revoke: bool) -> Result<String, Refusal> {
     let id = ctx.local_ca().and_then(|ca| Some(ca.issuer(reference)?.id.to_string()));
     let id = id.unwrap_or_else(|| reference.to_owned());
-    let (environment, authority) = (ctx.environment.clone(), ctx.authority.clone());
+    let environment = ctx.environment.clone();
+    let authority = ctx.authority.clone();
     let request = v1::ChangePkiIssuerRequest { environment, authority, issuer: id.clone(), name, revoke };
     match ctx.service().change_issuer(request).await {
         Err(status) if status.code() == Code::NotFound => Err(unknown_issuer(reference)),

@@ -26,7 +26,8 @@ pub(super) async fn read(ctx: &PkiContext<'_>, reference: &str) -> Result<Reply,
 
 /// Renames a key. Without `key_name`, it only reads the key.
 pub(super) async fn rename(ctx: &PkiContext<'_>, reference: &str) -> Result<Reply, Refusal> {
-    let (vault, call) = (ctx.vault, ctx.call);
+    let vault = ctx.vault;
+    let call = ctx.call;
     let Some(name) = call.text("key_name")? else { return read(ctx, reference).await };
     vault.check_level(ACL_LEVEL, "a key can be renamed")?;
     let id = ctx.local_ca().and_then(|ca| Some(ca.key(reference)?.id.to_string()));

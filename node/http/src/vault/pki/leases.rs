@@ -28,7 +28,8 @@ impl PkiContext<'_> {
     }
 
     fn certificate_request(&self, serial: &str) -> v1::CertificateRequest {
-        let (environment, authority) = (self.environment.clone(), self.authority.clone());
+        let environment = self.environment.clone();
+        let authority = self.authority.clone();
         v1::CertificateRequest { environment, authority, serial: serial.to_owned() }
     }
 }

@@ -56,7 +56,8 @@ impl<'a> PkiContext<'a> {
 
     /// Returns the CA from local state. After a service call, that is at least as recent as the service's response.
     fn local_ca(&self) -> Option<Arc<Authority>> {
-        let (environment, authority) = (EnvironmentName::parse(&self.environment).ok()?, PkiName::parse(&self.authority).ok()?);
+        let environment = EnvironmentName::parse(&self.environment).ok()?;
+        let authority = PkiName::parse(&self.authority).ok()?;
         self.vault.services.view().state.areas().pki.authority(&environment, &authority).cloned()
     }
 

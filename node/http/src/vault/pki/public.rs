@@ -149,7 +149,8 @@ fn read_issued(ca: &PublicCa, serial: &str, format: Format) -> Result<Reply, Ref
 }
 
 fn list_issuers(ca: &PublicCa) -> Result<Reply, Refusal> {
-    let (authority, settings) = (&ca.authority, ca.authority.settings());
+    let authority = &ca.authority;
+    let settings = ca.authority.settings();
     if authority.issuers.is_empty() {
         return Err(Refusal::not_found());
     }

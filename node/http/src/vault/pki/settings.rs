@@ -96,7 +96,8 @@ pub(super) async fn write_crl(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
     let verbatim = ctx.load_verbatim("config/crl", CRL_SETTINGS).await?;
     let mut request = verbatim.complete_request(&crl_config(&ctx.ca_settings()));
     request.body.retain(|_, value| *value != "");
-    let (crl_ttl_ms, crl_off) = (call.duration_ms("expiry")?, call.flag("disable")?);
+    let crl_ttl_ms = call.duration_ms("expiry")?;
+    let crl_off = call.flag("disable")?;
     if crl_ttl_ms.is_some() || crl_off.is_some() {
         ctx.service().configure(v1::ConfigurePkiRequest { crl_ttl_ms, crl_off, ..ctx.configure_request() }).await?;
     } else {
@@ -168,7 +169,8 @@ pub(super) async fn tidy(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
         return Err(Refusal::invalid("safety_buffer must be greater than zero"));
     }
     let warning = if is_wanted {
-        let (environment, authority) = (ctx.environment.clone(), ctx.authority.clone());
+        let environment = ctx.environment.clone();
+        let authority = ctx.authority.clone();
         ctx.service().tidy(v1::TidyCertificatesRequest { environment, authority, older_than_ms }).await?;
         "Tidy operation done."
     } else {

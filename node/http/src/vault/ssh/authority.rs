@@ -35,7 +35,9 @@ pub(super) fn public_key(ctx: &SshContext<'_>) -> Result<Reply, Refusal> {
 pub(super) async fn write(ctx: &SshContext<'_>) -> Result<Reply, Refusal> {
     let call = ctx.call;
     let text = |name: &str| Ok::<_, Refusal>(call.text(name)?.unwrap_or_default());
-    let (public_key, private_key, generate) = (text("public_key")?, text("private_key")?, call.flag("generate_signing_key")?);
+    let public_key = text("public_key")?;
+    let private_key = text("private_key")?;
+    let generate = call.flag("generate_signing_key")?;
     let why = match (public_key.is_empty(), private_key.is_empty(), generate) {
         (true, true, None | Some(true)) | (false, false, None | Some(false)) => None,
         (true, true, Some(false)) => Some("missing public_key"),

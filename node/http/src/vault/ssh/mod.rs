@@ -62,15 +62,15 @@ impl<'a> SshContext<'a> {
 
     /// Returns a role from local state. After a service call, that is at least as recent as the service's response.
     fn local_role(&self, name: &str) -> Option<Arc<SshRole>> {
-        let (environment, path) =
-            (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.native_name(name)).ok()?);
+        let environment = EnvironmentName::parse(&self.environment).ok()?;
+        let path = SecretPath::parse(&self.native_name(name)).ok()?;
         self.vault.services.view().state.areas().ssh.role(&environment, &path).cloned()
     }
 
     /// Returns the CA from local state.
     fn local_authority(&self) -> Option<Arc<Authority>> {
-        let (environment, path) =
-            (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.native_name(AUTHORITY)).ok()?);
+        let environment = EnvironmentName::parse(&self.environment).ok()?;
+        let path = SecretPath::parse(&self.native_name(AUTHORITY)).ok()?;
         self.vault.services.view().state.areas().ssh.authority(&environment, &path).cloned()
     }
 

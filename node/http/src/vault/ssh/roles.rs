@@ -60,7 +60,8 @@ impl SshContext<'_> {
     }
 
     async fn set_listed_ca_roles(&self, names: &[String]) -> Result<(), Refusal> {
-        let (call, entry_name) = (self.call, self.entry_name());
+        let call = self.call;
+        let entry_name = self.entry_name();
         match (names.is_empty(), self.vault.entry(ZERO_ADDRESS, &entry_name)) {
             (false, _) => self.vault.put_entry(call, ZERO_ADDRESS, &entry_name, entry([("roles", names.join(","))]), "").await,
             (true, Some(_)) => self.vault.delete_entry(call, ZERO_ADDRESS, &entry_name).await,

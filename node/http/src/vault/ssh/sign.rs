@@ -62,7 +62,8 @@ fn to_response(ctx: &SshContext<'_>, signed: &v1::SshCertificate) -> Value {
 /// The lifetime to ask the service for, within the limits of the mount. 0 leaves it to the role.
 fn ttl_ms(ctx: &SshContext<'_>, role: &str) -> Result<u64, Refusal> {
     let mount_ms = |name: &str| Some(ctx.mount.lease_seconds(name).saturating_mul(1000)).filter(|ms| *ms > 0);
-    let (default_ms, max_ms) = (mount_ms("default_lease_ttl"), mount_ms("max_lease_ttl"));
+    let default_ms = mount_ms("default_lease_ttl");
+    let max_ms = mount_ms("max_lease_ttl");
     match ctx.call.duration_ms("ttl")?.filter(|ms| *ms > 0) {
         Some(ms) if max_ms.is_some_and(|max_ms| ms > max_ms) => {
             Err(Refusal::invalid("ttl is larger than max_lease_ttl of the mount"))

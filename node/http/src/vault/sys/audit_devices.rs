@@ -38,7 +38,8 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
             let built_in = entry([("description", "every request: `holdfast audit tail`".into()), ("from", "1".into())]);
             let all = std::iter::once((JOURNAL.to_owned(), built_in)).chain(vault.entries(KIND));
             let all = all.map(|(path, stored)| (format!("{path}/"), describe_journal(&path, &stored)));
-            let (mut all, view) = (all.collect::<Map<_, _>>(), vault.services.view());
+            let mut all = all.collect::<Map<_, _>>();
+            let view = vault.services.view();
             let files = view.state.areas().audit_streams.all().filter(|stream| is_file(stream));
             for (name, effective) in files.map(|stream| (stream.name.to_string(), describe_file(stream))).collect::<Vec<_>>() {
                 let verbatim = VerbatimSettings::load(vault, call, (VAULT_ENV, &settings_path(&name)), SETTINGS).await?;

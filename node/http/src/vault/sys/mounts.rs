@@ -107,11 +107,13 @@ pub(super) async fn preflight(vault: &Vault, call: &Call, path: &str) -> Result<
 }
 
 async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
-    let (kind, mut existing) = (call.text("type")?.unwrap_or_default(), vault.mounts(call));
+    let kind = call.text("type")?.unwrap_or_default();
+    let mut existing = vault.mounts(call);
     if (kind.as_str(), path) == (DATABASE, DATABASE) {
         // `database/` is built in, but earlier releases allowed other mounts on its paths.
         let shadows = |mount: &&Mount| {
-            let (path, engine) = (mount.path.trim_end_matches('/'), mount.engine().unwrap_or_default());
+            let path = mount.path.trim_end_matches('/');
+            let engine = mount.engine().unwrap_or_default();
             mount.path.starts_with("database/") && is_reserved_mount(path, engine)
         };
         return match (existing.values().find(shadows), vault.built_in_databases(call)) {
@@ -137,7 +139,8 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
     }
     check_free(path, engine(&kind), &existing)?;
     // Check against the mounts of all namespaces.
-    let (all_mounts, qualified) = (vault.mounts(&call.with_namespace(None)), call.qualify(path));
+    let all_mounts = vault.mounts(&call.with_namespace(None));
+    let qualified = call.qualify(path);
     if call.namespace.is_some() {
         check_namespace_path(path, &qualified, &all_mounts)?;
     }
@@ -344,7 +347,8 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal
         ));
     }
     let name = |field: &str| Ok::<_, Refusal>(call.text(field)?.unwrap_or_default().trim_matches('/').to_owned());
-    let (from, to) = (name("from")?, name("to")?);
+    let from = name("from")?;
+    let to = name("to")?;
     let existing = vault.mounts(call);
     let mount = existing.get(&format!("{from}/")).filter(|mount| mount.is_user_created());
     let mount = mount.ok_or_else(|| Refusal::invalid(format!("no mount that can be moved at \"{from}/\"")))?;
@@ -352,7 +356,8 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal
     if call.namespace.is_some() {
         check_namespace_path(&to, &call.qualify(&to), &vault.mounts(&call.with_namespace(None)))?;
     }
-    let (from, to) = (call.qualify(&from), call.qualify(&to));
+    let from = call.qualify(&from);
+    let to = call.qualify(&to);
     // Rewriting the entry rejects an unauthorized caller before the mount has two paths.
     vault.put_entry(call, MOUNT_KIND, &from, mount.entry.clone(), "").await?;
     // Deny rules may follow the secrets, because they cannot widen access.
@@ -389,11 +394,13 @@ pub(super) async fn remount_status(vault: &Vault, call: &Call, id: &str) -> Resu
 /// already apply immediately.
 pub(super) async fn reload(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     vault.authenticate(call).await?;
-    let (plugin, paths) = (call.nonempty_text("plugin")?, call.texts("mounts")?.unwrap_or_default());
+    let plugin = call.nonempty_text("plugin")?;
+    let paths = call.texts("mounts")?.unwrap_or_default();
     if plugin.is_some() != paths.is_empty() {
         return Err(Refusal::invalid("exactly one of plugin and mounts must be provided").recorded());
     }
-    let (mounts, auth_methods) = (visible(vault, call), super::auth_mounts::list(vault, call));
+    let mounts = visible(vault, call);
+    let auth_methods = super::auth_mounts::list(vault, call);
     for path in paths.iter().map(|path| format!("{}/", path.trim_matches('/'))) {
         let is_auth = path.strip_prefix("auth/").is_some_and(|auth_path| auth_methods.get(auth_path).is_some());
         if !is_auth && !mounts.contains_key(&path) {
@@ -470,8 +477,9 @@ mod tests {
             let place = Location { environment: environment.to_owned(), folder: String::new() };
             Mount { path: "secret/".to_owned(), location: place, is_versioned, entry: entry([("type", kind.to_owned())]) }
         };
-        let (secret, transit, made) =
-            (mount("production", "", true), mount("production", "transit", false), mount(VAULT_ENV, "", true));
+        let secret = mount("production", "", true);
+        let transit = mount("production", "transit", false);
+        let made = mount(VAULT_ENV, "", true);
         assert!(matches_built_in(&secret, "kv", "2") && matches_built_in(&transit, "transit", ""));
         assert!(!matches_built_in(&secret, "kv", "1") && !matches_built_in(&secret, "transit", ""));
         assert!(!matches_built_in(&made, "kv", "2"));

@@ -149,7 +149,8 @@ pub(in crate::vault) fn is_text_current(vault: &Vault, name: &str, stored: &Entr
 /// Whether a policy grants nothing outside this namespace: it was written there, and not changed through another API since. A
 /// policy without grants may still be written later, so its name decides.
 pub(in crate::vault) fn is_confined_to(vault: &Vault, namespace: &str, name: &str) -> bool {
-    let (view, stored) = (vault.services.view(), vault.entry(POLICY_KIND, name).unwrap_or_default());
+    let view = vault.services.view();
+    let stored = vault.entry(POLICY_KIND, name).unwrap_or_default();
     if let Some(policy) = view.state.areas().acl.get(name) {
         return policy.namespace.as_ref().is_some_and(|own| own.as_str() == namespace) || name == DEFAULT_POLICY;
     }
@@ -236,8 +237,8 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal>
 async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<Reply, Refusal> {
     let refused = |why: String| Refusal::invalid(format!("failed to parse policy: {why}")).recorded();
     let rules = vault_policy::parse(&text).map_err(refused)?;
-    let (paths, mut warnings): (_, Vec<String>) =
-        (legacy_policies::from_rules(&rules), rules.iter().filter_map(warning).collect());
+    let paths = legacy_policies::from_rules(&rules);
+    let mut warnings: Vec<String> = rules.iter().filter_map(warning).collect();
     let summary = legacy_policies::summary(&paths, &database::mounts_for_policy(vault, call, &paths), call.namespace.is_none());
     let policy = AclPolicy {
         name: PolicyName::parse(name).map_err(|error| refused(error.to_string()))?,

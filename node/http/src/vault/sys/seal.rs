@@ -180,7 +180,8 @@ async fn init(call: &Call) -> Result<Reply, Refusal> {
 }
 
 async fn unseal(call: &Call) -> Result<Reply, Refusal> {
-    let (key, reset) = (call.text("key")?.unwrap_or_default(), call.is_on("reset")?);
+    let key = call.text("key")?.unwrap_or_default();
+    let reset = call.is_on("reset")?;
     if key.is_empty() && !reset {
         return Err(Refusal::invalid("'key' must be specified in request body as JSON, or 'reset' set to true"));
     }

@@ -49,7 +49,8 @@ struct ShareCollector {
 
 impl ShareCollector {
     fn new(threshold: usize, attempts: &Arc<Attempts>) -> ShareCollector {
-        let (expires, attempts) = (Instant::now() + ATTEMPT_TIMEOUT, Arc::downgrade(attempts));
+        let expires = Instant::now() + ATTEMPT_TIMEOUT;
+        let attempts = Arc::downgrade(attempts);
         let mut timer = JoinSet::new();
         timer.spawn(async move {
             tokio::time::sleep_until(expires).await;

@@ -79,7 +79,8 @@ impl Archive {
     fn add_part(&mut self, part: Part) -> Result<Vec<u8>, io::Error> {
         match part {
             Part::Start(start) => {
-                (self.file, self.remaining) = (start.file.rsplit('/').next().unwrap_or_default().to_owned(), start.bytes);
+                self.file = start.file.rsplit('/').next().unwrap_or_default().to_owned();
+                self.remaining = start.bytes;
                 let header = tar_header(&self.file, start.bytes);
                 Ok(self.pack(&header))
             }
@@ -92,7 +93,8 @@ impl Archive {
                 Ok(self.pack(&bytes))
             }
             Part::Entry(entry) => {
-                let (name, bytes) = (std::mem::take(&mut self.file), self.bytes);
+                let name = std::mem::take(&mut self.file);
+                let bytes = self.bytes;
                 let digest = std::mem::take(&mut self.digest).finalize();
                 self.sums += &format!("{}  {name}\n", storage_crypto::hex::encode(&digest));
                 let mut packed = self.pack(&vec![0; padding(bytes)]);

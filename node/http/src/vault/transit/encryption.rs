@@ -108,7 +108,8 @@ impl Batch {
                 None => Err(Refusal::invalid("missing batch input to process").recorded()),
             };
         }
-        let (some_failed, some_succeeded) = (results.iter().any(Result::is_err), results.iter().any(Result::is_ok));
+        let some_failed = results.iter().any(Result::is_err);
+        let some_succeeded = results.iter().any(Result::is_ok);
         let data = results.into_iter().zip(&self.items).map(|(result, item)| {
             let mut data = result.unwrap_or_else(|why| {
                 let mut failed = defaults.clone();
@@ -155,8 +156,10 @@ fn ciphertext_result(item: v1::CipherText) -> Result<Value, String> {
 
 pub(super) async fn encrypt(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, Refusal> {
     let batch = Batch::parse(ctx.call)?;
-    let (texts, contexts) = (batch.strings("plaintext")?, batch.strings("context")?);
-    let (associated, versions) = (batch.strings("associated_data")?, batch.versions(ctx.call)?);
+    let texts = batch.strings("plaintext")?;
+    let contexts = batch.strings("context")?;
+    let associated = batch.strings("associated_data")?;
+    let versions = batch.versions(ctx.call)?;
     if let Some(index) = texts.iter().position(Option::is_none) {
         return Err(match batch.is_batch {
             true => invalid_batch(&format!("'[{index}].plaintext' missing plaintext to encrypt")),
@@ -186,8 +189,10 @@ pub(super) async fn encrypt(ctx: &TransitContext<'_>, name: &str) -> Result<Repl
 }
 
 fn parse_ciphertexts(ctx: &TransitContext<'_>, batch: &Batch) -> Result<Vec<Result<v1::SealedText, String>>, Refusal> {
-    let (texts, contexts) = (batch.strings("ciphertext")?, batch.strings("context")?);
-    let (associated, versions) = (batch.strings("associated_data")?, batch.versions(ctx.call)?);
+    let texts = batch.strings("ciphertext")?;
+    let contexts = batch.strings("context")?;
+    let associated = batch.strings("associated_data")?;
+    let versions = batch.versions(ctx.call)?;
     if !batch.is_batch && texts[0].is_none_or(str::is_empty) {
         return Err(Refusal::invalid("missing ciphertext to decrypt"));
     }

@@ -61,7 +61,8 @@ fn parse_import(ctx: &TransitContext<'_>) -> Result<KeyImport, Refusal> {
 }
 
 pub(super) async fn import(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, Refusal> {
-    let (request, key_import) = (create_request(ctx, name)?, parse_import(ctx)?);
+    let request = create_request(ctx, name)?;
+    let key_import = parse_import(ctx)?;
     if request.rotate_every_ms > 0 && !key_import.may_rotate {
         return Err(Refusal::invalid("allow_rotation must be set to true if auto-rotation is enabled"));
     }
@@ -72,7 +73,8 @@ pub(super) async fn import(ctx: &TransitContext<'_>, name: &str) -> Result<Reply
 }
 
 pub(super) async fn import_version(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, Refusal> {
-    let (key_import, version) = (parse_import(ctx)?, ctx.call.number_u32("version")?.unwrap_or(0));
+    let key_import = parse_import(ctx)?;
+    let version = ctx.call.number_u32("version")?.unwrap_or(0);
     ctx.vault.check_entities_level("keys can be imported")?;
     let request = ctx.vault.direct_call(ctx.call, &ctx.call.token, ctx.key_request(name));
     let result = ctx.local_service().import_version(request, key_import, version).await;

@@ -12,7 +12,8 @@ use serde_json::{Map, Value, json};
 use tonic::Code;
 
 pub(super) async fn list(ctx: &TransitContext<'_>) -> Result<Reply, Refusal> {
-    let (names, wrapping) = (key_paths(ctx).await?, ctx.wrapping_key_path());
+    let names = key_paths(ctx).await?;
+    let wrapping = ctx.wrapping_key_path();
     Reply::keys(names.iter().filter(|path| **path != wrapping).map(|path| ctx.key_name(path)).collect())
 }
 

@@ -56,7 +56,8 @@ impl<'a> TransitContext<'a> {
 
     /// Looks up a key in this node's state, which is at least as new as any earlier service response.
     fn local_key(&self, path: &str) -> Option<Arc<TransitKey>> {
-        let (environment, path) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(path).ok()?);
+        let environment = EnvironmentName::parse(&self.environment).ok()?;
+        let path = SecretPath::parse(path).ok()?;
         self.vault.services.view().state.areas().transit.key(&environment, &path).cloned()
     }
 

@@ -28,7 +28,8 @@ fn base_request(ctx: &TransitContext<'_>, name: &str, hash: &str, hash_fields: [
 
 /// Parses the inputs, and the signatures or HMACs in `proof_field`. `missing` is the error for a batch item without input.
 fn parse_items(batch: &Batch, proof_field: Option<&str>, missing: &str) -> Result<Vec<Result<v1::SignedText, String>>, Refusal> {
-    let (inputs, contexts) = (batch.strings("input")?, batch.strings("context")?);
+    let inputs = batch.strings("input")?;
+    let contexts = batch.strings("context")?;
     let proofs = proof_field.map(|name| batch.strings(name)).transpose()?;
     let parsed = (0..inputs.len()).map(|index| {
         let input = if batch.is_batch { inputs[index].ok_or(missing)? } else { inputs[index].unwrap_or_default() };
@@ -88,7 +89,8 @@ fn has_hmacs(batch: &Batch) -> Result<bool, Refusal> {
         let found = move |item: &serde_json::Map<String, Value>| item.get(name).is_some_and(|value| !value.is_null());
         (batch.items.iter().any(found), batch.items.iter().all(found))
     };
-    let ((some_signed, all_signed), (some_hmac, all_hmac)) = (has("signature"), has("hmac"));
+    let (some_signed, all_signed) = has("signature");
+    let (some_hmac, all_hmac) = has("hmac");
     let why = match (batch.is_batch, some_signed, some_hmac) {
         (false, true, true) => "provide one of 'signature' or 'hmac'",
         (false, false, false) => "neither a 'signature' nor an 'hmac' were given to verify",

@@ -21,7 +21,8 @@ impl AuditService {
 
 fn command(message: &v1::RecordEventRequest) -> Result<Command, Rejection> {
     let v1::RecordEventRequest { environment, path, principal, action, result, details } = message.clone();
-    let (environment, path) = (EnvironmentName::parse(&environment)?, SecretPath::parse(&path)?);
+    let environment = EnvironmentName::parse(&environment)?;
+    let path = SecretPath::parse(&path)?;
     let event = ApplicationEvent { environment, path, principal, action, result, details };
     Ok(Command::Area(Box::new(AreaCommand::AuditStreams(AuditStreamsCommand::RecordEvent(Box::new(event))))))
 }

@@ -20,7 +20,8 @@ use storage::journal_index::{RecordFilter, Search, Subject};
 
 impl AuditService {
     pub(super) async fn readers(&self, call: Call<v1::ReadersRequest>) -> Reply<v1::ReadersResponse> {
-        let (services, operation) = (&self.0, self.supported_operation(Operation::AuditReaders));
+        let services = &self.0;
+        let operation = self.supported_operation(Operation::AuditReaders);
         let (caller, message) = services.receive(call, operation);
         let target = convert::environment(&message.environment);
         let target = target.and_then(|environment| Ok((environment, convert::path(&message.path)?)));
@@ -32,7 +33,10 @@ impl AuditService {
         let (environment, path) = target?;
         let env_state = committed.view.state.environment(&environment)?;
         let secret = env_state.secret(&path)?;
-        let (environment, path, from_ms, last) = (&environment, &path, message.from_ms, committed.index);
+        let environment = &environment;
+        let path = &path;
+        let from_ms = message.from_ms;
+        let last = committed.index;
         let count = |since| async move {
             let mut covered = coverage::for_count(services, from_ms, last).await?;
             let scope = Scope {
@@ -83,7 +87,8 @@ impl AuditService {
         let committed = self.0.submit(&caller, &message, Ok(Self::command(caller.operation, &message.principal))).await?;
         let state = &committed.view.state;
         let logins = people::resolve_logins(&self.0, &caller, state, &message.principal, SearchDepth::Archive).await?;
-        let (logins, from_ms) = (&logins, message.from_ms);
+        let logins = &logins;
+        let from_ms = message.from_ms;
         let count = |since| async move {
             let mut covered = coverage::for_period(&self.0, from_ms, 0, SearchDepth::Disk).await?;
             people::duplicate_gaps(state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
@@ -120,7 +125,9 @@ impl AuditService {
         let command = target.clone().map(|_| Self::command(caller.operation, &subject));
         self.0.submit(&caller, &message, command).await?;
         let (environment, folder) = target?;
-        let (environment, folder, from_ms) = (&environment, &folder, message.from_ms);
+        let environment = &environment;
+        let folder = &folder;
+        let from_ms = message.from_ms;
         let count = |since| async move {
             let mut covered = coverage::for_period(&self.0, from_ms, 0, SearchDepth::Disk).await?;
             let scope = Scope {

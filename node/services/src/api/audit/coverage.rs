@@ -24,7 +24,9 @@ pub enum SearchDepth {
 /// # Errors
 /// If the journal cannot be read.
 pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, depth: SearchDepth) -> Reply<v1::Coverage> {
-    let (view, first_local, missing) = (services.view(), services.journal.first_seq(), services.missing_records());
+    let view = services.view();
+    let first_local = services.journal.first_seq();
+    let missing = services.missing_records();
     let first = missing.as_ref().map_or(1, |missing| missing.records.end);
     let now_ms = view.state.stamp().as_ms();
     let mut gaps = Vec::new();
@@ -84,7 +86,8 @@ pub(super) async fn for_query(services: &ServiceContext, request: &v1::QueryRequ
     if request.unrestored {
         let text = "only records that reached the audit backup were searched; the last ones before the loss may be missing";
         let view = services.view();
-        let (recovery, timelines) = (view.state.recovery(), view.state.recovery().timelines());
+        let recovery = view.state.recovery();
+        let timelines = view.state.recovery().timelines();
         let has_branch = |timeline: &Timeline| recovery.failback_into(timeline.epoch).is_some_and(Failback::is_complete);
         let complete = (1..TIMELINES_MAX).contains(&timelines.len()) && timelines.iter().all(has_branch);
         let gaps = if complete { Vec::new() } else { vec![gap("missing", (0, 0), 0, text.to_owned())] };
@@ -127,7 +130,9 @@ pub(super) fn limit_gap(limit: usize, next: &v1::AuditRecord, oldest_first: bool
 }
 
 fn restore_gap(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
-    let (how, last, to_ms) = (if timeline.anew { "restored" } else { "recovered" }, timeline.after.0, timeline.since.as_ms());
+    let how = if timeline.anew { "restored" } else { "recovered" };
+    let last = timeline.after.0;
+    let to_ms = timeline.since.as_ms();
     let text = format!(
         "the cluster was {how} to record {last} at {}, and requests between that record and then are not included; \
          `holdfast audit query --unrestored` searches those that were backed up",
@@ -139,7 +144,8 @@ fn restore_gap(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
 /// The gap left by a failover. The old primary may have kept serving alongside the new one, so the gap has no end time until the
 /// old primary is known to have stopped.
 fn failover_gap(timeline: &Timeline, failback: &Failback, from_ms: u64) -> v1::CoverageGap {
-    let (last, to_ms) = (timeline.after.0, failback.stopped_at().map_or(0, |ended| ended.max(timeline.since).as_ms()));
+    let last = timeline.after.0;
+    let to_ms = failback.stopped_at().map_or(0, |ended| ended.max(timeline.since).as_ms());
     let which = match to_ms {
         _ if failback.is_complete() => "all of them",
         0 => "those that were backed up, and all after `holdfast cluster standby failback`",

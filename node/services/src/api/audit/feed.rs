@@ -47,7 +47,8 @@ impl Feed {
     pub async fn read(&mut self, from: u64, cluster: [u8; 16]) -> Result<Vec<FeedRecord>, Refused> {
         let records = self.reader.read(from, BATCH_RECORDS).await?;
         let convert = move || {
-            let (cluster, mut bytes) = (hex::encode(&cluster), 0);
+            let cluster = hex::encode(&cluster);
+            let mut bytes = 0;
             let is_under_limit = |record: &&StoredRecord| {
                 let before = bytes;
                 bytes += record.leaf.len();

@@ -41,7 +41,10 @@ pub(super) async fn add_gaps(
         ..RecordFilter::default()
     };
     let stamps_us = coverage.from_ms.saturating_mul(1000)..(coverage.to_ms + 1) * 1000;
-    let (index, view, on_disk, from_us) = (services.index.clone(), services.view(), filter.clone(), stamps_us.start);
+    let index = services.index.clone();
+    let view = services.view();
+    let on_disk = filter.clone();
+    let from_us = stamps_us.start;
     // A move after the period matters too: during the period, the secret still had its former path.
     let end = view.state.revision().0 + 1;
     let mut search =
@@ -56,7 +59,8 @@ pub(super) async fn add_gaps(
             return Ok(());
         }
     }
-    let (view, archived) = (services.view(), services.archive.first_seq()..search.retained_from());
+    let view = services.view();
+    let archived = services.archive.first_seq()..search.retained_from();
     if depth == SearchDepth::Disk || archived.is_empty() {
         return Ok(());
     }
@@ -82,11 +86,14 @@ impl Scope {
             let event: Event =
                 codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))?;
             let (Event::SecretMoved { from, to, .. } | Event::SecretRenamed { from, to, .. }) = event else { continue };
-            let (is_moved_in, at_ms, id) = (self.contains(to.as_str()), leaf.stamp_us / 1000, leaf.secret);
+            let is_moved_in = self.contains(to.as_str());
+            let at_ms = leaf.stamp_us / 1000;
+            let id = leaf.secret;
             if is_moved_in == self.contains(from.as_str()) {
                 continue;
             }
-            let (at, search) = (format_utc(at_ms), format!("`holdfast audit query --secret-id {id}` finds them"));
+            let at = format_utc(at_ms);
+            let search = format!("`holdfast audit query --secret-id {id}` finds them");
             let (times, text) = match self.followed {
                 Some(followed) if followed == id => {
                     if is_moved_in && coverage.notes.is_empty() {

@@ -27,7 +27,8 @@ impl AuditService {
     pub(super) async fn query(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditRecord>> {
         let (request, _, filter) = self.admit_search(call).await?;
         Ok(spawn_stream(|sender| async move {
-            let (remaining, wrap) = (filter.limit, std::convert::identity);
+            let remaining = filter.limit;
+            let wrap = std::convert::identity;
             ResultSender { request, remaining, looks_ahead: false, omitted: None, sender, wrap }.send_all(filter).await
         }))
     }
@@ -36,7 +37,8 @@ impl AuditService {
         let (mut request, query, filter) = self.admit_search(call).await?;
         let actor_gaps = std::mem::take(&mut request.actor_gaps);
         Ok(spawn_stream(|sender| async move {
-            let (services, limit) = (request.services.clone(), filter.limit);
+            let services = request.services.clone();
+            let limit = filter.limit;
             // Computed first, because records that are fetched during the search may be missing from its results.
             let mut coverage = coverage::for_query(&services, &query, request.head).await?;
             actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut coverage, gap));
@@ -62,7 +64,8 @@ impl AuditService {
         let open = self.0.streams.open(&self.0.view(), &caller);
         let command = open.as_ref().map(|_| Self::command(caller.operation, &message.subject)).map_err(Clone::clone);
         let done = self.0.submit(&caller, &message, command).await?;
-        let (mut filter, mut actor_gaps) = (Filter::parse(message.clone())?, Vec::new());
+        let mut filter = Filter::parse(message.clone())?;
+        let mut actor_gaps = Vec::new();
         if !["", UNAUTHENTICATED].contains(&message.actor.as_str()) {
             let state = &done.view.state;
             match people::resolve_logins(&self.0, &caller, state, &message.actor, SearchDepth::Archive).await {
@@ -113,8 +116,10 @@ struct ResultSender<T> {
 
 impl<T> ResultSender<T> {
     async fn send_all(&mut self, filter: Filter) -> Reply<()> {
-        let (index, archive) = (self.request.services.index.clone(), self.request.services.archive.clone());
-        let (head, is_oldest_first) = (self.request.head, filter.is_oldest_first());
+        let index = self.request.services.index.clone();
+        let archive = self.request.services.archive.clone();
+        let head = self.request.head;
+        let is_oldest_first = filter.is_oldest_first();
         if filter.is_unrestored() {
             let search = UnrestoredSearch::new(archive, Box::new(move |leaf| filter.matches(leaf)), is_oldest_first).await;
             return self.send_unrestored(search.map_err(|why| archive_error(&why))?).await;

@@ -28,7 +28,9 @@ pub(super) async fn parse(
     // The view is taken before any value is read: if a secret changes meanwhile, the leader finds the proposal stale.
     let view = services.view();
     let preparer = Preparer { services, caller, view: &view, environment: &environment };
-    let (mut items, mut all, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut items = Vec::new();
+    let mut all = Vec::new();
+    let mut bytes = 0;
     for proposed in &message.items {
         let (item, prepared) = preparer.prepare_item(proposed).await?;
         bytes += prepared.sealed.as_ref().map_or(0, Sealed::payload_bytes);
@@ -44,7 +46,8 @@ pub(super) async fn parse(
 pub(super) async fn apply_command(services: &ServiceContext, caller: &Caller, id: u64) -> Result<Command, Rejection> {
     services.check_authenticated(caller).await?;
     let view = services.catch_up(caller).await;
-    let (changes, access) = (&view.state.areas().changes, caller.access(&view, caller.token(&view)?));
+    let changes = &view.state.areas().changes;
+    let access = caller.access(&view, caller.token(&view)?);
     let ready = changes.request(id).filter(|request| view.state.may_apply_change(&access, request));
     let mut prepared = Vec::new();
     if let Some(Change::Secrets { environment, items }) = ready.map(|request| &request.change) {
@@ -70,7 +73,8 @@ impl Preparer<'_> {
     async fn prepare_item(&self, item: &v1::ProposedItem) -> Result<(ChangeItem, PreparedItem), Rejection> {
         let path = convert::path(&item.path)?;
         let change = item.change.as_ref().ok_or_else(|| Rejection::invalid(format!("the item for {path} names no change")))?;
-        let (step, environment) = (parse_step(change)?, self.environment.to_string());
+        let step = parse_step(change)?;
+        let environment = self.environment.to_string();
         let mut prepared = match change.clone() {
             Proposed::Put(v1::TransactPut { value, metadata }) => {
                 let put = v1::PutRequest { environment, path: item.path.clone(), value, metadata, expect: None };
@@ -90,13 +94,17 @@ impl Preparer<'_> {
         };
         let secrets = &self.view.state.environment(self.environment)?.secrets;
         let current = |path: &SecretPath| secrets.get(path).map(|secret| ReviewedState::from_secret(secret));
-        let (reviewed, other_reviewed) = (current(&path), step.other_path().and_then(current));
+        let reviewed = current(&path);
+        let other_reviewed = step.other_path().and_then(current);
         Ok((ChangeItem { path, step, reviewed, other_reviewed, difference }, prepared))
     }
 
     /// Prepares a step that depends on stored versions.
     async fn prepare_stored(&self, path: &SecretPath, step: &Step) -> Result<PreparedItem, Rejection> {
-        let (services, caller, environment, path) = (self.services, self.caller, self.environment.to_string(), path.to_string());
+        let services = self.services;
+        let caller = self.caller;
+        let environment = self.environment.to_string();
+        let path = path.to_string();
         Ok(prepared_from(match step {
             Step::Rollback { to } => {
                 services.parse_rollback(caller, &v1::RollbackRequest { environment, path, to_version: *to, expect: None }).await?
@@ -123,7 +131,8 @@ impl Preparer<'_> {
 
     /// Checks value rules again, because they may have changed since the proposal. The leader already has the ciphertext.
     fn revalidate(&self, item: &ChangeItem, pending: &Sealed) -> Result<PreparedItem, Rejection> {
-        let (environment, path) = (self.environment, &item.path);
+        let environment = self.environment;
+        let path = &item.path;
         let new_kind = if let Step::Put(patch) = &item.step { patch.kind } else { None };
         let kind = new_kind.unwrap_or_else(|| secret_type(self.view, environment, path));
         let target = WriteTarget { environment, path, kind, structured: pending.seal.structured };
@@ -134,7 +143,8 @@ impl Preparer<'_> {
 
     /// The masked diff. The current value is decrypted only for a caller who may read it.
     async fn compare(&self, path: &SecretPath, new: &Sealed) -> Result<Difference, Rejection> {
-        let (view, environment) = (self.view, self.environment);
+        let view = self.view;
+        let environment = self.environment;
         let secret = view.state.environment(environment)?.secrets.get(path);
         let Some((id, old)) = secret.and_then(|secret| Some((secret.id, secret.live()?))) else {
             return Ok(Difference { from_bytes: new.seal.size_bytes, ..Difference::default() });

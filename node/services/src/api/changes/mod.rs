@@ -43,7 +43,8 @@ impl ChangesService {
         let authenticated = self.0.check_authenticated(&caller).await;
         let requested = authenticated.and(requested).map(|rule| rules::resolve_logins(&self.0.view().state, rule));
         let done = self.0.submit(&caller, &message, requested.clone().map(|rule| command(ChangesCommand::SetRule(rule)))).await?;
-        let (state, requested) = (&done.view.state, requested?);
+        let state = &done.view.state;
+        let requested = requested?;
         let rule = state.areas().changes.rule(&requested.environment, &requested.folder).unwrap_or(&requested);
         let access = caller.token_for_reply(&done.view).ok().map(|token| caller.access(&done.view, token));
         let mut warnings = to_proto::rule_warnings(state, &requested, rule);
@@ -57,7 +58,8 @@ impl ChangesService {
         let environment = convert::optional(&message.environment, convert::environment);
         let list = environment.map(|environment| command(ChangesCommand::ListRules { environment }));
         let done = self.0.submit(&caller, &message, list).await?;
-        let (state, access) = (&done.view.state, caller.access(&done.view, caller.token_for_reply(&done.view)?));
+        let state = &done.view.state;
+        let access = caller.access(&done.view, caller.token_for_reply(&done.view)?);
         let rules = state.areas().changes.rules();
         let wanted = rules.filter(|rule| message.environment.is_empty() || rule.environment.as_str() == message.environment);
         let visible = wanted.filter(|rule| state.may_see_change_rule(&access, rule));
@@ -97,7 +99,8 @@ impl ChangesService {
     async fn list(&self, call: Call<v1::ListChangesRequest>) -> Reply<v1::ListChangesResponse> {
         let (caller, message) = self.0.receive(call, Operation::ChangeRead);
         let done = self.0.submit(&caller, &message, Ok(command(ChangesCommand::List))).await?;
-        let (state, access) = (&done.view.state, caller.access(&done.view, caller.token_for_reply(&done.view)?));
+        let state = &done.view.state;
+        let access = caller.access(&done.view, caller.token_for_reply(&done.view)?);
         let wanted = state.areas().changes.requests().filter(|request| !message.open_only || request.is_open(access.now));
         let visible = wanted.filter(|request| state.may_see_change(&access, request));
         let requests = visible.map(|request| to_proto::request(state, Some(&access), request, done.index)).collect();

@@ -14,7 +14,8 @@ pub(super) async fn decrypt_values(
     id: u64,
 ) -> Reply<v1::RevealChangeResponse> {
     let viewer = caller.token_for_reply(&done.view)?.principal.clone();
-    let (view, mut stored) = (&done.view, readable_versions(done.reply)?.into_iter());
+    let view = &done.view;
+    let mut stored = readable_versions(done.reply)?.into_iter();
     let closed = || Refused::failed_precondition(format!("change request {id} was closed meanwhile"));
     let changes = &view.state.areas().changes;
     let change = &changes.request(id).ok_or_else(closed)?.change;

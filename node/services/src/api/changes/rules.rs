@@ -18,7 +18,8 @@ pub(super) fn coverage(state: &State, access: &AccessContext<'_>, rule: &ChangeR
     if !may_list || state.keys().check_unsealed(&rule.environment).is_err() {
         return None;
     }
-    let (filter, folder) = (state.list_filter(access, &rule.environment), Folder::parse(&rule.folder).ok()?);
+    let filter = state.list_filter(access, &rule.environment);
+    let folder = Folder::parse(&rule.folder).ok()?;
     let mut secrets = state.environment(&rule.environment).ok()?.under(&folder, "");
     let mut covered = v1::RuleCoverage::default();
     for secret in secrets.by_ref().take(SECRETS_SCANNED_MAX) {
@@ -36,7 +37,8 @@ pub(super) fn coverage(state: &State, access: &AccessContext<'_>, rule: &ChangeR
 
 /// A warning if the folder has the name of a secret that no rule protects: its author probably meant that secret.
 pub(super) fn missed_secret_warning(state: &State, access: &AccessContext<'_>, rule: &ChangeRule) -> Option<String> {
-    let (environment, path) = (&rule.environment, rule.folder.strip_suffix('/')?);
+    let environment = &rule.environment;
+    let path = rule.folder.strip_suffix('/')?;
     let secret = state.environment(environment).ok()?.secrets.get(path)?;
     let is_visible = is_auditor(state, access) || state.list_filter(access, environment).allows(path);
     let parent = path.rfind('/').map_or("", |at| &path[..=at]);

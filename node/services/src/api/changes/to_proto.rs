@@ -59,7 +59,9 @@ pub(super) fn request(
     request: &ChangeRequest,
     index: u64,
 ) -> v1::ChangeRequest {
-    let (change, now, closure) = (&request.change, state.stamp(), request.closure.as_ref());
+    let change = &request.change;
+    let now = state.stamp();
+    let closure = request.closure.as_ref();
     let mut message = v1::ChangeRequest {
         id: request.id,
         kind: change.kind().to_owned(),
@@ -93,10 +95,12 @@ pub(super) fn request(
     match closure.map(|closure| &closure.outcome) {
         None => {
             let approvals = state.change_approvals(request, now);
-            (message.approved_by, message.lapsed_approvals) = (to_strings(approvals.valid), to_strings(approvals.lapsed));
+            message.approved_by = to_strings(approvals.valid);
+            message.lapsed_approvals = to_strings(approvals.lapsed);
         }
         Some(Outcome::Applied { approvers, needed, versions }) => {
-            (message.approved_by, message.approvals_needed) = (to_strings(approvers), *needed);
+            message.approved_by = to_strings(approvers);
+            message.approvals_needed = *needed;
             message.items.iter_mut().zip(versions).for_each(|(item, version)| item.new_version = *version);
         }
         Some(Outcome::Rejected { reason }) => message.rejection_reason.clone_from(reason),

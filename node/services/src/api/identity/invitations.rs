@@ -126,7 +126,8 @@ impl InvitationsService {
             let max = proto_time::duration::exact(limits::WRAP_TTL_MS_MAX);
             return Err(Rejection::invalid(format!("an invitation can be valid for at most {max}")));
         }
-        let (name, placeholder) = (IdentityName::parse(&message.name)?, self.0.authn.passwords.placeholder(hash));
+        let name = IdentityName::parse(&message.name)?;
+        let placeholder = self.0.authn.passwords.placeholder(hash);
         Ok(identity(IdentityCommand::Invite(Box::new(Invite { name, placeholder, ttl_ms, invitee }))))
     }
 

@@ -145,11 +145,15 @@ impl LoginService {
         let view = self.0.view();
         let Some(issuer) = view.state.identity().issuer(name) else {
             // If the leader knows the issuer, it reports a conflict and this node retries.
-            let (subject, id, expires) = (String::new(), String::new(), ClockTime(u64::MAX));
+            let subject = String::new();
+            let id = String::new();
+            let expires = ClockTime(u64::MAX);
             let login = JwtLogin { issuer: name.clone(), version: 0, subject, id, expires, token };
             return Ok(CheckedLogin::plain(LoginCommand::Jwt(login)));
         };
-        let (issuer_name, version, waiter) = (name.clone(), issuer.version, caller.waiter());
+        let issuer_name = name.clone();
+        let version = issuer.version;
+        let waiter = caller.waiter();
         let refused = |cause, why: &str, client_error| {
             CheckedLogin::refused(
                 &view.state,

@@ -118,7 +118,8 @@ impl MachinesService {
     async fn set_grants(&self, call: Call<v1::SetGrantsRequest>) -> Reply<v1::Machine> {
         let (caller, message) = self.0.receive_change(call, Operation::MachineGrant);
         let parse = || {
-            let (name, grants) = (IdentityName::parse(&message.name)?, parse_grants(message.grants.as_ref())?);
+            let name = IdentityName::parse(&message.name)?;
+            let grants = parse_grants(message.grants.as_ref())?;
             Ok::<_, Rejection>(identity(IdentityCommand::SetMachineGrants { name, grants }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
@@ -156,7 +157,8 @@ impl MachinesService {
                 check_ttl(message.wrap_ttl_ms)?;
             }
             let machine = IdentityName::parse(&message.name)?;
-            let (ttl_ms, uses) = (message.ttl_ms, message.uses);
+            let ttl_ms = message.ttl_ms;
+            let uses = message.uses;
             let options =
                 SecretIdOptions { hash, networks: convert::networks(&message.networks)?, metadata: message.metadata.clone() };
             if options.is_empty() {
@@ -176,7 +178,8 @@ impl MachinesService {
         let machine = done.view.state.identity().machine(&secret.machine);
         let role_id = machine.map_or_else(String::new, |machine| hex::encode(&machine.role_id));
         let details = secret_id_to_proto(done.view.state.identity(), secret);
-        let (warnings, details) = (warnings::for_secret_id(&message, &details), Some(details));
+        let warnings = warnings::for_secret_id(&message, &details);
+        let details = Some(details);
         let secret_id = text.to_string();
         let response = v1::IssueSecretIdResponse {
             secret_id,
@@ -212,7 +215,8 @@ impl MachinesService {
     async fn revoke_secret_id(&self, call: Call<v1::RevokeSecretIdRequest>) -> Reply<v1::MachineResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::MachineRevokeSecretId);
         let parse = || {
-            let (machine, accessor) = (IdentityName::parse(&message.name)?, Accessor::parse(&message.accessor)?);
+            let machine = IdentityName::parse(&message.name)?;
+            let accessor = Accessor::parse(&message.accessor)?;
             Ok::<_, Rejection>(identity(IdentityCommand::RevokeSecretId { machine, accessor }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;

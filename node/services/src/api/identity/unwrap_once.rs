@@ -59,7 +59,8 @@ impl ServiceContext {
 
     /// Whether one of `records` shows that this request, at this node, unwrapped this token.
     async fn has_unwrapped(&self, caller: &Caller, accessor: Accessor, records: Range<u64>) -> Reply<bool> {
-        let (source, index) = (caller.meta.source.clone(), self.index.clone());
+        let source = caller.meta.source.clone();
+        let index = self.index.clone();
         let filter = RecordFilter { request: Some(caller.meta.request), ..RecordFilter::default() };
         offload_read(move || {
             let mut search = Search::new(index, filter, records, true);

@@ -69,7 +69,8 @@ impl UsersService {
         if !is_own {
             self.0.authorize(caller, Capability::Identities, (None, name.as_str())).await?;
         }
-        let (passwords, waiter) = (&self.0.authn.passwords, caller.waiter());
+        let passwords = &self.0.authn.passwords;
+        let waiter = caller.waiter();
         let password = passwords.hash(name.as_str(), &message.password, self.0.barrier.entropy(), waiter).await?;
         let view = self.0.view();
         let user = view.state.identity().user(&name);
@@ -183,7 +184,8 @@ impl UsersService {
             let name = IdentityName::parse(&message.name)?;
             // Hashing is expensive, so the permission is checked first.
             self.0.authorize(&caller, Capability::Identities, (None, name.as_str())).await?;
-            let (grants, waiter) = (parse_grants(message.grants.as_ref())?, caller.waiter());
+            let grants = parse_grants(message.grants.as_ref())?;
+            let waiter = caller.waiter();
             let password =
                 self.0.authn.passwords.hash(name.as_str(), &message.password, self.0.barrier.entropy(), waiter).await?;
             let spec = UserSpec { name, password, grants, requires_totp: message.requires_totp };
@@ -238,14 +240,16 @@ impl UsersService {
     async fn set_grants(&self, call: Call<v1::SetGrantsRequest>) -> Reply<v1::User> {
         let (caller, message) = self.0.receive_change(call, Operation::UserGrant);
         let parse = || {
-            let (name, grants) = (IdentityName::parse(&message.name)?, parse_grants(message.grants.as_ref())?);
+            let name = IdentityName::parse(&message.name)?;
+            let grants = parse_grants(message.grants.as_ref())?;
             Ok::<_, Rejection>(identity(IdentityCommand::SetUserGrants { name, grants }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
         warnings::check_grants(&caller, message.grants.as_ref());
         let changed = find_user(&done, &message.name)?;
         if let Some(link) = pending_invitation(&done, changed) {
-            let (name, inviter) = (&changed.name, &link.created_by);
+            let name = &changed.name;
+            let inviter = &link.created_by;
             caller.warn(format!(
                 "{name} has not accepted the invitation from {inviter}: anyone with that link gets these permissions"
             ));

@@ -57,7 +57,8 @@ impl ServiceContext {
         let plaintext = plaintext.map_err(|error| Refused::fault("decrypt wrapped data", &error))?;
         let message = v1::UnwrapResponse::decode(plaintext.expose());
         let message = message.map_err(|error| Refused::fault("decrypt wrapped data", &error))?;
-        let (description, created_by) = (wrapped.about.clone(), wrapped.created_by.to_string());
+        let description = wrapped.about.clone();
+        let created_by = wrapped.created_by.to_string();
         Ok(v1::UnwrapResponse { about: description, created_by, created_at_ms: wrapped.created.as_ms(), ..message })
     }
 }
@@ -74,7 +75,8 @@ pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), Rejection> {
 /// Validates the TTL and the size of caller-supplied data.
 fn check_supplied(request: &v1::WrapRequest) -> Result<(), Rejection> {
     check_ttl(request.ttl_ms)?;
-    let (size, max) = (request.contents.len(), limits::WRAP_INPUT_BYTES_MAX);
+    let size = request.contents.len();
+    let max = limits::WRAP_INPUT_BYTES_MAX;
     if size == 0 {
         return Err(Rejection::invalid("there is nothing to wrap"));
     }
@@ -180,7 +182,8 @@ mod tests {
     #[test]
     fn what_is_brought_to_be_wrapped_is_bounded() {
         let asked = |bytes: usize, about: usize, ttl_ms| {
-            let (about, contents) = ("x".repeat(about), vec![0; bytes].into());
+            let about = "x".repeat(about);
+            let contents = vec![0; bytes].into();
             check_supplied(&v1::WrapRequest { about, contents, ttl_ms }).map_err(|rejection| rejection.to_string())
         };
         assert_eq!(asked(limits::WRAP_INPUT_BYTES_MAX, 1000, 1), Ok(()));

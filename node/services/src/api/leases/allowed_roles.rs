@@ -45,7 +45,8 @@ pub(super) async fn check_command(
     message: &v1::CreateCredentialsRequest,
     command: Result<Command, Rejection>,
 ) -> Result<Command, Rejection> {
-    let (command, environment) = (command?, EnvironmentName::parse(&message.environment)?);
+    let command = command?;
+    let environment = EnvironmentName::parse(&message.environment)?;
     context.check_authenticated(caller).await?;
     let view = context.catch_up(caller).await;
     let name = node_domain::ids::CredsRoleName::parse(&message.role)?;

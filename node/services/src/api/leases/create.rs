@@ -59,7 +59,8 @@ pub(super) async fn issue(
 }
 
 fn command(message: &v1::CreateCredentialsRequest, user: &str) -> Result<node_domain::Command, Rejection> {
-    let (environment, role) = (EnvironmentName::parse(&message.environment)?, CredsRoleName::parse(&message.role)?);
+    let environment = EnvironmentName::parse(&message.environment)?;
+    let role = CredsRoleName::parse(&message.role)?;
     Ok(leases(LeasesCommand::Create { environment, role, user: user.to_owned(), ttl_ms: message.ttl_ms }))
 }
 
@@ -122,7 +123,8 @@ async fn create_user(
     lease: &Lease,
     (login, started): (&mut Login, Instant),
 ) -> Result<Box<dyn RotationTarget>, String> {
-    let (name, view) = (&lease.beginning.connection, &done.view);
+    let name = &lease.beginning.connection;
+    let view = &done.view;
     let connection = view.state.rotation().environment(&lease.environment).connections.get(name);
     let connection = connection.ok_or_else(|| format!("connection {name} does not exist any more"))?;
     let system = (&lease.environment, &**connection);
@@ -148,7 +150,9 @@ async fn create_user(
 /// Asks the leader to remove the user, if it exists. If this is not recorded either, the leader detects the stale lease by
 /// itself.
 async fn abandon(services: &ServiceContext, lease: &Lease, why: &str) {
-    let (environment, lease, why) = (lease.environment.clone(), lease.name.clone(), why.to_owned());
+    let environment = lease.environment.clone();
+    let lease = lease.name.clone();
+    let why = why.to_owned();
     if let Err(lost) = services
         .submit_system("creds", system_command(LeasesSystemCommand::Abandon { environment, lease, why }), COMMIT_TIMEOUT)
         .await

@@ -118,7 +118,8 @@ impl PkiService {
         message: &T,
         job: &Result<SignJob, Rejection>,
     ) -> Result<(CaId, PendingCertificate), Rejection> {
-        let (job, ca_id) = (job.clone()?, message.ca_id()?);
+        let job = job.clone()?;
+        let ca_id = message.ca_id()?;
         let ctx = CaContext::new(&self.0, caller, &ca_id, self.policy_path(caller, &ca_id, &job).await?).await?;
         Ok((ca_id, ctx.offload(move |ctx| job.run(ctx)).await?))
     }
@@ -188,7 +189,8 @@ impl SignJob {
         let reference = if self.issuer.is_empty() { role.map_or("", |role| role.issuer.as_str()) } else { &self.issuer };
         let (issuer, ca_key) = ctx.signer(reference)?;
         let not_after_max = (!self.mode.may_outlive_issuer()).then_some(issuer.ends);
-        let (settings, serial) = (ctx.settings_for(issuer), random_serial(ctx.services.barrier.entropy()));
+        let settings = ctx.settings_for(issuer);
+        let serial = random_serial(ctx.services.barrier.entropy());
         let version = role.map(|role| (role.name.clone(), role.version));
         let (spec, draft, der, key) = match &self.key_source {
             KeySource::Generated(message) => {
@@ -207,7 +209,9 @@ impl SignJob {
                 (spec, draft, der, None)
             }
         };
-        let (mode, issuer, now) = (self.mode, issuer.clone(), ctx.now);
+        let mode = self.mode;
+        let issuer = issuer.clone();
+        let now = ctx.now;
         let issuance = Issuance { signing: mode, role: version, issuer: issuer.id.clone(), spec, now, serial, der: der.into() };
         let certificate = issuance.certificate(&draft, &issuer.id, [0; 16]);
         Ok(PendingCertificate { issuance, certificate, key, issuer })

@@ -159,7 +159,8 @@ fn renew(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<CaMaterial, 
     if !intermediate && !is_root(&old.certificate) {
         return Err(Rejection::invalid("the issuer is not a root: set `intermediate`, and have its parent sign the request"));
     }
-    let (key, template) = (ctx.decrypt_key(stored)?, renewal_request(&old.certificate).map_err(Rejection::Invalid)?);
+    let key = ctx.decrypt_key(stored)?;
+    let template = renewal_request(&old.certificate).map_err(Rejection::Invalid)?;
     if let Some(what) = &template.unsupported {
         return Err(Rejection::invalid(format!(
             "the certificate has content that Holdfast cannot repeat ({what}): import a new one"

@@ -191,7 +191,8 @@ impl PkiService {
 
     async fn change_issuer(&self, call: Call<v1::ChangePkiIssuerRequest>) -> Reply<v1::PkiAuthority> {
         let (caller, message) = self.0.receive_change(call, Operation::PkiConfigure);
-        let (issuer, name) = (message.issuer.clone(), message.name.clone());
+        let issuer = message.issuer.clone();
+        let name = message.name.clone();
         self.update(&caller, &message, Ok(PkiAction::ChangeIssuer { issuer, name, revokes: message.revoke })).await
     }
 

@@ -45,7 +45,8 @@ pub(super) fn parse(message: &v1::PkiRole) -> Result<PkiRole, Rejection> {
 }
 
 pub(crate) fn to_proto((environment, authority): &CaId, role: &PkiRole, index: u64) -> v1::PkiRole {
-    let ((key_usages, purposes), names) = (role.usages.names(), role.names.clone());
+    let (key_usages, purposes) = role.usages.names();
+    let names = role.names.clone();
     v1::PkiRole {
         environment: environment.to_string(),
         authority: authority.to_string(),

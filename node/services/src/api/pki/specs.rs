@@ -84,7 +84,9 @@ pub(super) fn merge_csr(
         spec.subject.insert(SubjectPart::CommonName, name.clone());
     }
     if role.is_some_and(|role| role.takes_names) {
-        (spec.names, spec.ips, spec.uris) = (csr.names.clone(), csr.ips.clone(), csr.uris.clone());
+        spec.names = csr.names.clone();
+        spec.ips = csr.ips.clone();
+        spec.uris = csr.uris.clone();
     }
     Ok(spec)
 }
@@ -98,7 +100,8 @@ mod tests {
 
     #[test]
     fn a_request_says_the_common_name_unless_it_says_none() {
-        let (key, role) = (KeyPair::generate().unwrap(), PkiRole::new(PkiName::parse("web").unwrap()));
+        let key = KeyPair::generate().unwrap();
+        let role = PkiRole::new(PkiName::parse("web").unwrap());
         for (own, name) in [("b.example.org", "b.example.org"), ("", "a.example.org")] {
             let mut params = CertificateParams::default();
             params.distinguished_name.push(DnType::CommonName, own);

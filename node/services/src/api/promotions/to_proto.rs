@@ -17,8 +17,8 @@ pub(super) fn promotion((state, access): (&State, Option<&AccessContext<'_>>), p
         PromotionState::Open | PromotionState::Cancelled => (String::new(), &[]),
     };
     let new_version = |at: usize| written.get(at).copied().unwrap_or(0);
-    let (requested_by, approved_by) =
-        (plan.requested_by.to_string(), Vec::from_iter(plan.approved_by.iter().map(ToString::to_string)));
+    let requested_by = plan.requested_by.to_string();
+    let approved_by = Vec::from_iter(plan.approved_by.iter().map(ToString::to_string));
     v1::Promotion {
         display_names: people::display_names(state, approved_by.iter().chain([&requested_by])),
         id: plan.id,

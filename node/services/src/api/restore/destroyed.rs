@@ -26,7 +26,8 @@ pub(super) async fn mark(
     changes: &mut [Change],
 ) -> Result<(), Refused> {
     let view = services.view();
-    let (env, mut pruned) = (view.state.environment(environment)?, HashMap::new());
+    let env = view.state.environment(environment)?;
+    let mut pruned = HashMap::new();
     for change in changes {
         let Some((secret, number)) = change.value() else { continue };
         match env.secret_by_id(secret).and_then(|secret| secret.version(number)) {
@@ -39,9 +40,11 @@ pub(super) async fn mark(
     if pruned.is_empty() {
         return Ok(());
     }
-    let (operation, environment) = (Some(Operation::SecretDestroy as u16), Some(environment.to_string()));
+    let operation = Some(Operation::SecretDestroy as u16);
+    let environment = Some(environment.to_string());
     let filter = RecordFilter { operation, environment, ..RecordFilter::default() };
-    let (first, end) = (old_state.revision().min(view.state.revision()).0 + 1, view.state.revision().0 + 1);
+    let first = old_state.revision().min(view.state.revision()).0 + 1;
+    let end = view.state.revision().0 + 1;
     let mut search = Search::new(services.index.clone(), filter.clone(), first..end, true);
     let archived = first.max(services.archive.first_seq())..search.retained_from().min(end);
     let mut archive_search = ArchiveSearch::new(services.archive.clone(), vec![filter], (archived, 0..u64::MAX), true);

@@ -130,7 +130,8 @@ pub(crate) fn diff(
     spec: &RestoreSpec,
     may_read: impl Fn(&SecretPath) -> bool,
 ) -> Result<Vec<Change>, Rejection> {
-    let (past, current) = (past.environment(&spec.environment)?, current.environment(&spec.environment)?);
+    let past = past.environment(&spec.environment)?;
+    let current = current.environment(&spec.environment)?;
     if past.metadata.id != current.metadata.id {
         return Err(Rejection::not_found("environment", format!("{} at that time", spec.environment)));
     }
@@ -142,7 +143,8 @@ pub(crate) fn diff(
     for new in current.secrets.values().filter(|new| spec.covers(&new.path)) {
         let existed = past.secrets.get(&new.path).is_some_and(|old| old.readable(None).is_ok());
         let Some(live) = new.readable(None).ok().filter(|_| !existed) else { continue };
-        let (path, kind) = (new.path.clone(), ChangeKind::Newer);
+        let path = new.path.clone();
+        let kind = ChangeKind::Newer;
         found.push(Change {
             path,
             kind,
@@ -327,7 +329,9 @@ struct Batch {
 
 impl Batch {
     fn new(services: &Arc<ServiceContext>, caller: &Caller, spec: &RestoreSpec) -> Batch {
-        let (services, caller, environment) = (services.clone(), caller.clone(), spec.environment.clone());
+        let services = services.clone();
+        let caller = caller.clone();
+        let environment = spec.environment.clone();
         Batch { services, caller, environment, items: Vec::new(), bytes: 0, done: 0 }
     }
 
@@ -359,7 +363,8 @@ impl Batch {
             return Ok(());
         }
         let items = std::mem::take(&mut self.items);
-        (self.bytes, self.done) = (0, self.done + items.len() as u64);
+        self.bytes = 0;
+        self.done += items.len() as u64;
         let environment = self.environment.clone();
         let request = v1::TransactRequest { environment: environment.to_string(), ..v1::TransactRequest::default() };
         let command = Command::Transact { environment, items };
@@ -379,7 +384,8 @@ mod tests {
     fn what_somebody_wrote_for_later_does_not_come_back_as_the_word_of_whoever_restores_it() {
         let eve = PrincipalName::parse("eve").unwrap();
         let writers = |environment: &str, path: &str| {
-            let (environment, path) = (EnvironmentName::parse(environment).unwrap(), SecretPath::parse(path).unwrap());
+            let environment = EnvironmentName::parse(environment).unwrap();
+            let path = SecretPath::parse(path).unwrap();
             restored_metadata(&environment, &path, &eve, &SecretMetadata::default()).custom.unwrap().remove(WRITERS)
         };
         assert_eq!(writers("vault", "roles-elsewhere/jwt/ci").as_deref(), Some("eve"));

@@ -29,7 +29,10 @@ pub(super) async fn report(
     past: &State,
     changes: &[Change],
 ) -> Result<Vec<v1::NotRestored>, Refused> {
-    let (view, caller, spec, past) = (services.view(), caller.clone(), spec.clone(), past.clone());
+    let view = services.view();
+    let caller = caller.clone();
+    let spec = spec.clone();
+    let past = past.clone();
     let written: BTreeSet<SecretPath> = changes.iter().map(|change| change.path.clone()).collect();
     // An environment may have a million rows, so compare off the async worker threads.
     let compared = raft::offload(move || -> Result<Vec<v1::NotRestored>, Refused> {
@@ -81,7 +84,8 @@ fn differences(past: &State, live: &State, spec: &RestoreSpec, is_wide: bool) ->
         }
         objects
     };
-    let (mut current, mut found) = (fingerprints(live), Vec::new());
+    let mut current = fingerprints(live);
+    let mut found = Vec::new();
     for (key, (id, before)) in fingerprints(past) {
         match current.remove(&key) {
             None => found.push((id, Difference::Missing)),

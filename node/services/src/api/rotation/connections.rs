@@ -84,7 +84,8 @@ impl ConnectionsService {
         request: &(dyn RequestScope + Sync),
         (environment, connection): (&EnvironmentName, &Connection),
     ) -> Result<Result<Findings, Rejection>, Refused> {
-        let (name, admin) = (connection.name.clone(), connection.admin.clone());
+        let name = connection.name.clone();
+        let admin = connection.admin.clone();
         let command = RotationCommand::CheckConnection { environment: environment.clone(), name, admin };
         let done =
             self.0.submit(&caller.follow_up().with_operation(Operation::ConnectionCheck), request, Ok(rotation(command))).await?;
@@ -269,7 +270,8 @@ impl ConnectionsService {
     async fn delete(&self, call: Call<v1::ConnectionRequest>) -> Reply<v1::DeleteConnectionResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionDelete);
         let parse = || {
-            let (environment, name) = (EnvironmentName::parse(&message.environment)?, ConnectionName::parse(&message.name)?);
+            let environment = EnvironmentName::parse(&message.environment)?;
+            let name = ConnectionName::parse(&message.name)?;
             Ok::<_, Rejection>(rotation(RotationCommand::DeleteConnection { environment, name }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;

@@ -35,7 +35,8 @@ impl RotationsService {
     pub(super) async fn reject(&self, call: Call<v1::EmergencyRequest>) -> Reply<v1::RejectEmergencyResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::RotationReject);
         let command = convert::environment(&message.environment).map(|environment| {
-            let (emergency, reason) = (message.id, message.reason.clone());
+            let emergency = message.id;
+            let reason = message.reason.clone();
             rotation(RotationCommand::Reject { environment, emergency, reason })
         });
         let done = self.0.submit(&caller, &message, command).await?;
@@ -71,8 +72,8 @@ pub(super) fn list_visible(done: &Committed, access: &AccessContext<'_>, environ
 fn to_proto(done: &Committed, environment: &EnvironmentName, emergency: &Emergency) -> v1::Emergency {
     let state = &done.view.state;
     let approved_by = state.approvals_of_emergency(environment, emergency, state.stamp()).valid;
-    let (asked_by, approved_by) =
-        (emergency.asked_by.to_string(), Vec::from_iter(approved_by.into_iter().map(ToString::to_string)));
+    let asked_by = emergency.asked_by.to_string();
+    let approved_by = Vec::from_iter(approved_by.into_iter().map(ToString::to_string));
     v1::Emergency {
         display_name: people::display_name(state, &asked_by),
         id: emergency.id,

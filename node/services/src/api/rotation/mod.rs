@@ -71,12 +71,15 @@ impl RotationsService {
             paths.extend(seen_by::paths(reads, &environment, message)?);
         }
         if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
-            let (found, max) = (paths.len(), limits::ROTATE_NOW_MAX);
+            let found = paths.len();
+            let max = limits::ROTATE_NOW_MAX;
             let why = format!("{found} secrets were named, but a request can rotate only 1 to {max}");
             let why = reads.iter().flat_map(|reads| &reads.gaps).fold(why, |why, gap| format!("{why}. {gap}"));
             return Ok((Err(Rejection::invalid(why)), reads));
         }
-        let (paths, reason, is_emergency) = (paths.into_iter().collect(), message.reason.clone(), message.emergency);
+        let paths = paths.into_iter().collect();
+        let reason = message.reason.clone();
+        let is_emergency = message.emergency;
         Ok((Ok(rotation(RotationCommand::Now { environment, paths, reason, is_emergency })), reads))
     }
 
@@ -88,7 +91,8 @@ impl RotationsService {
         folder: &str,
         kind: Option<SecretType>,
     ) -> Result<Vec<SecretPath>, Rejection> {
-        let (view, folder) = (self.0.view(), node_domain::folder::Folder::parse(folder)?);
+        let view = self.0.view();
+        let folder = node_domain::folder::Folder::parse(folder)?;
         let access = caller.access(&view, caller.token(&view)?);
         let secrets = view.state.environment(environment)?.under(&folder, "");
         let matching = secrets.filter(|secret| secret.live().is_some() && kind.is_none_or(|kind| kind == secret.about.kind));
@@ -164,7 +168,8 @@ impl RotationsService {
         };
         let parsed = parse();
         let command = parsed.as_ref().map_err(Clone::clone).map(|(environment, query)| {
-            let (environment, prefix) = (environment.clone(), query.folder.as_str().to_owned());
+            let environment = environment.clone();
+            let prefix = query.folder.as_str().to_owned();
             rotation(RotationCommand::Status { environment, prefix })
         });
         let done = self.0.submit(&caller, &message, command).await?;
@@ -191,7 +196,8 @@ impl RotationsService {
     async fn set_generator(&self, call: Call<v1::SetGeneratorRequest>) -> Reply<v1::SetGeneratorResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SecretSetMetadata);
         let parse = || {
-            let (environment, path) = (EnvironmentName::parse(&message.environment)?, convert::path(&message.path)?);
+            let environment = EnvironmentName::parse(&message.environment)?;
+            let path = convert::path(&message.path)?;
             let generator = Box::new(schedules::parse_generator(message.generator.as_ref())?);
             Ok::<_, Rejection>(rotation(RotationCommand::SetGenerator { environment, path, version: message.version, generator }))
         };
@@ -345,7 +351,8 @@ mod tests {
     #[test]
     fn who_is_not_told_a_user_does_not_find_him_in_what_the_outside_system_said() {
         let last_failure = "there is no user svc-7f at db:5432".into();
-        let (user, connection) = ("svc-7f".into(), "orders-db".into());
+        let user = "svc-7f".into();
+        let connection = "orders-db".into();
         let mut shown = v1::Rotation { user, connection, last_failure, ..Default::default() };
         redact_user(&mut shown);
         assert!(!format!("{shown:?}").contains("svc-7f") && shown.last_failure.contains("orders-db"), "{shown:?}");

@@ -126,7 +126,8 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
                 "a second user needs the strategy two-users and the name of the first user: add `--strategy two-users --user NAME`",
             ));
         }
-        let (user, second_user) = (message.user.clone(), message.second_user.clone());
+        let user = message.user.clone();
+        let second_user = message.second_user.clone();
         Some(TargetBinding { connection: ConnectionName::parse(&message.connection)?, user, second_user })
     };
     let schedule = Schedule {

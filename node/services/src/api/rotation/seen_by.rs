@@ -26,10 +26,12 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
     let caller = caller.follow_up().with_operation(Operation::AuditQuery);
     let command = Command::Audit { operation: caller.operation, subject: format!("what {reader} has read") };
     let query = services.submit(&caller, message, Ok(command)).await?;
-    let (state, since) = (&query.view.state, Stamp(message.from_ms.saturating_mul(1000)));
+    let state = &query.view.state;
+    let since = Stamp(message.from_ms.saturating_mul(1000));
     let logins = people::resolve_logins(services, &caller, state, &message.seen_by, SearchDepth::Archive).await?;
     let access = caller.access(&query.view, caller.token_for_reply(&query.view)?);
-    let (exposures, mut seen) = (ExposureView::for_caller(state, &access), BTreeSet::new());
+    let exposures = ExposureView::for_caller(state, &access);
+    let mut seen = BTreeSet::new();
     for login in &logins {
         let known = known_values::for_principal(services, login, since).await?;
         if message.offboarding {
@@ -63,7 +65,8 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
 /// rotation can start now come first.
 pub(super) fn paths(reads: &SeenValues, environment: &EnvironmentName, message: &v1::RotateNowRequest) -> Reply<Vec<SecretPath>> {
     let state = &reads.query.view.state;
-    let (env, rotation) = (state.environment(environment)?, state.rotation().environment(environment));
+    let env = state.environment(environment)?;
+    let rotation = state.rotation().environment(environment);
     let mut secrets: Vec<_> = reads.seen.iter().filter_map(|(_, secret, _)| env.secret_by_id(*secret)).collect();
     if message.offboarding {
         secrets.sort_by_cached_key(|secret| {

@@ -58,7 +58,8 @@ pub(super) fn page(view: &View, env: &Environment, query: &StatusQuery, filter: 
     if rotation.is_idle() && rotation.generated.is_empty() {
         return (Vec::new(), String::new());
     }
-    let (mut calendars, now) = (Calendars::new(), view.state.stamp());
+    let mut calendars = Calendars::new();
+    let now = view.state.stamp();
     let mut below = env.under(&query.folder, &query.cursor).peekable();
     // If no secret lies below the name, the caller may mean the one secret of that name.
     let is_empty = query.cursor.is_empty() && below.peek().is_none();
@@ -89,7 +90,8 @@ fn schedule<'a>(view: &'a View, env: &Environment, secret: &Secret) -> Option<&'
 
 /// Returns the rotation status of one secret.
 pub(super) fn secret_status(view: &View, env: &Environment, secret: &Secret, calendars: &mut Calendars) -> v1::Rotation {
-    let (environment, now) = (&env.metadata.name, view.state.stamp());
+    let environment = &env.metadata.name;
+    let now = view.state.stamp();
     let rotation = view.state.rotation().environment(environment);
     let schedule = schedule(view, env, secret);
     let run = rotation.runs.get(&secret.id);

@@ -22,16 +22,19 @@ pub(super) async fn warnings(
     name: &ConnectionName,
 ) -> Reply<Vec<String>> {
     let view = services.engine.view();
-    let (scanned, target) = (view.clone(), (environment.clone(), name.clone()));
+    let scanned = view.clone();
+    let target = (environment.clone(), name.clone());
     let Ok(mut values) = raft::offload(move || stored_values(&scanned, &target.0, &target.1)).await else {
         return Ok(vec!["the stored values were not tested".to_owned()]);
     };
-    let (count, mut warnings) = (values.len(), Vec::new());
+    let count = values.len();
+    let mut warnings = Vec::new();
     retain_readable(caller, &view, environment, &mut values)?;
     if values.len() < count {
         warnings.push("secrets that you may not read were not tested".to_owned());
     }
-    let (deadline, mut untested) = (Instant::now() + TIMEOUT, values.len());
+    let deadline = Instant::now() + TIMEOUT;
+    let mut untested = values.len();
     for value in values.iter().take(TESTED_MAX) {
         let test = value.is_accepted(&services.engine, &view, environment, &services.outgoing, &services.authn.clock);
         let Ok(accepted) = timeout_at(deadline, test).await else { break };

@@ -21,7 +21,8 @@ pub(crate) fn for_write(state: &State, environment: &EnvironmentName, path: &str
 }
 
 fn classify_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<WriteWarning> {
-    let (secret, rotation) = (connected_secret(state, environment, path)?, state.rotation().environment(environment));
+    let secret = connected_secret(state, environment, path)?;
+    let rotation = state.rotation().environment(environment);
     let target = rotation.schedule(secret).and_then(|schedule| schedule.outside.as_ref());
     if target.is_some_and(|target| rotation.issuer(&target.connection).is_some()) {
         return Some(WriteWarning::IssuedByConnection);
@@ -44,7 +45,8 @@ pub(crate) fn for_new_version(state: &State, environment: &str, path: &str) -> O
 
 /// The warning for a secret whose newest version is deleted or destroyed.
 pub(crate) fn for_removal(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
-    let (secret, rotation) = (connected_secret(state, environment, path)?, state.rotation().environment(environment));
+    let secret = connected_secret(state, environment, path)?;
+    let rotation = state.rotation().environment(environment);
     if rotation.administered_by(&secret.path).next().is_some() {
         return Some(format!(
             "a connection logs in with {path}. While its newest version is destroyed, no rotation runs and no lease ends there"
@@ -122,8 +124,10 @@ fn for_skipped(state: &State, environment: &EnvironmentName, schedule: &Schedule
 /// Warns about secrets that are already due. A schedule's interval starts at each secret's newest version, so old values rotate
 /// as soon as the schedule exists.
 fn for_due(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
-    let (secrets, rotation) = (state.environment(environment).ok()?, state.rotation().environment(environment));
-    let (calendar, now) = (Calendar::new(schedule).ok()?, state.stamp());
+    let secrets = state.environment(environment).ok()?;
+    let rotation = state.rotation().environment(environment);
+    let calendar = Calendar::new(schedule).ok()?;
+    let now = state.stamp();
     let is_due = |secret: &Secret| {
         state.active_schedule(environment, secret).is_some_and(|applied| applied.target == schedule.target)
             && calendar.next_due(rotation, state.areas().posture.expiry(), secret).is_some_and(|due| due <= now)
@@ -147,7 +151,8 @@ fn for_due(state: &State, environment: &EnvironmentName, schedule: &Schedule) ->
 
 /// The warning for an exposed value that a client wrote, and that is replaced without a connection.
 pub(super) fn for_exposed(state: &State, value: &ValueAt<'_>) -> Option<String> {
-    let (rotation, secret) = (state.rotation().environment(value.environment), value.secret);
+    let rotation = state.rotation().environment(value.environment);
+    let secret = value.secret;
     // The rotation may have added its version already.
     let is_generated = rotation.generated.get(&secret.id).is_some_and(|(version, _)| *version >= value.version)
         || secret.version(value.version)?.created_by.as_str() == SYSTEM_PRINCIPAL;

@@ -140,8 +140,10 @@ pub(super) fn report(
 
 impl Comparison<'_> {
     fn compare_controls(&mut self, index: usize, old: &Secret, new: &Secret, after: &State) {
-        let (plan, is_move) = (self.plan, self.message.is_move);
-        let (was, now) = (self.controls(&plan.view.state, &plan.from, old), self.controls(after, &plan.to, new));
+        let plan = self.plan;
+        let is_move = self.message.is_move;
+        let was = self.controls(&plan.view.state, &plan.from, old);
+        let now = self.controls(after, &plan.to, new);
         let is_shared = |control: &Control| was.contains(control) && now.contains(control);
         let has = |controls: &[Control], kind: ControlKind| controls.iter().any(|control| control.kind.replaces(kind));
         // The source of a copy keeps its controls. A lost pin still matters if the copy will be rotated.
@@ -185,7 +187,8 @@ impl Comparison<'_> {
         let governs = |subject: &str| self.may(Capability::Governance, Some(environment), subject);
         let mut controls = Vec::new();
         if let Some(schedule) = state.rotation().environment(environment).schedule(secret) {
-            let (target, is_visible) = (&schedule.target, governs(schedule.target.prefix()));
+            let target = &schedule.target;
+            let is_visible = governs(schedule.target.prefix());
             if schedule.when == When::Never {
                 controls.push(Control {
                     kind: ControlKind::Pin,
@@ -213,8 +216,8 @@ impl Comparison<'_> {
             }
         }
         for rule in state.areas().changes.covering(environment, &secret.path) {
-            let (name, is_visible) =
-                (format!("the protection of {}", rule.location()), state.may_see_change_rule(&self.access, rule));
+            let name = format!("the protection of {}", rule.location());
+            let is_visible = state.may_see_change_rule(&self.access, rule);
             controls.push(Control { kind: ControlKind::Protection(rule.approvals), name, is_visible });
         }
         for rule in state.guard().rules.rules_for(environment, &secret.path, secret.about.kind).filter(|rule| rule.path.is_some())
@@ -232,7 +235,8 @@ impl Comparison<'_> {
 
     /// Returns `false` if there are too many rules. Deny rules come first.
     fn compare_policies(&mut self) -> bool {
-        let (plan, message) = (self.plan, self.message);
+        let plan = self.plan;
+        let message = self.message;
         let sides = [(&plan.from, message.from.as_str()), (&plan.to, message.to.as_str())];
         let may_differ = |rule: &Rule| {
             sides.iter().any(|(environment, path)| is_in(rule, environment) && rule.path.matches_some_under(path))
@@ -257,7 +261,8 @@ impl Comparison<'_> {
     }
 
     fn compare_rule(&mut self, policy: &Policy, rule: &Rule) {
-        let (plan, is_move) = (self.plan, self.message.is_move);
+        let plan = self.plan;
+        let is_move = self.message.is_move;
         // A rule has no net effect if the policy has an equivalent rule for the other path.
         let is_covered = |environment: &EnvironmentName, path: &SecretPath| {
             policy.rules.iter().any(|other| {
@@ -266,7 +271,8 @@ impl Comparison<'_> {
                     && applies(other, environment, path)
             })
         };
-        let (mut stopped, mut started) = (Vec::new(), Vec::new());
+        let mut stopped = Vec::new();
+        let mut started = Vec::new();
         for (index, item) in plan.items.iter().enumerate() {
             stopped.extend((applies(rule, &plan.from, &item.from) && !is_covered(&plan.to, &item.to)).then_some(index));
             started.extend((applies(rule, &plan.to, &item.to) && !is_covered(&plan.from, &item.from)).then_some(index));

@@ -101,7 +101,8 @@ impl Transfer<'_> {
     /// Records a read of each value that a value rule inspects: the verdict leaks information about it, even if nothing is
     /// changed.
     pub(super) async fn record_inspections(&self, plan: &Plan) -> Result<(), TransferError> {
-        let (rules, mut inspected) = (&plan.view.state.guard().rules, Vec::new());
+        let rules = &plan.view.state.guard().rules;
+        let mut inspected = Vec::new();
         for item in &plan.items {
             let Some(source) = plan.source(item) else { continue };
             let target = plan.view.state.environment(&plan.to)?.secrets.get(&item.to).unwrap_or(source);
@@ -137,11 +138,13 @@ impl Transfer<'_> {
 
     /// Adds the items whose targets are free, and returns the others. A move includes deleted secrets, so that they can be restored.
     fn select(&self, plan: &mut Plan) -> Result<Vec<Item>, Rejection> {
-        let (message, view) = (self.message, plan.view.clone());
+        let message = self.message;
+        let view = plan.view.clone();
         let access = self.caller.access(&view, self.caller.token(&view)?);
-        let (source_env, target_env) = (view.state.environment(&plan.from)?, view.state.environment(&plan.to)?);
-        let (source_filter, target_filter) =
-            (view.state.list_filter(&access, &plan.from), view.state.list_filter(&access, &plan.to));
+        let source_env = view.state.environment(&plan.from)?;
+        let target_env = view.state.environment(&plan.to)?;
+        let source_filter = view.state.list_filter(&access, &plan.from);
+        let target_filter = view.state.list_filter(&access, &plan.to);
         let folder = Folder::parse(&message.from)?;
         let mut sources: Vec<&Arc<Secret>> = if message.is_of_folder() {
             source_env.under(&folder, "").collect()
@@ -159,7 +162,8 @@ impl Transfer<'_> {
         convert::check_count("secrets", sources.len(), limits::TRANSFER_ITEMS_MAX)?;
         let mut conflicts = Vec::new();
         for source in sources {
-            let (from, to) = (source.path.clone(), new_path(message, &source.path)?);
+            let from = source.path.clone();
+            let to = new_path(message, &source.path)?;
             let target = target_env.secrets.get(&to).filter(|_| target_filter.allows(to.as_str()));
             let copied = source.live().filter(|_| !message.is_move);
             let content = copied.map_or(0, |version| version.seal.size_bytes as usize + codec::encoded_bytes(&source.about));
@@ -181,7 +185,8 @@ impl Transfer<'_> {
         let targets = self.record_reads(plan, &plan.to, targets).await?;
         let sources = items.iter().filter(|item| targets.contains_key(&item.to)).map(|item| (item.from.clone(), None)).collect();
         let sources = self.record_reads(plan, &plan.from, sources).await?;
-        let (view, mut different) = (self.services.view(), Vec::new());
+        let view = self.services.view();
+        let mut different = Vec::new();
         for item in items {
             if let (Some(new), Some(old)) = (sources.get(&item.from), targets.get(&item.to)) {
                 let (_, source) =
@@ -265,7 +270,8 @@ fn has_equal_fields(one: &[u8], other: &[u8]) -> bool {
 }
 
 fn compact(json: &str) -> impl Iterator<Item = u8> {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     json.bytes().filter(move |byte| {
         is_quoted ^= *byte == b'"' && !is_escaped;
         is_escaped = *byte == b'\\' && !is_escaped;

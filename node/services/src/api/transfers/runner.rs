@@ -36,11 +36,13 @@ impl<'a> Runner<'a> {
     pub(super) async fn run(&mut self) -> Result<Vec<u64>, TransferError> {
         let is_promotion = self.transfer.message.is_promotion();
         let outcome = if is_promotion { self.promote().await } else { self.copy_or_move().await.map(|()| Vec::new()) };
-        let (transfer, is_partial) = (self.transfer, !self.is_simulated && self.finished_items > 0);
+        let transfer = self.transfer;
+        let is_partial = !self.is_simulated && self.finished_items > 0;
         let refused = match outcome {
             Err(TransferError::Recorded(refused @ (Refused::Rejected(_) | Refused::Final { .. }))) if is_partial => refused,
             Err(TransferError::Unrecorded(rejection)) if is_partial => {
-                let (caller, rejection) = (transfer.with_new_deadline(), *rejection);
+                let caller = transfer.with_new_deadline();
+                let rejection = *rejection;
                 let recorded = transfer.services.try_submit(&caller, transfer.message, Err(rejection.clone())).await?;
                 Refused::from(recorded.err().unwrap_or(rejection))
             }
@@ -52,7 +54,8 @@ impl<'a> Runner<'a> {
     }
 
     async fn copy_or_move(&mut self) -> Result<(), TransferError> {
-        let (transfer, plan) = (self.transfer, self.plan);
+        let transfer = self.transfer;
+        let plan = self.plan;
         for batch in batches(&plan.items, if self.has_folders_level() { limits::TRANSFER_BATCH_MAX } else { 1 }) {
             if self.is_simulated {
                 let command = transfer.command(batch).await?;
@@ -99,7 +102,8 @@ impl<'a> Runner<'a> {
 
     /// Finds the promotion that an earlier call has left open, or creates it.
     async fn request_promotion(&mut self, batch: &[Item]) -> Result<Arc<Promotion>, TransferError> {
-        let (Transfer { services, caller, .. }, plan) = (self.transfer, self.plan);
+        let Transfer { services, caller, .. } = self.transfer;
+        let plan = self.plan;
         for item in batch {
             authorize_promotion(&plan.view, caller, (&plan.from, &item.from), (&plan.to, &item.to))?;
         }
@@ -119,7 +123,8 @@ impl<'a> Runner<'a> {
     }
 
     fn find_open_promotion(&self, batch: &[Item]) -> Option<Arc<Promotion>> {
-        let (state, plan) = (&self.view.state, self.plan);
+        let state = &self.view.state;
+        let plan = self.plan;
         let is_same = |(planned, item): (&PromotionItem, &Item)| {
             (&planned.from, &planned.to, planned.to_version) == (&item.from, &item.to, item.to_version)
                 && plan.source(item).is_some_and(|source| source.newest == planned.from_version)
@@ -133,7 +138,8 @@ impl<'a> Runner<'a> {
     }
 
     async fn issue(&mut self, operation: Operation, command: GuardCommand) -> Result<(), TransferError> {
-        let (Transfer { services, caller, message }, command) = (self.transfer, Command::Guard(Box::new(command)));
+        let Transfer { services, caller, message } = self.transfer;
+        let command = Command::Guard(Box::new(command));
         if self.is_simulated {
             return self.simulate(command).await;
         }
@@ -142,7 +148,8 @@ impl<'a> Runner<'a> {
     }
 
     async fn simulate(&mut self, command: Command) -> Result<(), TransferError> {
-        let (Transfer { services, caller, message }, view) = (self.transfer, self.view.clone());
+        let Transfer { services, caller, message } = self.transfer;
+        let view = self.view.clone();
         let assumes_approval = message.assume_approved || message.is_promotion();
         let context = Context { assumes_approval, ..caller.follow_up().meta.context_at(services.authn.clock.times(&view.state)) };
         let simulate = move || view.state.simulate(&context, command).map(|state| Arc::new(View { state, chain: view.chain }));
@@ -183,11 +190,14 @@ impl Transfer<'_> {
 
 /// Splits the items into batches within the limits of one command.
 fn batches(items: &[Item], items_max: usize) -> Vec<&[Item]> {
-    let (mut batches, mut start, mut bytes) = (Vec::new(), 0, 0);
+    let mut batches = Vec::new();
+    let mut start = 0;
+    let mut bytes = 0;
     for (at, item) in items.iter().enumerate() {
         if at - start == items_max || bytes + item.bytes > limits::TRANSACTION_BYTES_MAX {
             batches.push(&items[start..at]);
-            (start, bytes) = (at, 0);
+            start = at;
+            bytes = 0;
         }
         bytes += item.bytes;
     }

@@ -67,7 +67,8 @@ impl TransitService {
         let (environment, key) = message.parse_key()?;
         let env = self.authorize(caller, &environment, &key, KeyOperation::Import).await?;
         let public_only = if is_public(&import) { vec![1] } else { Vec::new() };
-        let (imported, mut settings) = (ImportState { may_rotate: import.may_rotate, public_only }, parse_settings(message)?);
+        let imported = ImportState { may_rotate: import.may_rotate, public_only };
+        let mut settings = parse_settings(message)?;
         let target = ImportTarget { environment: &environment, env: &env, settings: &settings, number: 1, incomplete: None };
         let (version, size_bytes) = self.build_version(target, import).await?;
         settings.size_bytes = if settings.kind == KeyKind::Hmac { size_bytes } else { 0 };
@@ -100,7 +101,10 @@ impl TransitService {
     async fn build_version(&self, target: ImportTarget<'_>, import: KeyImport) -> Result<(KeyVersion, u32), Rejection> {
         let ImportTarget { environment, env, settings, number, incomplete } = target;
         let wrapping = self.find_wrapping_key(environment, &convert::path(&import.wrapping_key)?);
-        let (services, owned_env, owned_settings, material) = (self.0.clone(), env.clone(), settings.clone(), import.material);
+        let services = self.0.clone();
+        let owned_env = env.clone();
+        let owned_settings = settings.clone();
+        let material = import.material;
         let work = move || {
             let wrapping = wrapping.map(|key| decrypt_newest(&services, &owned_env, &key)).transpose()?;
             import_material(wrapping.as_ref(), &material, &owned_settings, services.barrier.entropy()).map_err(Rejection::Invalid)

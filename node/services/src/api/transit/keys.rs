@@ -94,7 +94,8 @@ impl TransitService {
         settings: &KeySettings,
         number: u32,
     ) -> Result<KeyVersion, Rejection> {
-        let (services, settings) = (self.0.clone(), settings.clone());
+        let services = self.0.clone();
+        let settings = settings.clone();
         let generated = raft::offload(move || generate_key(&settings, services.barrier.entropy())).await;
         let generated = generated.map_err(|error| Rejection::NodeFault(error.to_string()))?;
         let (secret, public) = generated.map_err(Rejection::NodeFault)?;

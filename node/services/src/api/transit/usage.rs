@@ -62,7 +62,8 @@ impl TransitService {
         };
         let mut speculative = None;
         if let Some(handle) = self.authorized_handle(caller, &*message, usage, &self.0.view()) {
-            let (key, results) = (handle.key.clone(), run(handle).await);
+            let key = handle.key.clone();
+            let results = run(handle).await;
             // This node may have failed because it does not know the newest version of the key yet.
             if let Some(failure) = failure(&results).filter(|_| has_no_success(&results))
                 && self.is_current(caller, &*message, usage, &key).await

@@ -40,11 +40,14 @@ pub fn check(text: &str) -> [Option<String>; 3] {
 /// Only `GetCallerIdentity`, signed for this cluster, is passed on, and only to STS.
 fn check_request(text: &str) -> Option<String> {
     let mut fields = text.splitn(3, '\n').map(|field| STANDARD.encode(field));
-    let (url, body, headers) = (fields.next()?, fields.next()?, Zeroizing::new(fields.next()?));
+    let url = fields.next()?;
+    let body = fields.next()?;
+    let headers = Zeroizing::new(fields.next()?);
     let sts = Sts { endpoint: GLOBAL_ENDPOINT.to_owned(), server_id: "holdfast".to_owned() };
     let signed = SignedRequest { method: "POST".to_owned(), url, headers, body };
     let request = signed.validate(&sts).ok()?;
-    let (region, headers) = (request.region, request.headers);
+    let region = request.region;
+    let headers = request.headers;
 
     let url = Url::parse(&sts.url(&region)).expect("an accepted region gives a URL");
     let labels: Vec<&str> = url.host_str().unwrap_or_default().splitn(3, '.').collect();
@@ -102,7 +105,8 @@ mod tests {
     fn valid_input_gives_its_region_and_principal() {
         for seed in 0..100 {
             let mut below = numbers(seed);
-            let (region, account) = (REGIONS[below(REGIONS.len())], format!("{:06}{:06}", below(60_000), below(60_000)));
+            let region = REGIONS[below(REGIONS.len())];
+            let account = format!("{:06}{:06}", below(60_000), below(60_000));
             let length = 1 + below(64);
             let name: String = (0..length).map(|_| char::from(b"aZ0+=,.@_-"[below(10)])).collect();
             let [request, answer, arn] = samples(region, &account, &name);
@@ -118,7 +122,8 @@ mod tests {
         for sample in samples("eu-west-1", "111122223333", "web") {
             let mut accepted = 0;
             for seed in 0..1_000 {
-                let (mut below, mut text) = (numbers(seed), sample.clone());
+                let mut below = numbers(seed);
+                let mut text = sample.clone();
                 let start = below(text.len());
                 let end = text.len().min(start + below(3));
                 text.replace_range(start..end, PIECES[below(PIECES.len())]);

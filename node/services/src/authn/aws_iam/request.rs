@@ -100,7 +100,8 @@ fn parse_headers(field: &str, url: &Url) -> Option<HeaderMap> {
     for (name, values) in serde_json::from_str::<Map<String, Value>>(&json).ok()? {
         let [value] = values.as_array().map_or(std::slice::from_ref(&values), Vec::as_slice) else { return None };
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let (name, value) = (HeaderName::from_bytes(name.as_bytes()).ok()?, HeaderValue::from_str(&text).ok()?);
+        let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
+        let value = HeaderValue::from_str(&text).ok()?;
         if headers.try_insert(name, value).ok()?.is_some() {
             return None;
         }

@@ -107,7 +107,8 @@ async fn request_tokens(
     code: &AuthorizationCode,
     deadline: Instant,
 ) -> Result<Exchange, RequestError> {
-    let (url, is_posted) = (client.discovered(ENDPOINTS[1]), client.discovered(AUTH_METHOD_KEY) == AUTH_METHODS[1]);
+    let url = client.discovered(ENDPOINTS[1]);
+    let is_posted = client.discovered(AUTH_METHOD_KEY) == AUTH_METHODS[1];
     check_address(url).map_err(RequestError::Failed)?;
     let mut form = vec![
         ("grant_type", "authorization_code"),
@@ -247,7 +248,8 @@ mod tests {
             Client { endpoints: places, ca_pem: String::new(), id: "hold fast".into(), secret: Zeroizing::new("s3:cret".into()) };
         let text = |text: &str| Zeroizing::new(text.to_owned());
         let code = AuthorizationCode { text: text("c&d"), verifier: text("v"), redirect: "http://localhost/".into() };
-        let (sets, browsers) = (KeySets::new(Outgoing::default()), OidcAuth::new());
+        let sets = KeySets::new(Outgoing::default());
+        let browsers = OidcAuth::new();
         assert!(matches!(browsers.exchange(&sets, &client, &code, waiter_at(None)).await, Err(AttemptError::Busy)));
         let trade = async || browsers.exchange(&sets, &client, &code, waiter_at(None)).await.unwrap().unwrap();
         assert!(matches!(trade().await, Exchange::Refused(why) if why.contains("authorization code")), "it was traded before");

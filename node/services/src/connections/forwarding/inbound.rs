@@ -56,7 +56,8 @@ impl ForwardingPeer {
     }
 
     pub(super) fn check(&self, node: &Node, request: &Request<Body>) -> Result<(), Refused> {
-        let (own, members) = (node.members.own_id, node.members.all());
+        let own = node.members.own_id;
+        let members = node.members.all();
         let refuse = |why: &str| Err(Refused::TryOtherNode(format!("node {own} refused a forwarded request: {why}")));
         // Read nodes share one certificate, and one may have taken over the address of another.
         if Route::for_request(request) != Route::Named(own) {

@@ -63,7 +63,8 @@ impl AlertManager {
         let work = async {
             let mut role = self.replica.watch_role();
             let mut revisions = self.engine.forwarder.published().follow_control();
-            let (mut in_flight, mut busy) = (FuturesUnordered::new(), HashSet::new());
+            let mut in_flight = FuturesUnordered::new();
+            let mut busy = HashSet::new();
             let mut newest = None;
             loop {
                 if !role.borrow_and_update().is_leader() {
@@ -114,7 +115,8 @@ impl AlertManager {
             }
             Err(error) => Err(error),
         };
-        let (alert, name) = (alert.id, sink.name.clone());
+        let alert = alert.id;
+        let name = sink.name.clone();
         let label = if outcome.is_ok() { "delivered" } else { "failed" };
         metrics::counter!("holdfast_alert_deliveries_total", "outcome" => label).increment(1);
         let result = match outcome {

@@ -78,7 +78,8 @@ fn format_time(stamp: Stamp) -> String {
 
 impl Notification {
     pub(super) fn new(cluster: &ClusterId, alert: &Alert, url: Option<String>, times: Times) -> Notification {
-        let (cluster, manual) = (storage_crypto::hex::encode(cluster), manual_of(alert.kind, &alert.text));
+        let cluster = storage_crypto::hex::encode(cluster);
+        let manual = manual_of(alert.kind, &alert.text);
         let repeats =
             if alert.count > 1 { format!(", {} times until {}", alert.count, format_time(alert.last)) } else { String::new() };
         let open = url.as_ref().map(|url| format!("open     {url}\n")).unwrap_or_default();
@@ -223,7 +224,9 @@ async fn mail_all(smtp: &Smtp, ca_pem: &[u8], notification: &Notification, accep
         .header(ContentType::TEXT_PLAIN);
     let key = |recipient: &String| (notification.id.clone(), format!("{}:{}", smtp.host, smtp.port), recipient.clone());
     let pending: Vec<&String> = smtp.to.iter().filter(|recipient| !accepted.lock().contains(&key(recipient))).collect();
-    let (mut failure, mut deferred, mut any_delivered) = (None, None, pending.len() < smtp.to.len());
+    let mut failure = None;
+    let mut deferred = None;
+    let mut any_delivered = pending.len() < smtp.to.len();
     for recipient in pending {
         let message = message.clone().to(address(recipient)?);
         let message =
@@ -384,7 +387,8 @@ mod tests {
         for code in codes {
             let mut stream = BufReader::new(listener.accept().await?.0);
             stream.write_all(b"220 ready\r\n").await?;
-            let (mut line, mut is_data) = (String::new(), false);
+            let mut line = String::new();
+            let mut is_data = false;
             while stream.read_line(&mut line).await.unwrap_or(0) > 0 {
                 let answer = match (line.trim_end(), line.strip_prefix("RCPT TO:")) {
                     (_, Some(recipient)) => {

@@ -96,7 +96,9 @@ impl Target {
                     SmtpTls::StartTls => "starttls",
                     SmtpTls::Tls => "tls",
                 };
-                let (port, tls, password) = (port.into(), tls.to_owned(), password.to_string());
+                let port = port.into();
+                let tls = tls.to_owned();
+                let password = password.to_string();
                 let OauthClient { token_url: oauth_token_url, client_id: oauth_client_id, scope: oauth_scope } =
                     oauth.unwrap_or_default();
                 To::Smtp(v1::SmtpSink {

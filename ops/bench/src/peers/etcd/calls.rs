@@ -54,7 +54,8 @@ impl Job {
 
     async fn list(&mut self, connection: &Grpc<Channel>) -> Outcome {
         // `0` follows `/`.
-        let (key, range_end) = (format!("{READ_FOLDER}/"), format!("{READ_FOLDER}0"));
+        let key = format!("{READ_FOLDER}/");
+        let range_end = format!("{READ_FOLDER}0");
         let range = RangeRequest { key: key.into(), range_end: range_end.into(), keys_only: true };
         let request = TxnRequest { success: recorded(range, READ_FOLDER).into() };
         let asked = Instant::now();

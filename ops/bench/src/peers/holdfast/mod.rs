@@ -165,7 +165,8 @@ impl Caller for Lists {
     type Connection = Connection;
 
     async fn call(&mut self, connection: &mut Connection) -> Outcome {
-        let (environment, prefix) = (ENVIRONMENT.into(), READ_FOLDER.into());
+        let environment = ENVIRONMENT.into();
+        let prefix = READ_FOLDER.into();
         let request = v1::ListRequest { environment, prefix, names_only: true, ..v1::ListRequest::default() };
         let asked = Instant::now();
         let answer = connection.list(request).await.map_err(|status| described(&status));

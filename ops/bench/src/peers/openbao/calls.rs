@@ -84,7 +84,8 @@ impl Job {
     }
 
     async fn write(&mut self, api: &Api) -> Outcome {
-        let (path, value) = (write_path(self.dice.secret()), text(&mut self.dice));
+        let path = write_path(self.dice.secret());
+        let value = text(&mut self.dice);
         let asked = Instant::now();
         (asked, store(api, &path, &value).await.map(|()| 1))
     }

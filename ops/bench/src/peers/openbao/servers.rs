@@ -84,7 +84,8 @@ pub(super) fn start(
 /// The audit file's path is relative: the settings of the first server hold for all, and each has a directory of its own.
 fn settings(directory: &Path, addresses: &[(String, String)], at: usize, delays: Option<&Delays>) -> String {
     let (client, cluster) = &addresses[at];
-    let (certificate, key) = (directory.join("certificate.pem"), directory.join("key.pem"));
+    let certificate = directory.join("certificate.pem");
+    let key = directory.join("key.pem");
     let others = addresses.iter().enumerate().filter(|(other, _)| *other != at);
     let joins: String = others
         .map(|(_, (leader, _))| {
@@ -150,7 +151,8 @@ pub(super) async fn populate(root: &Api, processes: &mut Processes) -> Result<Ar
         .answered("put the first secret through the Vault API", async || store(&caller, "bench/first", &value).await)
         .await?;
     let puts = paths().map(|path| {
-        let (caller, value) = (caller.clone(), text(&mut dice));
+        let caller = caller.clone();
+        let value = text(&mut dice);
         async move { store(&caller, &path, &value).await }
     });
     at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets through the Vault API"))?;

@@ -31,7 +31,8 @@ pub(crate) fn values() -> impl Strategy<Value = Plain> {
 fn archive(values: &[Option<Plain>], text: &str, age_ms: u64) -> Archive {
     let created = Timestamp::from_millisecond(1_800_000_000_123).unwrap();
     let version = |(value, version): (&Option<Plain>, u64)| {
-        let (state, expires) = ("live".to_owned(), (version == 2).then_some(created));
+        let state = "live".to_owned();
+        let expires = (version == 2).then_some(created);
         Version { version, state, created, created_by: text.into(), expires, value: value.clone() }
     };
     let custom = [(text.to_owned(), text.to_owned())].into();

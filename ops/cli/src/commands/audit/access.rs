@@ -104,9 +104,12 @@ pub(crate) async fn fetch(
     session: &Session,
     request: v1::ListAccessRequest,
 ) -> Result<(Vec<v1::AccessEntry>, v1::AccessSummary), Failure> {
-    let (client, action) = (session.client().await?, || "list who has access".to_owned());
+    let client = session.client().await?;
+    let action = || "list who has access".to_owned();
     let mut responses = client.access_inventory().list(request).await.context(action)?;
-    let (mut entries, mut summary, bar) = (Vec::new(), None, session.out.progress(0, "replaying"));
+    let mut entries = Vec::new();
+    let mut summary = None;
+    let bar = session.out.progress(0, "replaying");
     while let Some(response) = responses.try_next().await.context(action)? {
         if let Some(progress) = response.progress {
             bar.set_length(progress.total);
@@ -122,7 +125,8 @@ pub(crate) async fn fetch(
 
 async fn show(session: &Session, request: v1::ListAccessRequest) -> Result<(), Failure> {
     let (entries, summary) = fetch(session, request.clone()).await?;
-    let (coverage, documents) = (summary.coverage.as_ref(), Vec::from_iter(entries.iter().map(entry_json)));
+    let coverage = summary.coverage.as_ref();
+    let documents = Vec::from_iter(entries.iter().map(entry_json));
     let document = json!({ "entries": documents, "coverage": coverage::to_json(coverage), "index": summary.index, "baseline_seq": summary.baseline_seq });
     session.out.show(&document, |out| write_table(out, &request, &entries))?;
     coverage::note(&session.out, coverage);
@@ -134,7 +138,8 @@ async fn show(session: &Session, request: v1::ListAccessRequest) -> Result<(), F
 }
 
 fn write_table(out: &mut dyn Write, request: &v1::ListAccessRequest, entries: &[v1::AccessEntry]) -> io::Result<()> {
-    let (is_inventory, is_period) = (request.path.is_empty(), request.from_ms > 0 || request.to_ms > 0);
+    let is_inventory = request.path.is_empty();
+    let is_period = request.from_ms > 0 || request.to_ms > 0;
     let titles = ["KIND", "NAME", if is_inventory { "RULE" } else { "CAN" }, "THROUGH", "CONDITIONS", "REMARKS", "FROM", "UNTIL"];
     let titles = &titles[..if is_period { 8 } else { 6 }];
     let mut rows = Vec::new();
@@ -148,7 +153,8 @@ fn write_table(out: &mut dyn Write, request: &v1::ListAccessRequest, entries: &[
             }
         };
         for (access, source) in lines {
-            let (from, until) = (time::local(entry.from_ms), time::local(entry.to_ms));
+            let from = time::local(entry.from_ms);
+            let until = time::local(entry.to_ms);
             let name = display_names::label(&entry.name, &entry.display_name);
             let cells = [entry.kind.clone(), name, access, source, entry.conditions.join("; "), remarks(entry), from, until];
             rows.push(cells[..titles.len()].to_vec());

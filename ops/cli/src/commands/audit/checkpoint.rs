@@ -108,7 +108,8 @@ pub(super) async fn retry_until_signed<T, F>(session: &Session, call: impl Fn() 
 where
     F: Future<Output = Result<T, ClientError>>,
 {
-    let (started, mut is_first) = (Instant::now(), true);
+    let started = Instant::now();
+    let mut is_first = true;
     loop {
         match call().await {
             Err(error) if error.code == Code::Aborted && started.elapsed() < SIGNING_TIMEOUT => {
@@ -124,7 +125,8 @@ where
 /// Waits for a checkpoint that covers all records so far. Retrying the request for a new one would never finish on a slow
 /// cluster, because each attempt adds a record that needs the next signing round. So this retries the proof of one fixed record.
 pub(super) async fn wait_for_new(session: &Session, client: &Client) -> Result<v1::Checkpoint, ClientError> {
-    let (proofs, head) = (client.proofs(), client.audit().head(v1::HeadRequest {}).await?);
+    let proofs = client.proofs();
+    let head = client.audit().head(v1::HeadRequest {}).await?;
     let request = v1::ProveRequest { records: vec![head.seq], checkpoint: String::new() };
     retry_until_signed(session, || proofs.prove(request.clone())).await?;
     proofs.get_checkpoint(v1::GetCheckpointRequest {}).await

@@ -52,7 +52,8 @@ pub(super) fn explain_parse_error(text: &str, why: &Invalid) -> String {
 pub(super) fn verify_proof(text: &str, keys: Option<&KeyFile>) -> Result<VerifiedClaim, String> {
     match Proof::parse(text).map_err(|why| explain_parse_error(text, &why))? {
         Proof::Inclusion(proof) => {
-            let (leaf, head) = (proof.verify(keys).map_err(|why| why.0)?, &proof.checkpoint.head);
+            let leaf = proof.verify(keys).map_err(|why| why.0)?;
+            let head = &proof.checkpoint.head;
             let claim = format!("record {} is in the checkpoint of {}: {}", leaf.seq, format_range(head), describe(&leaf));
             Ok(VerifiedClaim {
                 claim,
@@ -61,7 +62,8 @@ pub(super) fn verify_proof(text: &str, keys: Option<&KeyFile>) -> Result<Verifie
         }
         Proof::Consistency(proof) => {
             proof.verify(keys).map_err(|why| why.0)?;
-            let (old, new) = (&proof.old.head, &proof.new.head);
+            let old = &proof.old.head;
+            let new = &proof.new.head;
             let claim = format!("the checkpoint of {} extends that of {}", format_range(new), format_range(old));
             Ok(VerifiedClaim {
                 claim,
@@ -111,7 +113,8 @@ pub(super) fn operation_name(number: u16) -> String {
 }
 
 fn describe(leaf: &Leaf<'_>) -> String {
-    let (at, operation) = (time::utc(leaf.stamp_us / 1000).unwrap_or_default(), operation_name(leaf.operation));
+    let at = time::utc(leaf.stamp_us / 1000).unwrap_or_default();
+    let operation = operation_name(leaf.operation);
     let words = [&at, leaf.actor, &operation, leaf.environment, leaf.subject, leaf.outcome.word()];
     words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }

@@ -97,7 +97,8 @@ impl Export {
         if self.since.zip(self.until).is_some_and(|(since, until)| since >= until) {
             return Err(Failure::usage("cannot export this period", "--since must be before --until", "swap them"));
         }
-        let (mut from_seq, mut to_seq) = (self.from_seq, self.to_seq);
+        let mut from_seq = self.from_seq;
+        let mut to_seq = self.to_seq;
         if let Some(since) = self.since {
             let start = first_since(&node, since).await?.unwrap_or(u64::MAX);
             from_seq = Some(start.saturating_sub(1).min(head.message.seq).max(head.message.first_seq));

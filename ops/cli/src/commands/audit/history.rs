@@ -75,7 +75,8 @@ impl History {
     fn add_root(&mut self, file: &Path, prefix: Prefix, root: Hash) {
         let (existing, source) = self.roots.entry(prefix).or_insert_with(|| (root, file.to_owned()));
         if *existing != root && self.contradiction.is_none() {
-            let (other, last) = (source.display(), prefix.1);
+            let other = source.display();
+            let last = prefix.1;
             let why = format!(
                 "it contradicts {other}: their records up to {last} differ, so the log was rewritten, rolled back or restored"
             );
@@ -105,7 +106,8 @@ impl History {
 
     /// Returns `prefix` and all prefixes that are proven to extend it.
     fn all_extensions(&self, prefix: Prefix) -> BTreeSet<Prefix> {
-        let (mut found, mut pending) = (BTreeSet::new(), vec![prefix]);
+        let mut found = BTreeSet::new();
+        let mut pending = vec![prefix];
         while let Some(prefix) = pending.pop() {
             if found.insert(prefix) {
                 pending.extend(self.extensions.get(&prefix).into_iter().flatten());

@@ -57,13 +57,15 @@ pub(super) async fn print(
     let mut out = BufWriter::new(io::stdout());
     // A search that is refused prints no header.
     let mut header = if format == LineFormat::Csv { csv_line(&columns) } else { Vec::new() };
-    let (mut count, mut has_success) = (0, false);
+    let mut count = 0;
+    let mut has_success = false;
     let print = |record: v1::AuditRecord| {
         count += 1;
         has_success |= search::is_success(&record);
         out.write_all(&std::mem::take(&mut header))?;
         let mut document = to_json(&record, with_detail);
-        (document["epoch"], document["program"]) = (record.epoch.into(), record.program.into());
+        document["epoch"] = record.epoch.into();
+        document["program"] = record.program.into();
         match format {
             LineFormat::Jsonl => writeln!(out, "{document}")?,
             LineFormat::Csv => out.write_all(&csv_line(columns.iter().map(|column| cell(&document[*column]))))?,

@@ -99,11 +99,13 @@ impl ReaderList {
         let is_read = DISCLOSURES.contains(&leaf.operation) && leaf.environment == self.saved.environment;
         if is_read && leaf.secret == self.saved.secret_id {
             let reads = self.reads.entry((leaf.actor.to_owned(), leaf.version)).or_default();
-            (reads.found, reads.found_last_ms) = (reads.found + 1, time_ms);
+            reads.found += 1;
+            reads.found_last_ms = time_ms;
             self.last_path = Some(leaf.subject.to_owned());
         } else if leaf.operation == CHANGE_SEEN && leaf.secret == self.saved.secret_id {
             let reads = self.reads.entry((leaf.subject.to_owned(), leaf.version)).or_default();
-            (reads.found, reads.found_last_ms) = (reads.found + 1, time_ms);
+            reads.found += 1;
+            reads.found_last_ms = time_ms;
         } else if is_read && leaf.subject == self.saved.path {
             self.gap.get_or_insert_with(|| format!("{} read another secret at this path (record {})", leaf.actor, leaf.seq));
         } else if leaf.operation == MOVE && leaf.environment == self.saved.environment {
@@ -152,7 +154,8 @@ impl ReaderList {
             (None, false) => format!("; it states that it is incomplete, and counts from record {} on", self.records.start()),
             (None, true) => String::new(),
         };
-        let (from, to) = (time::utc(self.from_ms), time::utc(self.to_ms).unwrap_or_default());
+        let from = time::utc(self.from_ms);
+        let to = time::utc(self.to_ms).unwrap_or_default();
         let start = from.as_deref().unwrap_or("the first record");
         let claim = format!("its readers of {environment}:{path} are those in the export from {start} to {to}{caveat}");
         let document = json!({ "kind": "readers", "readers": readers.len(), "from": from, "to": to, "complete": is_complete });

@@ -120,14 +120,16 @@ impl Seen {
             })
         };
         let documents: Vec<_> = secrets.iter().map(document).collect();
-        let (counted_from, coverage_json) = (time::utc(counted_from_ms), coverage::to_json(coverage.as_ref()));
+        let counted_from = time::utc(counted_from_ms);
+        let coverage_json = coverage::to_json(coverage.as_ref());
         let body =
             json!({ "secrets": documents, "principals": principals, "counted_from": counted_from, "coverage": coverage_json });
         session.out.show(&display_names::with_names(body, &display_names), |out| {
             let has_other_login = secrets.iter().any(|seen| !seen.principal.is_empty() && seen.principal != self.principal);
             let titles = &["ENVIRONMENT", "PATH", "VERSION", "TIMES", "LAST", "READ AS"][..if has_other_login { 6 } else { 5 }];
             let row = |seen: &v1::SeenSecret| {
-                let (version, last) = (format!("v{}", seen.version), time::local(seen.last_at_ms));
+                let version = format!("v{}", seen.version);
+                let last = time::local(seen.last_at_ms);
                 let login = display_names::lookup(&display_names, &seen.principal);
                 [seen.environment.clone(), seen.path.clone(), version, seen.count.to_string(), last, login]
                     .into_iter()
@@ -167,7 +169,8 @@ impl Totals {
         let v1::TotalsResponse { secrets, counted_from_ms, coverage } = response;
         let document = |total: &v1::SecretTotals| json!({ "path": total.path, "read": total.read, "changed": total.changed, "refused": total.refused });
         let documents: Vec<_> = secrets.iter().map(document).collect();
-        let (counted_from, coverage_json) = (time::utc(counted_from_ms), coverage::to_json(coverage.as_ref()));
+        let counted_from = time::utc(counted_from_ms);
+        let coverage_json = coverage::to_json(coverage.as_ref());
         session.out.show(&json!({ "secrets": documents, "counted_from": counted_from, "coverage": coverage_json }), |out| {
             let row = |total: &v1::SecretTotals| {
                 [total.path.clone(), total.read.to_string(), total.changed.to_string(), total.refused.to_string()]

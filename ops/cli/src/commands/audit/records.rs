@@ -67,7 +67,8 @@ impl Tail {
             let cause = read_until_closed(&mut records, "continue following the journal", show_new).await?;
             session.out.note(&format!("continuing at record {next} on another node: {cause}"));
             // A `from_seq` of 0 requests the newest records.
-            let (mut after, step) = (next.saturating_sub(1), next.min(1));
+            let mut after = next.saturating_sub(1);
+            let step = next.min(1);
             let reopen =
                 async |after: u64| client.audit().tail(v1::TailRequest { last: RESUME_OVERLAP, from_seq: after + step }).await;
             let opened = resume(records.timeline(), &mut after, &session.out, reopen).await;

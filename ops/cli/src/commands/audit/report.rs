@@ -104,7 +104,8 @@ impl Report {
         let mut folder = Folder::new(&self.out)?;
         let client = session.client().await?;
         let checkpoint = checkpoint::create(session, &client).await?;
-        let (from_ms, to_ms) = (self.since.unwrap_or(0), self.until.unwrap_or(0));
+        let from_ms = self.since.unwrap_or(0);
+        let to_ms = self.until.unwrap_or(0);
         let request = v1::SummarizeRequest { from_ms, to_ms, from_seq: 0, to_seq: checkpoint.last_seq };
         let mut names = Names::new();
         let (counts, mut summary) = Counts::fetch(session, &client, request, &mut names).await?;
@@ -153,7 +154,8 @@ impl Report {
     }
 
     fn print_summary(&self, session: &Session, report: &Value, digest: &str) -> Result<(), Failure> {
-        let (totals, page) = (&report["totals"], self.out.join("report.html"));
+        let totals = &report["totals"];
+        let page = self.out.join("report.html");
         if report["period"]["is_incomplete"] == true {
             session.out.warn("the cluster has no records for the beginning of this period; the report says so");
         }
@@ -163,7 +165,8 @@ impl Report {
         if let Some(controls) = report["controls_digest"].as_str().filter(|controls| !catalog::is_built_in(controls)) {
             session.out.warn(&format!("the controls are not the built-in ones, so verification needs --controls {controls}"));
         }
-        let (folder, verdicts) = (self.out.display().to_string(), &report["verdicts"]);
+        let folder = self.out.display().to_string();
+        let verdicts = &report["verdicts"];
         let document =
             json!({ "folder": folder, "digest": digest, "totals": totals, "verdicts": verdicts, "period": report["period"] });
         let message = format!(
@@ -202,7 +205,8 @@ async fn add_evidence(
 
 /// Records the digest of the manifest in the journal, and returns the proof of that record.
 async fn record_manifest(session: &Session, client: &Client, digest: &str) -> Result<String, Failure> {
-    let (proofs, action) = (client.proofs(), || "record the report in the journal".to_owned());
+    let proofs = client.proofs();
+    let action = || "record the report in the journal".to_owned();
     let record = proofs.record_report(v1::RecordReportRequest { digest: digest.to_owned() }).await.context(action)?.record;
     let request = v1::ProveRequest { records: vec![record], checkpoint: String::new() };
     let mut response = checkpoint::retry_until_signed(session, || proofs.prove(request.clone())).await.context(action)?;

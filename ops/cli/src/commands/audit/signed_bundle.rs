@@ -66,14 +66,17 @@ impl SignedBundle {
     pub(super) fn read(path: &Path, history: &mut History, mut visit: impl FnMut(&Leaf<'_>)) -> FileResult<SignedBundle> {
         let failed = |error: std::io::Error| Failure::io(format!("cannot read {}", path.display()), &error);
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed)?);
-        let (mut signed, mut result, trees) = (SignedBundle::default(), Ok(()), history.trees());
+        let mut signed = SignedBundle::default();
+        let mut result = Ok(());
+        let trees = history.trees();
         let verdict = bundle::verify_each(file, Verifier::new, &mut |item| {
             if result.is_ok() {
                 result = Leaf::decode(&item.leaf).map_err(|error| error.to_string()).and_then(|leaf| {
                     visit(&leaf);
                     let position = Position { seq: item.seq, time_ms: leaf.stamp_us / 1000 };
                     signed.is_unordered |= position.time_ms < signed.last.time_ms;
-                    (signed.records, signed.last) = (signed.records + 1, position);
+                    signed.records += 1;
+                    signed.last = position;
                     trees.iter().try_for_each(|tree| signed.add(*tree, &item.leaf, history))
                 });
             }
@@ -113,7 +116,8 @@ impl SignedBundle {
     /// Describes which of the export's records are signed.
     pub(super) fn describe(&self) -> Result<VerifiedClaim, String> {
         let (_, first, last) = self.signed_ranges().next_back().ok_or("no given checkpoint or proof covers its records")?;
-        let (first, last) = (first.seq, last.seq);
+        let first = first.seq;
+        let last = last.seq;
         let uncovered = self.records - (last + 1 - first);
         let rest = if uncovered > 0 { format!("; nothing covers its {uncovered} other records") } else { String::new() };
         let claim = format!("it contains records {first} to {last} exactly as they were signed{rest}");

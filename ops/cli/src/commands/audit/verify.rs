@@ -140,7 +140,8 @@ impl Verify {
         let name = path.display().to_string();
         let failed = |error: std::io::Error| Failure::io(format!("cannot read {name}"), &error);
         let file = File::open(path).map_err(failed)?;
-        let (mut first_seq, mut unanchored) = (None, false);
+        let mut first_seq = None;
+        let mut unanchored = false;
         let verdict = bundle::verify(BufReader::with_capacity(1 << 20, file), |origin| {
             first_seq = origin.first_seq;
             let (origin, mismatch) = self.apply_anchor(origin);
@@ -157,7 +158,8 @@ impl Verify {
 
     async fn verify_all_nodes(&self, session: &Session) -> Result<(), Failure> {
         let (nodes, is_complete) = nodes::all(session).await?;
-        let (mut heads, mut failed) = (Vec::new(), Vec::new());
+        let mut heads = Vec::new();
+        let mut failed = Vec::new();
         for node in &nodes {
             match fetch_node_head(node).await {
                 Ok(head) => heads.push((node, head)),

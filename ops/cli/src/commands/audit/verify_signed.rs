@@ -95,7 +95,9 @@ impl SignedArgs {
 
     pub(super) fn run(&self, session: &Session, bundle: Option<&Path>) -> Result<(), Failure> {
         let keys = self.keys.as_deref().map(read_keys).transpose()?;
-        let (keys, mut findings, mut saved) = (keys.as_ref(), Findings::default(), Vec::new());
+        let keys = keys.as_ref();
+        let mut findings = Findings::default();
+        let mut saved = Vec::new();
         for path in &self.proof {
             let head = findings.add_proof(path, keys)?;
             findings.ends.extend(head.as_ref().map(prefix));
@@ -151,7 +153,8 @@ impl SignedArgs {
         saved: &[(&Path, TreeHead)],
         findings: &mut Findings,
     ) -> Result<(), Failure> {
-        let (mut recount, mut lists) = (report.map(Recount::new), Vec::new());
+        let mut recount = report.map(Recount::new);
+        let mut lists = Vec::new();
         for file in &self.readers {
             lists.push(read_text(file)?.and_then(|text| ReaderList::parse(&text)));
         }

@@ -13,7 +13,8 @@ pub(super) fn verify(policy: &Path, files: &[PathBuf]) -> FileResult<VerifiedCla
     let parsed = read_text(policy)?.and_then(|text| WitnessPolicy::parse(&text).map_err(|why| why.0));
     let hint = "give a witness policy with lines `witness NAME KEY`, and a line `quorum NAME`";
     let policy = parsed.map_err(|why| Failure::usage(format!("cannot use {}", policy.display()), why, hint))?;
-    let (mut checkpoints, mut extensions) = (Vec::new(), Vec::new());
+    let mut checkpoints = Vec::new();
+    let mut extensions = Vec::new();
     for path in files {
         let text = read_text(path).ok().and_then(Result::ok).unwrap_or_default();
         match (Proof::parse(&text), Checkpoint::parse(&text)) {
@@ -48,7 +49,9 @@ fn verify_cosignatures(
     }
     let newest = cosigned.iter().max_by_key(|(head, _)| (head.origin.epoch, head.last()));
     let (head, Witnessed { witnesses, time_s }) = newest.ok_or("there is no checkpoint to verify")?;
-    let (at, last, epoch) = (time::utc(time_s * 1000).unwrap_or_default(), head.last(), head.origin.epoch);
+    let at = time::utc(time_s * 1000).unwrap_or_default();
+    let last = head.last();
+    let epoch = head.origin.epoch;
     let caveat =
         if epoch > 1 { format!("; this does not show what the restore before epoch {epoch} changed") } else { String::new() };
     Ok(VerifiedClaim {

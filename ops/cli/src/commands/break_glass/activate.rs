@@ -67,7 +67,8 @@ impl Activate {
         let response = client.break_glass().activate(v1::ActivateBreakGlassRequest { id }).await;
         let response =
             response.context(|| format!("activate the request {id}")).map_err(|failure| with_hint(failure, &request))?;
-        let (token, request) = (Zeroizing::new(response.token), response.request.unwrap_or_default());
+        let token = Zeroizing::new(response.token);
+        let request = response.request.unwrap_or_default();
         response.warnings.iter().for_each(|warning| session.out.warn(warning));
         match file {
             Some(file) => {
@@ -105,7 +106,8 @@ fn with_hint(failure: Failure, request: &v1::BreakGlassRequest) -> Failure {
 /// Polls until the request is no longer pending. The cluster expires it, so the wait is bounded while the cluster answers.
 async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v1::BreakGlassRequest, Failure> {
     let resume = format!("`holdfast break-glass activate {id} --wait`");
-    let (mut last_progress, mut expires_at_ms) = (String::new(), 0);
+    let mut last_progress = String::new();
+    let mut expires_at_ms = 0;
     loop {
         let progress = match status::fetch(client, id).await {
             Ok(request) if request.state == "pending" => {

@@ -205,7 +205,8 @@ fn outage_note(profile: &v1::BreakGlassProfile) -> String {
 
 fn show(session: &Session, profile: &v1::BreakGlassProfile) -> Result<(), Failure> {
     let required = |is_required: bool| if is_required { "required" } else { "optional" }.to_owned();
-    let (names, author) = (&profile.display_names, display_names::lookup(&profile.display_names, &profile.updated_by));
+    let names = &profile.display_names;
+    let author = display_names::lookup(&profile.display_names, &profile.updated_by);
     let mut facts = vec![
         ("profile", profile.name.clone()),
         ("description", profile.description.clone()),
@@ -244,7 +245,8 @@ fn list(session: &Session, response: &v1::ListBreakGlassProfilesResponse) -> Res
     let profiles: Vec<_> = response.profiles.iter().map(to_json).collect();
     session.out.show(&json!({ "profiles": profiles, "index": response.index }), |out| {
         let row = |item: &v1::BreakGlassProfile| {
-            let (policies, requesters) = (item.policies.join(", "), display_names::list(&item.display_names, &item.requesters));
+            let policies = item.policies.join(", ");
+            let requesters = display_names::list(&item.display_names, &item.requesters);
             [item.name.clone(), policies, time::span(item.ttl_ms_max), requesters, threshold(item), item.description.clone()]
         };
         table::rows(

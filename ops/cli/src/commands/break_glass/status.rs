@@ -48,7 +48,8 @@ fn approved_by(request: &Request) -> Vec<&str> {
 /// Summarizes the request's status. The text changes only when the request does.
 pub(super) fn summary(request: &Request) -> String {
     let name = format!("{} {}", if request.kind == "drill" { "drill" } else { "request" }, request.id);
-    let (approved, names) = (approved_by(request), &request.display_names);
+    let approved = approved_by(request);
+    let names = &request.display_names;
     let approvers = display_names::list(names, &approved);
     let by = if request.closed_by.is_empty() {
         String::new()
@@ -96,9 +97,11 @@ pub(super) fn steps_text(steps: &[(String, String)]) -> String {
 }
 
 fn next_steps(request: &Request) -> Vec<(String, String)> {
-    let (id, deadline) = (request.id, time::relative(request.expires_at_ms));
+    let id = request.id;
+    let deadline = time::relative(request.expires_at_ms);
     let step = |what: &str, verb: &str, flags: &str| (what.to_owned(), format!("holdfast break-glass {verb} {id}{flags}"));
-    let (is_pending, is_own) = (request.state == "pending", allows(request, "withdraw"));
+    let is_pending = request.state == "pending";
+    let is_own = allows(request, "withdraw");
     let has_report = request.activated_at_ms > 0 && request.kind != "drill";
     let report = match (request.state.as_str(), request.open_exposures) {
         ("active", _) => "See what was done so far".to_owned(),

@@ -36,7 +36,8 @@ pub(super) async fn run(session: &Session, only: Option<&NodeName>) -> Result<()
     if unhealthy.is_empty() {
         return Ok(());
     }
-    let (count, names) = (unhealthy.len(), nodes::names(unhealthy));
+    let count = unhealthy.len();
+    let names = nodes::names(unhealthy);
     let why = format!("{count} of {} nodes do not answer requests or have a failing health check: {names}", results.len());
     Err(Failure::new(Exit::Unavailable, "not every node is healthy", why)
         .hint("see each node's details above; for a sealed node, run holdfast operator status"))
@@ -52,7 +53,8 @@ fn write_table(out: &mut dyn Write, results: &[NodeHealth]) -> io::Result<()> {
     let row = |(node, results): &NodeHealth| match (node.columns(), results) {
         ((id, address), Ok(health)) => {
             let ready = if health.ready { "yes" } else { "no" };
-            let (role, zone) = (health.role.clone(), health.zone.clone());
+            let role = health.role.clone();
+            let zone = health.zone.clone();
             [id, role, zone, health.status.clone(), ready.to_owned(), address, problems(health)]
         }
         ((id, address), Err(failure)) => {

@@ -102,7 +102,8 @@ impl Invite {
         }
         let client = session.client().await?;
         let status = client.cluster().status(v1::StatusRequest {}).await.context(|| "list the members".to_owned())?;
-        let (members, peer) = (status.members, self.node.peer_address());
+        let members = status.members;
+        let peer = self.node.peer_address();
         // Choose the id before cleaning up an interrupted invitation, so that its id is not reused: its `holdfastd kit` process
         // may still be writing.
         let id = self.id.unwrap_or_else(|| next_id(&self.directory, &members));
@@ -207,7 +208,8 @@ impl Invite {
     }
 
     fn print_next_steps(&self, session: &Session, learner: &v1::AddLearnerRequest, already_added: bool, is_standby: bool) {
-        let (out, id) = (&session.out, learner.node_id);
+        let out = &session.out;
+        let id = learner.node_id;
         let dir = self.directory.display();
         if already_added {
             let earlier = "an earlier ticket stays valid until it expires, so do not run a node that joined with it";
@@ -360,7 +362,8 @@ mod tests {
         "[node]\nid = 4\nzone = 'b'\ndata = 'data'\n[listen]\nclient = '10.0.0.4:1'\npeer = '10.0.0.4:2'\n[tls]\nca = 'x'\n";
 
     fn member(of: &v1::AddLearnerRequest, voter: bool) -> v1::Member {
-        let (client_address, peer_address) = (of.client_address.clone(), of.peer_address.clone());
+        let client_address = of.client_address.clone();
+        let peer_address = of.peer_address.clone();
         v1::Member { node_id: of.node_id, zone: of.zone.clone(), client_address, peer_address, voter, ..Default::default() }
     }
 

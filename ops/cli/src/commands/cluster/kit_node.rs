@@ -35,7 +35,8 @@ impl KitNode {
             return Err(failure.hint("omit --id, or give one that was never used"));
         }
         let added = KitNode { directory, earlier_profile: fs::read(kit.join("client.toml")).ok() };
-        let (plan, mut options) = (node.node_argument(id)?, node.set_flags());
+        let plan = node.node_argument(id)?;
+        let mut options = node.set_flags();
         let scratch = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
         if let Some(export) = export {
             let path = scratch.path().join("settings");

@@ -90,7 +90,8 @@ impl Command {
 
 impl Add {
     async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (client, node_id) = (session.client().await?, self.node_id);
+        let client = session.client().await?;
+        let node_id = self.node_id;
         if let Some((peer_address, client_address)) = self.peer_address.zip(self.client_address) {
             let learner = v1::AddLearnerRequest {
                 node_id,

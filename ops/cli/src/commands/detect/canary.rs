@@ -52,7 +52,8 @@ impl Command {
             }
             Command::Delete { path } => {
                 let (environment, path) = resolve_existing(session, &client, &path).await?;
-                let (name, mut document) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
+                let name = format!("{environment}:{path}");
+                let mut document = json!({ "environment": environment, "path": path });
                 let removed = client.detection().remove_canary(v1::CanaryRequest { environment, path }).await;
                 document["index"] = removed.context(|| format!("remove the canary {name}"))?.index.into();
                 session.out.done(&document, &format!("{name} is an ordinary secret again"))
@@ -68,8 +69,8 @@ impl Command {
                         canary.created_by.clone(),
                     ]
                 };
-                let (documents, titles) =
-                    (canaries.iter().map(to_json).collect::<Vec<_>>(), ["ENVIRONMENT", "PATH", "SINCE", "BY"]);
+                let documents = canaries.iter().map(to_json).collect::<Vec<_>>();
+                let titles = ["ENVIRONMENT", "PATH", "SINCE", "BY"];
                 session.out.show(&json!({ "canaries": documents }), |out| table::rows(out, &titles, canaries.iter().map(row)))
             }
         }

@@ -44,10 +44,14 @@ impl Replay {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let rule = self.rule.map(|name| self.thresholds.to_request(name));
         let request = v1::ReplayDetectionRequest { from_ms: self.since, to_ms: self.until.unwrap_or(0), rule };
-        let (client, action) = (session.client().await?, || "replay the audit log".to_owned());
+        let client = session.client().await?;
+        let action = || "replay the audit log".to_owned();
         let mut events = client.detection().replay(request).await.context(action)?;
-        let (mut findings, mut count, mut progress) = (Vec::new(), 0_usize, v1::DetectionReplayProgress::default());
-        let (mut gaps, bar) = (Vec::<String>::new(), session.out.progress(0, "replaying"));
+        let mut findings = Vec::new();
+        let mut count = 0_usize;
+        let mut progress = v1::DetectionReplayProgress::default();
+        let mut gaps = Vec::<String>::new();
+        let bar = session.out.progress(0, "replaying");
         while let Some(event) = events.try_next().await.context(action)? {
             count += usize::from(event.finding.is_some());
             findings.extend(event.finding.filter(|_| count <= SHOWN_MAX));

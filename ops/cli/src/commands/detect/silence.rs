@@ -50,7 +50,8 @@ impl Silence {
         };
         let silence =
             session.client().await?.detection().silence(request).await.context(|| format!("silence the rule {rule}"))?;
-        let (id, end) = (silence.id, time::local(silence.ends_at_ms));
+        let id = silence.id;
+        let end = time::local(silence.ends_at_ms);
         session.out.done(
             &to_json(&silence),
             &format!("silenced the rule {rule} until {end}; `holdfast detect silence delete {id}` ends that"),
@@ -62,8 +63,9 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let silences = fetch(&session.client().await?).await?.silences;
     let pattern = |text: &str| if text.is_empty() { "*".to_owned() } else { text.to_owned() };
     let row = |silence: &v1::DetectionSilence| {
-        let (principal, secrets, ends) =
-            (pattern(&silence.principal), pattern(&silence.secrets), time::local(silence.ends_at_ms));
+        let principal = pattern(&silence.principal);
+        let secrets = pattern(&silence.secrets);
+        let ends = time::local(silence.ends_at_ms);
         [
             silence.id.to_string(),
             silence.rule.clone(),

@@ -22,7 +22,8 @@ const RECOVERY_POLL: Duration = Duration::from_secs(3);
 /// Lists the running cluster's snapshots. Call this before the restore, so that a snapshot saved meanwhile does not make the
 /// restored backup look stale.
 pub(super) async fn fetch_snapshots(session: &Session) -> Result<v1::ListSnapshotsResponse, Failure> {
-    let (client, deadline) = (session.client().await?, Instant::now() + RECOVERY_TIMEOUT);
+    let client = session.client().await?;
+    let deadline = Instant::now() + RECOVERY_TIMEOUT;
     loop {
         let listed = client.snapshots().list(v1::ListSnapshotsRequest {}).await;
         let listed = listed.context(|| "ask the cluster for its newest snapshot".to_owned())?;
@@ -46,7 +47,9 @@ pub(super) fn check(
     if let Some(cluster) = cluster.filter(|cluster| cluster.epoch == restored.epoch) {
         restored.known_revision = restored.known_revision.max(cluster.revision);
     }
-    let (epoch, revision, age_ms) = (restored.epoch, restored.revision, report.made_ms.saturating_sub(restored.stamp_us / 1000));
+    let epoch = restored.epoch;
+    let revision = restored.revision;
+    let age_ms = report.made_ms.saturating_sub(restored.stamp_us / 1000);
     let in_location = cluster
         .and_then(|cluster| cluster.restorable.as_ref())
         .filter(|found| found.problem.is_none())
@@ -87,7 +90,8 @@ pub(super) fn check(
 /// Compares the restored chain hash with the running cluster's. Record numbers repeat after machines are reverted or cloned, so
 /// only the hash shows which history the backup belongs to.
 pub(super) async fn check_history(session: &Session, restored: &RestoreOutput, report: &mut Report) -> Result<(), Failure> {
-    let (record, client) = (restored.revision, session.client().await?);
+    let record = restored.revision;
+    let client = session.client().await?;
     let cluster = match client.snapshots().get_chain_hash(v1::GetChainHashRequest { record }).await {
         Err(error) if error.code == tonic::Code::Unimplemented => v1::GetChainHashResponse::default(),
         result => result.context(|| "ask the cluster for its chain hash".to_owned())?,

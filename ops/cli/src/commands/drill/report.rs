@@ -83,10 +83,14 @@ impl Report {
     }
 
     pub(super) fn record_restore(&mut self, restored: &RestoreOutput, after_ms: u64) {
-        (self.revision, self.secrets, self.values) = (restored.revision, restored.secrets, restored.values);
+        self.revision = restored.revision;
+        self.secrets = restored.secrets;
+        self.values = restored.values;
         self.restorable.clone_from(&restored.restorable);
-        (self.bytes, self.files) = (restored.bytes, restored.files.clone());
-        (self.chain, self.state_digest) = (restored.chain.clone(), restored.state_digest.clone());
+        self.bytes = restored.bytes;
+        self.files = restored.files.clone();
+        self.chain = restored.chain.clone();
+        self.state_digest = restored.state_digest.clone();
         self.warnings.clone_from(&restored.warnings);
         self.notes.clone_from(&restored.notes);
         let what = "the snapshots are intact, signed, and restore to the expected state".to_owned();

@@ -184,7 +184,8 @@ impl Update {
             return propose::update(stored, &removed, [self.rules("add", "allow")?, self.rules("add", "deny")?].concat());
         }
         let grantee = format!("{}/{name}", self.kind.api_name);
-        let (added, removed) = (self.values("add:policies"), self.values("remove:policies"));
+        let added = self.values("add:policies");
+        let removed = self.values("remove:policies");
         match updates {
             [_] if !added.is_empty() => {
                 Ok(admin_request::Kind::Grant(v1::GrantPoliciesRequest { grantee, policies: added, ttl_ms: 0 }))

@@ -109,7 +109,8 @@ mod tests {
             let login = |principal: &str, entity: &str| {
                 Some(v1::DuplicateLogin { principal: principal.into(), entity: entity.into(), ..Default::default() })
             };
-            let (first, second) = (login("jwt/idp/1", of_provider), login("ana", of_user));
+            let first = login("jwt/idp/1", of_provider);
+            let second = login("ana", of_user);
             Pair::from_proto(v1::LikelyDuplicate { first, second, reason: String::new() }).link_command()
         };
         assert_eq!(command("Ana Lee", ""), "holdfast entity link 'Ana Lee' ana");

@@ -22,7 +22,8 @@ pub(super) async fn run(session: &Session, name: &str, destroy_secrets: bool) ->
     let contents = if count == 0 { "its keys".to_owned() } else { format!("permanently destroy its {}", count_secrets(count)) };
     confirm(session, &format!("Delete the environment {name} and {contents}?"))?;
 
-    let (client, request) = (session.client().await?, v1::DeleteEnvironmentRequest { name: name.to_owned() });
+    let client = session.client().await?;
+    let request = v1::DeleteEnvironmentRequest { name: name.to_owned() };
     // The first attempt checks permissions, seals, protection and other dependents before anything is destroyed.
     let mut response = client.environments().delete(request.clone()).await;
     if count > 0 && response.as_ref().is_err_and(|error| dependents(&error.message).is_some_and(are_only_secrets)) {

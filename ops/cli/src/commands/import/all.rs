@@ -138,7 +138,8 @@ impl Importer<'_> {
                 return Ok(Outcome::Written);
             }
         }
-        let (approvals, emergency_approvals) = (Some(wanted.approvals), Some(wanted.emergency_approvals));
+        let approvals = Some(wanted.approvals);
+        let emergency_approvals = Some(wanted.emergency_approvals);
         let request = v1::SetEnvironmentRequest { name: name.clone(), approvals, emergency_approvals };
         self.client.environments().set(request).await.context(|| format!("set the approvals of {name}"))?;
         Ok(Outcome::Written)
@@ -180,7 +181,9 @@ impl Importer<'_> {
             }
         }
         if !self.options.dry_run {
-            let (name, description, policies) = (name.clone(), description.clone(), policies.clone());
+            let name = name.clone();
+            let description = description.clone();
+            let policies = policies.clone();
             let expect = expectation(Some(current.map_or(0, |role| role.version)));
             self.client.roles().put(v1::PutRoleRequest { name, description, policies, expect }).await.context(action)?;
         }
@@ -202,7 +205,9 @@ impl Report {
     }
 
     fn show(&self, session: &Session, dry_run: bool) -> Result<(), Failure> {
-        let (mut counts, mut items, mut lines) = (BTreeMap::<&str, usize>::new(), Vec::new(), Vec::new());
+        let mut counts = BTreeMap::<&str, usize>::new();
+        let mut items = Vec::new();
+        let mut lines = Vec::new();
         for (item, outcome) in &self.outcomes {
             let (status, reason) = match outcome {
                 Ok(Outcome::Written) => ("written", None),

@@ -182,7 +182,8 @@ mod tests {
     use super::*;
 
     fn import(overwrite: bool, skip_existing: bool) -> FileImport {
-        let (file, prefix) = (String::new(), None);
+        let file = String::new();
+        let prefix = None;
         FileImport {
             file,
             all: false,

@@ -56,7 +56,8 @@ pub(super) fn check_shared(node: &NodeDirectory) -> Result<(), Failure> {
 /// nodes or programs may need.
 pub(super) fn prepare(machine: &Machine, node: &NodeDirectory, session: &Session) -> Result<(), Failure> {
     let Some(directory) = &node.backup_directory else { return Ok(()) };
-    let ((user, group), dir) = (machine.owner, directory.display());
+    let (user, group) = machine.owner;
+    let dir = directory.display();
     fs::create_dir_all(directory).map_err(io_error("create", directory))?;
     let found = directory.metadata().map_err(io_error("read", directory))?;
     if found.uid() != user && found.mode() & 0o022 == 0 {

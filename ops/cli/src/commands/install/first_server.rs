@@ -70,8 +70,10 @@ impl FirstServer {
     /// Creates the kit, or applies the options that were corrected since an unfinished run.
     fn prepare_kit(&self, machine: &Machine, kit: &Path, session: &Session) -> Result<(), Failure> {
         let source = format!("the node {} and --kit {}", self.node.node_argument(1)?, kit.display());
-        let (resumes, options) = (machine.check_resume(&source)?, self.kit_options(machine)?);
-        let (applied, wanted) = (machine.progress_path("options"), options.join("\n"));
+        let resumes = machine.check_resume(&source)?;
+        let options = self.kit_options(machine)?;
+        let applied = machine.progress_path("options");
+        let wanted = options.join("\n");
         let conflict = |why: &str| Failure::new(Exit::Conflict, "nothing was changed", format!("{} {why}", kit.display()));
         if is_empty(kit)? {
             if machine.has_node() {
@@ -122,7 +124,8 @@ impl FirstServer {
     }
 
     fn show(&self, kit: &Path, invitations: &[Invitation], session: &Session) -> Result<(), Failure> {
-        let (address, ca_file) = (self.address(), kit.join("ca.pem").display().to_string());
+        let address = self.address();
+        let ca_file = kit.join("ca.pem").display().to_string();
         let document = json!({ "node_id": 1, "address": address, "kit": kit, "ca_file": ca_file, "invitations": invitations });
         session.out.show(&document, |out| {
             writeln!(out, "Holdfast is running at {address}. The first snapshot is saved, and the root token is revoked.")?;

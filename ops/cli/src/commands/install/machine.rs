@@ -54,7 +54,8 @@ impl Machine {
             return Err(Failure::usage("nothing was installed", "systemd is not running", "give --start-command"));
         }
         let owner = lock.metadata().map(|found| (found.uid(), found.gid())).map_err(io_error("read", &settings))?;
-        let (data, default_backups) = (top.join("var/lib/holdfast"), top.join("var/backups/holdfast"));
+        let data = top.join("var/lib/holdfast");
+        let default_backups = top.join("var/backups/holdfast");
         Ok(Machine { settings, data, default_backups, owner, start_command, _lock: lock })
     }
 
@@ -73,7 +74,8 @@ impl Machine {
         };
         let resume =
             unfinished.map(|source| format!("finish the installation that began with {source}; or, ")).unwrap_or_default();
-        let (settings, data) = (self.settings.display(), self.data.display());
+        let settings = self.settings.display();
+        let data = self.data.display();
         let hint = format!("{resume}to replace that node, stop it and move the contents of {settings} and {data} aside");
         Err(Failure::new(Exit::Conflict, "this machine has a node already, and nothing was changed", why).hint(hint))
     }
@@ -165,7 +167,8 @@ impl Machine {
             if except.iter().any(|skipped| name == *skipped) {
                 continue;
             }
-            let (from, to) = (from.join(&name), to.join(&name));
+            let from = from.join(&name);
+            let to = to.join(&name);
             if from.is_dir() {
                 self.copy(&from, &to, &[])?;
             } else {

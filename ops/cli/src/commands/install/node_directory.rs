@@ -91,7 +91,8 @@ impl NodeDirectory {
 
     /// Fails if the node could not start on this machine.
     pub(super) fn check(&self) -> Result<(), Failure> {
-        let (id, data) = (self.member.node_id, self.data());
+        let id = self.member.node_id;
+        let data = self.data();
         let refused = |exit: Exit, why: String| Failure::new(exit, format!("cannot install node {id} on this machine"), why);
         if !data.is_dir() {
             let why = format!("{} is missing, so the node was installed before", data.display());

@@ -176,7 +176,8 @@ impl<'a> RestoreRun<'a> {
         let marker = RestoreMarker::read(&self.machine.data).filter(|_| self.machine.has_node() && !self.replaces_test_copy());
         match self.read_receipt().filter(|receipt| marker.is_some_and(|marker| receipt.report["epoch"] == marker.epoch)) {
             Some(receipt) if receipt.arguments != self.digest() => {
-                let (settings, data) = (self.machine.settings.display(), self.machine.data.display());
+                let settings = self.machine.settings.display();
+                let data = self.machine.data.display();
                 Err(Failure::new(Exit::Conflict, "nothing was changed", "this machine was restored with other options").hint(format!(
                     "correct the settings in {settings}, and repeat the first command; or stop the node, and move the contents of \
                      {settings} and {data} aside"
@@ -187,7 +188,8 @@ impl<'a> RestoreRun<'a> {
     }
 
     fn create_kit(&self) -> Result<Receipt, Failure> {
-        let (RestoreRun { machine, out, .. }, source) = (self, self.source());
+        let RestoreRun { machine, out, .. } = self;
+        let source = self.source();
         let conflict = |why: String| Failure::new(Exit::Conflict, "nothing was restored", why);
         if self.replaces_test_copy() {
             if super::is_in_use(&machine.data) {
@@ -203,7 +205,9 @@ impl<'a> RestoreRun<'a> {
             return Err(conflict(format!("{} is not empty", out.display())).hint("name a new directory with --out"));
         }
         self.in_work_directory(|work| {
-            let (receipt, kit, earlier) = (self.restore_into(work)?, work.join("kit"), work.join("earlier"));
+            let receipt = self.restore_into(work)?;
+            let kit = work.join("kit");
+            let earlier = work.join("earlier");
             if self.options.take_over && receipt.report["role"] != "live" {
                 return Err(
                     conflict("the snapshot is from a test copy".into()).hint("name the backup location of the real cluster")
@@ -254,7 +258,8 @@ impl<'a> RestoreRun<'a> {
         audit: Option<&AuditLog>,
         is_repeated: bool,
     ) -> Result<(), Failure> {
-        let (address, kit) = (format!("https://{}", node.member.client_address), self.out.display());
+        let address = format!("https://{}", node.member.client_address);
+        let kit = self.out.display();
         let document = json!({
             "node_id": node_id, "address": address, "kit": self.out, "token_file": self.out.join("root-token"),
             "role": report["role"], "report": report, "notes": notes, "repeated": is_repeated, "audit": audit,

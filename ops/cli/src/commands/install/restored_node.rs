@@ -41,7 +41,8 @@ pub(in crate::commands) async fn submit_unseal_keys(client: &Client, node_id: u6
                 _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         };
-        let (key, empty) = (key.to_owned(), v1::UnsealRequest::default());
+        let key = key.to_owned();
+        let empty = v1::UnsealRequest::default();
         let request = match status.kind.as_str() {
             "shamir" => v1::UnsealRequest { share: key, ..empty },
             "passphrase" => v1::UnsealRequest { passphrase: key, ..empty },

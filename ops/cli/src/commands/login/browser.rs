@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn over_ssh_only_the_browser_variable_opens_a_browser() {
-        let (display, ssh) = (("DISPLAY", ":0"), ("SSH_CONNECTION", "192.0.2.1 1 192.0.2.2 22"));
+        let display = ("DISPLAY", ":0");
+        let ssh = ("SSH_CONNECTION", "192.0.2.1 1 192.0.2.2 22");
         assert_eq!(with(&[display, ("BROWSER", "")]), Some(format!("{OPENER} \"$1\"")));
         assert_eq!(with(&[display, ssh]), None);
         assert_eq!(with(&[]).is_some(), cfg!(target_os = "macos"));

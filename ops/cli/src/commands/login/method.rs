@@ -67,7 +67,9 @@ impl Options {
         self.check_flags(kind)?;
         let mount = self.mount.as_deref().map(|mount| mount.trim_matches('/').to_owned());
         let is_same = |last_mount: &String| mount.as_ref().is_none_or(|mount| mount == last_mount);
-        let (user, role, port) = (self.user.clone(), self.role.clone(), self.callback_port);
+        let user = self.user.clone();
+        let role = self.role.clone();
+        let port = self.callback_port;
         Ok(Some(match (kind, last) {
             (Kind::Oidc, Some(Method::Oidc { mount, role: last_role, callback_port })) if is_same(&mount) => {
                 Method::Oidc { mount, role: role.unwrap_or(last_role), callback_port: port.unwrap_or(callback_port) }

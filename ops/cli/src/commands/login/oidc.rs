@@ -48,7 +48,8 @@ fn lacks_oidc(response: &Response) -> bool {
 impl<'a> Flow<'a> {
     /// Binds the callback port and requests the provider's authorization URL. An empty `role` selects the mount's default role.
     pub(super) async fn start(api: &'a VaultApi, mount: &'a str, role: &str, port: u16) -> Result<Flow<'a>, Failure> {
-        let (listener, nonce) = (Listener::bind(port).await, Uuid::new_v4().to_string());
+        let listener = Listener::bind(port).await;
+        let nonce = Uuid::new_v4().to_string();
         let redirect_uri = callback::redirect_uri(listener.as_ref().map_or(port, Listener::port));
         let request = json!({ "role": role, "redirect_uri": redirect_uri, "client_nonce": nonce });
         let response = api.send(mount, "oidc/auth_url", Some(request)).await?;
@@ -148,7 +149,8 @@ impl<'a> Flow<'a> {
         }
         // The provider's refusal is sent too, so that the operator finds it in the server's log.
         let response = api.send(mount, &path, None).await;
-        let (error, description) = (redirect.parameter("error"), redirect.parameter("error_description"));
+        let error = redirect.parameter("error");
+        let description = redirect.parameter("error_description");
         if !error.is_empty() {
             let reason = if description.is_empty() { error } else { format!("{error}: {description}") };
             let why = format!("the identity provider refused the login: {}", mask::sanitize(&reason));

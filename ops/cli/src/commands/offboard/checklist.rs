@@ -23,7 +23,8 @@ pub(super) struct Checklist {
 
 impl Checklist {
     pub(super) async fn fetch(client: &Client, principals: &[String]) -> Checklist {
-        let (mut list, mut listed) = (v1::ListExposuresResponse::default(), BTreeSet::new());
+        let mut list = v1::ListExposuresResponse::default();
+        let mut listed = BTreeSet::new();
         for principal in principals {
             let request = v1::ListExposuresRequest { person: principal.clone(), environment: String::new() };
             let found = match client.exposures().list(request).await.context(|| format!("list what {principal} knows")) {
@@ -101,7 +102,8 @@ impl Checklist {
         let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed("rotate", "secrets", why)).collect();
         let archived = self.list.coverage.iter().flat_map(|coverage| &coverage.gaps).filter(|gap| gap.kind == "archived");
         steps.extend(archived.map(|gap| Step::failed("rotate", "secrets in archived audit records", &gap.text)));
-        let (mut started, mut refusals) = (BTreeSet::<String>::new(), BTreeMap::<String, String>::new());
+        let mut started = BTreeSet::<String>::new();
+        let mut refusals = BTreeMap::<String, String>::new();
         for (environment, principal) in self.rotation_scopes() {
             let request = v1::RotateNowRequest {
                 environment: environment.to_owned(),

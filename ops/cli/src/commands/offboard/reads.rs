@@ -25,7 +25,8 @@ pub(super) struct Reads {
 
 impl Reads {
     pub(super) async fn fetch(client: &Client, principals: &[String]) -> Reads {
-        let (mut reads, mut queried) = (Reads::default(), BTreeSet::<String>::new());
+        let mut reads = Reads::default();
+        let mut queried = BTreeSet::<String>::new();
         // A name without a slash selects all logins of the person.
         let (logins, people): (Vec<&String>, Vec<&String>) = principals.iter().partition(|principal| principal.contains('/'));
         for principal in people.into_iter().chain(logins) {

@@ -57,7 +57,8 @@ impl Step {
 
 impl Report {
     pub(super) fn show(&self, session: &Session) -> Result<(), Failure> {
-        let (out, v1::OffboardingInventory { name, omitted, unknown_owner, .. }) = (&session.out, &self.inventory);
+        let out = &session.out;
+        let v1::OffboardingInventory { name, omitted, unknown_owner, .. } = &self.inventory;
         let quoted = proto_text::shell_word(name);
         out.show(&self.to_json(), |out| self.write_tables(out))?;
         if *omitted > 0 {
@@ -140,7 +141,8 @@ impl Report {
             return Ok(());
         }
         let read = |(principal, secret): &(String, v1::SeenSecret)| {
-            let (location, version) = (format!("{}:{}", secret.environment, secret.path), format!("v{}", secret.version));
+            let location = format!("{}:{}", secret.environment, secret.path);
+            let version = format!("v{}", secret.version);
             [location, version, display_names::lookup(&self.reads.names, principal), time::local(secret.last_at_ms)]
         };
         writeln!(out)?;

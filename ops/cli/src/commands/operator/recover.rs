@@ -164,7 +164,8 @@ fn print_warnings(session: &Session, report: &Report) {
 
 fn summary(report: &Report) -> String {
     let Report { held, epoch, members, lost, later, revision, stamp_us, role, .. } = report;
-    let (when, added) = (time::local(stamp_us / 1000), revision.saturating_sub(held.revision));
+    let when = time::local(stamp_us / 1000);
+    let added = revision.saturating_sub(held.revision);
     let mut text = format!(
         "node {} was recovered as a {role} cluster, epoch {epoch}\n\
          it continues after record {revision} ({when}); later changes may be lost\n\

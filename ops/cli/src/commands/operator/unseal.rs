@@ -48,7 +48,8 @@ impl Unseal {
             return check_reachable(&before);
         }
         let request = self.build_request(&before)?;
-        let (mut awaiting_kms, mut first_error) = (Vec::new(), None);
+        let mut awaiting_kms = Vec::new();
+        let mut first_error = None;
         for node in sealed {
             let response = node.client()?.seal().unseal(request.clone()).await.context(|| format!("unseal {node}"));
             match response.and_then(|status| node.check_answered_by(status.node_id)) {

@@ -63,7 +63,8 @@ pub(super) async fn show(session: &Session) -> Result<(), Failure> {
 }
 
 fn write(session: &Session, settings: &v1::PdcaSettings) -> Result<(), Failure> {
-    let (mode, rules) = (if settings.apply { "apply" } else { "dry-run" }, &settings.standing_rules);
+    let mode = if settings.apply { "apply" } else { "dry-run" };
+    let rules = &settings.standing_rules;
     let body = json!({
         "every_ms": Some(settings.every_ms).filter(|ms| *ms > 0),
         "next_at": time::utc(settings.next_at_ms),

@@ -15,7 +15,9 @@ use crate::{
 pub(super) fn cycle(session: &Session, cycle: &v1::PdcaCycle) -> Result<(), Failure> {
     let task = |task: &v1::PdcaTask| {
         let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
-        let (environment, subject, note) = (text(&task.environment), text(&task.subject), text(&task.note));
+        let environment = text(&task.environment);
+        let subject = text(&task.subject);
+        let note = text(&task.note);
         json!({ "action": task.action, "environment": environment, "subject": subject, "state": task.state, "note": note })
     };
     let mut body = to_json(cycle);
@@ -98,7 +100,8 @@ fn started_by(cycle: &v1::PdcaCycle) -> String {
 /// A cycle without its tasks.
 fn to_json(cycle: &v1::PdcaCycle) -> Value {
     let measurement = |measured: &v1::PdcaMeasurement| {
-        let (health, metrics) = (BTreeMap::from_iter(&measured.health), BTreeMap::from_iter(&measured.metrics));
+        let health = BTreeMap::from_iter(&measured.health);
+        let metrics = BTreeMap::from_iter(&measured.metrics);
         json!({ "findings": measured.findings.as_ref().map(counts_to_json), "health": health, "metrics": metrics })
     };
     let phase = |phase: &v1::PdcaPhase| json!({ "phase": phase.phase, "record": phase.record, "time": time::utc(phase.at_ms) });

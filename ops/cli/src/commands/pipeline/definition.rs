@@ -73,8 +73,11 @@ pub(crate) struct Put {
 
 impl Put {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (name, environment, client) = (self.name, session.environment()?, session.client().await?);
-        let (mut read_folders, mut write_folders) = (self.prefix, self.may_write);
+        let name = self.name;
+        let environment = session.environment()?;
+        let client = session.client().await?;
+        let mut read_folders = self.prefix;
+        let mut write_folders = self.may_write;
         for folder in read_folders.iter_mut().chain(&mut write_folders) {
             *folder = resolve_in(session, &client, &environment, folder, Purpose::Folder).await?;
         }
@@ -115,8 +118,11 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let row = |pipeline: &v1::Pipeline| {
         let claims: Vec<_> = pipeline.bound_claims.iter().map(|(name, wanted)| format!("{name}={wanted}")).collect();
         let hold = if pipeline.hold_ms == 0 { "-".to_owned() } else { time::span(pipeline.hold_ms) };
-        let (name, issuer, environment) = (pipeline.name.clone(), pipeline.issuer.clone(), pipeline.environment.clone());
-        let (reads, writes) = (folders(&pipeline.read_folders), folders(&pipeline.write_folders));
+        let name = pipeline.name.clone();
+        let issuer = pipeline.issuer.clone();
+        let environment = pipeline.environment.clone();
+        let reads = folders(&pipeline.read_folders);
+        let writes = folders(&pipeline.write_folders);
         [
             name,
             issuer,

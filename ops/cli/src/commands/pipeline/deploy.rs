@@ -63,7 +63,8 @@ struct Item {
 
 impl Deploy {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (items, selection) = (self.read_items(session)?, self.variables.selection()?);
+        let items = self.read_items(session)?;
+        let selection = self.variables.selection()?;
         let mut signals = Signals::listen()?;
         let run = OpenRun::for_step(session, &self.pipeline_name()?, &self.identity).await?;
         let mut outcome = "failed";
@@ -205,7 +206,8 @@ async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse
 /// Builds a conditional write, or a conditional delete if `value` is `None`.
 fn transact_item(item: &Item, expected: Kind, value: Option<&Plain>) -> v1::TransactItem {
     let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(value.into()), metadata: None });
-    let (expect, change) = (v1::Expectation { kind: Some(expected) }, value.map_or(Change::Delete(true), put));
+    let expect = v1::Expectation { kind: Some(expected) };
+    let change = value.map_or(Change::Delete(true), put);
     v1::TransactItem { path: item.path.clone(), expect: Some(expect), change: Some(change) }
 }
 

@@ -40,9 +40,12 @@ pub(crate) struct Runs {
 
 impl Runs {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (client, mut runs, mut remaining) = (session.client().await?, Vec::<v1::PipelineRun>::new(), self.limit);
+        let client = session.client().await?;
+        let mut runs = Vec::<v1::PipelineRun>::new();
+        let mut remaining = self.limit;
         let more = loop {
-            let (pipeline, before) = (self.name.clone().unwrap_or_default(), runs.last().map_or(0, |run| run.id));
+            let pipeline = self.name.clone().unwrap_or_default();
+            let before = runs.last().map_or(0, |run| run.id);
             let request = v1::ListPipelineRunsRequest { pipeline, open_only: self.open, before, limit: remaining.min(PAGE_RUNS) };
             let page = client.pipelines().list_runs(request).await.context(|| "list the pipeline runs".to_owned())?;
             runs.extend(page.runs);
@@ -52,7 +55,8 @@ impl Runs {
             }
         };
         let row = |run: &v1::PipelineRun| {
-            let (started, commit) = (time::local(run.started_at_ms), run.commit.chars().take(12).collect());
+            let started = time::local(run.started_at_ms);
+            let commit = run.commit.chars().take(12).collect();
             [
                 run.id.to_string(),
                 run.pipeline.clone(),
@@ -122,9 +126,11 @@ pub(in crate::commands) async fn secrets_read(client: &Client, id: u64) -> Resul
 /// A run, and the audit records of its token.
 async fn fetch_run(client: &Client, id: u64) -> Result<(v1::PipelineRun, Vec<v1::AuditRecord>), Failure> {
     let run = client.pipelines().get_run(v1::PipelineRunRequest { id }).await.context(|| format!("get pipeline run {id}"))?;
-    let (mut records, what) = (Vec::<v1::AuditRecord>::new(), || format!("search the audit log for run {id}"));
+    let mut records = Vec::<v1::AuditRecord>::new();
+    let what = || format!("search the audit log for run {id}");
     loop {
-        let (accessor, from_seq) = (run.accessor.clone(), records.last().map_or(id, |last| last.seq + 1));
+        let accessor = run.accessor.clone();
+        let from_seq = records.last().map_or(id, |last| last.seq + 1);
         let query = v1::QueryRequest { accessor, from_seq, oldest_first: true, limit: PAGE_RECORDS, ..Default::default() };
         let page: Vec<_> = client.audit().query(query).await.context(what)?.try_collect().await.context(what)?;
         let is_last = page.len() < PAGE_RECORDS as usize;

@@ -40,7 +40,8 @@ impl IdentityFlags {
     }
 
     pub(super) async fn token(&self) -> Result<Zeroizing<String>, Failure> {
-        let (requested, from_env) = (self.audience.as_deref(), env_var(VARIABLE));
+        let requested = self.audience.as_deref();
+        let from_env = env_var(VARIABLE);
         let audience = requested.unwrap_or(AUDIENCE_DEFAULT);
         let token = if let Some(file) = &self.jwt_file {
             input::read_text(file)?

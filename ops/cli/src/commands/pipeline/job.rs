@@ -117,7 +117,8 @@ impl Run {
 
 impl Begin {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (name, selection) = (&self.name, self.variables.selection()?);
+        let name = &self.name;
+        let selection = self.variables.selection()?;
         let files = self.export.as_ref().map(|_| github::Files::find()).transpose()?;
         let earlier = open_run::open_records(Some(name))?.pop();
         let run = match &earlier {
@@ -144,13 +145,15 @@ impl Begin {
             "expires_at": time::utc(*expires_at_ms),
             "token_file": run.record.token_file()?,
         });
-        let (verb, until) = (if earlier.is_some() { "continuing" } else { "opened" }, time::local(*expires_at_ms));
+        let verb = if earlier.is_some() { "continuing" } else { "opened" };
+        let until = time::local(*expires_at_ms);
         session.out.done(&body, &format!("{verb} run {id} of pipeline {name}, until {until} at the latest"))
     }
 
     /// The run that an earlier step has begun, if it is certainly this job's, in the same cluster, and still valid.
     async fn resume(&self, session: &Session, record: &SavedRun) -> Result<OpenRun, Failure> {
-        let (name, id) = (&self.name, record.id);
+        let name = &self.name;
+        let id = record.id;
         let conflict = |why: String| Failure::new(Exit::Conflict, format!("cannot open a run of pipeline {name}"), why);
         if !store::is_job_known() {
             let next =

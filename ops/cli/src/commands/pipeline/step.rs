@@ -66,19 +66,22 @@ impl VariableFlags {
     /// Builds the selection and reads the env files. Call it before opening the run, so that a mistake in a file does not consume
     /// the job's identity token.
     pub(super) fn selection(&self) -> Result<Selection, Failure> {
-        let (only, allow) = (self.only.clone(), self.allow.clone());
+        let only = self.only.clone();
+        let allow = self.allow.clone();
         let mut selection = Selection { only, allow, keep_case: self.keep_case, ..Selection::default() };
         self.env_file.iter().try_for_each(|file| selection.add_env_file(file))?;
         Ok(selection)
     }
 
     pub(super) async fn read(&self, mut selection: Selection, run: &OpenRun) -> Result<Secrets, Failure> {
-        let (out, mut reader) = (&run.session.out, Reader::online(&run.session, &run.client));
+        let out = &run.session.out;
+        let mut reader = Reader::online(&run.session, &run.client);
         selection.prefixes =
             run.record.read_folders.iter().map(|folder| Some(folder.clone()).filter(|folder| !folder.is_empty())).collect();
         let selected = selection.read(&mut reader).await.map_err(|failure| run.with_hint(failure))?;
         selected.warnings.iter().for_each(|warning| out.warn(warning));
-        let (variables, mut unmasked) = (selected.variables, Vec::new());
+        let variables = selected.variables;
+        let mut unmasked = Vec::new();
         launch::check_no_nul(&variables)?;
         for name in &self.unmasked {
             match variables.iter().find(|(variable, _)| variable == name) {
@@ -122,7 +125,8 @@ pub(super) async fn execute(
     }
     let mask = masking.map(|scope| Mask::new(&run.session.out, scope, &secrets.masked));
     let mut child = Child::spawn(command, mask.as_ref()).map_err(|error| launch.failure(&error))?;
-    let (mut heartbeat, mut is_cancelled) = (pin!(run.keep_alive()), false);
+    let mut heartbeat = pin!(run.keep_alive());
+    let mut is_cancelled = false;
     let mut status = loop {
         tokio::select! {
             status = child.wait() => break status.map_err(|error| Failure::io("cannot wait for the program", &error))?,

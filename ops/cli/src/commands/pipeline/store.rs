@@ -46,9 +46,11 @@ impl SavedRun {
     /// The runs of this job, the oldest first.
     pub(super) fn load_all() -> Result<Vec<SavedRun>, Failure> {
         let Some(folder) = folder() else { return Ok(Vec::new()) };
-        let (job, mut records) = (job_key(), Vec::new());
+        let job = job_key();
+        let mut records = Vec::new();
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+            let path = entry.path();
+            let name = entry.file_name().to_string_lossy().into_owned();
             let age = entry.metadata().ok().and_then(|found| found.modified().ok()?.elapsed().ok());
             if age > Some(FILE_AGE_MAX) {
                 let _ = fs::remove_file(path);

@@ -67,8 +67,8 @@ impl Issue {
             );
             return Err(Failure::usage("cannot issue a certificate", why, "name another file for the key, or delete it first"));
         }
-        let (public, private) =
-            (Destination::new(self.out, Some("0644"), None, None)?, Destination::new(self.key_out, None, None, None)?);
+        let public = Destination::new(self.out, Some("0644"), None, None)?;
+        let private = Destination::new(self.key_out, None, None, None)?;
         // The key is returned only once, so find out first whether it can be written.
         for file in [&public, &private] {
             file.stage(b"\n", None)?;
@@ -92,7 +92,9 @@ impl Issue {
             staged.warnings.iter().for_each(|warning| session.out.warn(warning));
             staged.commit()?;
         }
-        let (public, private, until) = (public.path.display(), private.path.display(), time::local(certificate.ends_at_ms));
+        let public = public.path.display();
+        let private = private.path.display();
+        let until = time::local(certificate.ends_at_ms);
         session.out.done(&to_json(&certificate), &format!("wrote {public} and {private}, valid until {until}"))
     }
 }
@@ -111,7 +113,8 @@ impl Sign {
         let issued = session.client().await?.pki().sign(request).await.context(|| format!("sign {}", self.csr))?;
         let (certificate, pem) = extract_certificate(session, &issued);
         let mut body = to_json(&certificate);
-        (body["certificate"], body["chain"]) = (certificate.certificate.into(), issued.chain.into());
+        body["certificate"] = certificate.certificate.into();
+        body["chain"] = issued.chain.into();
         session.out.show(&body, |out| out.write_all(pem.as_bytes()))
     }
 }

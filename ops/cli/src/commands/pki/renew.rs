@@ -42,7 +42,9 @@ pub(crate) struct Renew {
 
 impl Renew {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (client, environment, authority) = (session.client().await?, session.environment()?, self.authority.clone());
+        let client = session.client().await?;
+        let environment = session.environment()?;
+        let authority = self.authority.clone();
         let ca_request = v1::PkiRequest { environment: environment.clone(), authority: authority.clone(), part: String::new() };
         let action = || format!("renew the CA {}", self.authority);
         let refusal = |exit, why: &'static str| Failure::new(exit, format!("cannot {}", action()), why);
@@ -64,7 +66,8 @@ impl Renew {
                 return Err(refusal(Exit::Usage, "the parent sets the lifetime of an intermediate CA; omit --ttl"));
             }
             let spec = self.ttl.map(|ttl_ms| v1::CertificateWish { ttl_ms, ..Default::default() });
-            let (intermediate, renews) = (!old.is_root, old.id.clone());
+            let intermediate = !old.is_root;
+            let renews = old.id.clone();
             let request = v1::CreatePkiRequest { environment, authority, wish: spec, intermediate, renews, ..Default::default() };
             let v1::CreatePkiResponse { issuer, request, .. } = client.pki().create(request).await.context(action)?;
             let Some(new) = issuer else {

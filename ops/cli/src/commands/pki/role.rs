@@ -64,7 +64,8 @@ pub(crate) struct Put {
 
 impl Command {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (environment, client) = (session.environment()?, session.client().await?);
+        let environment = session.environment()?;
+        let client = session.client().await?;
         match self {
             Command::Put(put) => {
                 let role = client.pki().put_role(put.into_role(environment)).await.context(|| "write the role".to_owned())?;

@@ -12,7 +12,8 @@ use crate::{
 };
 
 pub(crate) async fn submit(session: &Session, proposal: &Proposal, kind: Kind) -> Result<(), Failure> {
-    let (client, admin) = (session.client().await?, Some(v1::AdminRequest { kind: Some(kind) }));
+    let client = session.client().await?;
+    let admin = Some(v1::AdminRequest { kind: Some(kind) });
     proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await
 }
 

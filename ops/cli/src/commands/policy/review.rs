@@ -47,7 +47,8 @@ type Simulation<'a> = (&'a v1::PolicyProposal, v1::SimulatePolicyResponse);
 
 impl Review {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (client, policy) = (session.client().await?, self.name.unwrap_or_default());
+        let client = session.client().await?;
+        let policy = self.name.unwrap_or_default();
         let request = v1::ReviewAccessRequest {
             policy: policy.clone(),
             principal: self.principal.unwrap_or_default(),
@@ -75,7 +76,8 @@ impl Review {
 
 async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) -> Result<(), Failure> {
     let (proposal, simulated) = simulation;
-    let (name, mut preview) = (&proposal.policy, Vec::new());
+    let name = &proposal.policy;
+    let mut preview = Vec::new();
     write_proposal(&mut preview, simulation)?;
     output::to_stderr(String::from_utf8_lossy(&preview).trim_end());
     if simulated.denied > 0 {

@@ -79,7 +79,8 @@ impl Rule {
             return Err("write ENVIRONMENT:PATH:CAPABILITIES, such as 'staging:db/*:read,list'".to_owned());
         };
         let capabilities = capabilities.split(',').map(|part| part.trim().to_owned()).collect();
-        let (environment, path) = ((*environment).to_owned(), (*path).to_owned());
+        let environment = (*environment).to_owned();
+        let path = (*path).to_owned();
         Ok(Rule { environment, path, capabilities, deny: false, when: Conditions::default() })
     }
 

@@ -46,7 +46,8 @@ pub(super) async fn check(session: &Session) -> Result<(), Failure> {
 
 pub(super) async fn confirm(session: &Session, names: Vec<String>, all: bool) -> Result<(), Failure> {
     let names = if all { fetch_pending(session).await?.policies } else { names };
-    let (client, mut confirmed) = (session.client().await?, Vec::new());
+    let client = session.client().await?;
+    let mut confirmed = Vec::new();
     for batch in names.chunks(CONFIRM_BATCH_SIZE) {
         let response = client.policies().confirm_upgrade(v1::ConfirmPolicyUpgradeRequest { policies: batch.to_vec() }).await;
         confirmed.extend(response.context(|| "confirm the upgrade of the policies".to_owned())?.confirmed);

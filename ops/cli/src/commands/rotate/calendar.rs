@@ -59,7 +59,8 @@ fn escape(text: &str) -> String {
 
 /// Folds a long line, starting each continuation with a space, and appends CRLF.
 fn fold_line(line: &str) -> String {
-    let (mut text, mut length) = (String::with_capacity(line.len() + 2), 0);
+    let mut text = String::with_capacity(line.len() + 2);
+    let mut length = 0;
     for character in line.chars() {
         if length + character.len_utf8() > LINE_BYTES_MAX {
             text.push_str("\r\n ");
@@ -76,7 +77,8 @@ mod tests {
     use super::*;
 
     fn due(path: &str, due_at_ms: u64) -> v1::Rotation {
-        let (environment, schedule) = ("production".to_owned(), "db/".to_owned());
+        let environment = "production".to_owned();
+        let schedule = "db/".to_owned();
         v1::Rotation { environment, path: path.to_owned(), schedule, due_at_ms, ..Default::default() }
     }
 

@@ -34,10 +34,12 @@ pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result
 pub(super) fn describe(emergency: &v1::Emergency) -> String {
     let v1::Emergency { id, environment, paths, asked_by: requester, reason, .. } = emergency;
     // A line break in these could forge a line of output.
-    let (reason, requester) = (sanitize(reason), sanitize(&display_names::label(requester, &emergency.display_name)));
+    let reason = sanitize(reason);
+    let requester = sanitize(&display_names::label(requester, &emergency.display_name));
     let missing = (emergency.approvals as usize).saturating_sub(emergency.approved_by.len()).max(1);
     let people = if missing == 1 { "another person".to_owned() } else { format!("{missing} other people") };
-    let (count, until) = (count_secrets(paths.len()), time::local(emergency.expires_at_ms));
+    let count = count_secrets(paths.len());
+    let until = time::local(emergency.expires_at_ms);
     format!(
         "emergency {id} of {requester} waits for {people} until {until} to rotate {count} of {environment} ({reason}): `holdfast \
          rotate approve {id} -e {environment}`"

@@ -70,7 +70,8 @@ impl Now {
         }
         let client = session.client().await?;
         let request = self.build_request(session, &client).await?;
-        let (environment, is_emergency) = (request.environment.clone(), request.emergency);
+        let environment = request.environment.clone();
+        let is_emergency = request.emergency;
         if request.emergency {
             let question = format!(
                 "Old values in {environment} are revoked immediately: clients that use them will fail until they read the new \

@@ -37,7 +37,8 @@ impl Outcome {
 
 /// One outcome for each path.
 pub(super) async fn wait<'a>(client: &Client, environment: &str, paths: &'a [String]) -> Vec<(&'a str, Outcome)> {
-    let (deadline, mut outcomes) = (Instant::now() + TIMEOUT, Vec::new());
+    let deadline = Instant::now() + TIMEOUT;
+    let mut outcomes = Vec::new();
     let mut can_poll = true;
     for path in paths {
         let outcome =

@@ -63,7 +63,8 @@ impl Selector {
     /// Resolves the selector to the fields that identify a schedule in the API.
     async fn resolve(self, session: &Session, client: &Client) -> Result<v1::DeleteScheduleRequest, Failure> {
         let Some(target) = self.target else {
-            let (environment, kind) = (session.environment()?, self.kind.unwrap_or_default());
+            let environment = session.environment()?;
+            let kind = self.kind.unwrap_or_default();
             return Ok(v1::DeleteScheduleRequest { environment, r#type: kind, ..Default::default() });
         };
         let (environment, resolved) = resolve(session, client, &target, Purpose::Target).await?;

@@ -62,7 +62,8 @@ impl Status {
             limit: PAGE_ENTRIES_MAX,
             cursor: String::new(),
         };
-        let (mut rotations, mut emergencies) = (Vec::new(), Vec::new());
+        let mut rotations = Vec::new();
+        let mut emergencies = Vec::new();
         let index = loop {
             let page = client.rotations().status(request.clone()).await;
             let page = page.context(|| format!("get the rotation status of {environment}"))?;
@@ -80,7 +81,8 @@ impl Status {
         let waiting: Vec<_> = emergencies.iter().map(emergency::to_json).collect();
         session.out.show(&json!({ "rotations": documents, "emergencies": waiting, "index": index }), |out| {
             let row = |rotation: &v1::Rotation| {
-                let (version, due) = (format!("v{}", rotation.version), time::local(rotation.due_at_ms));
+                let version = format!("v{}", rotation.version);
+                let due = time::local(rotation.due_at_ms);
                 [rotation.path.clone(), rotation.state.clone(), due, version, rotation.schedule.clone(), remarks(rotation)]
             };
             table::rows(out, &["PATH", "STATE", "DUE", "VERSION", "SCHEDULE", "REMARKS"], rotations.iter().map(row))

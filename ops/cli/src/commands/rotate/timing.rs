@@ -85,7 +85,8 @@ pub(super) fn parse_window(text: &str) -> Result<v1::MaintenanceWindow, String> 
 fn expand_days(text: &str) -> Option<Vec<String>> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let position = |day: &str| DAYS.iter().position(|name| name.eq_ignore_ascii_case(day));
-    let (first, last) = (position(first)?, position(last)?);
+    let first = position(first)?;
+    let last = position(last)?;
     let count = (last + DAYS.len() - first) % DAYS.len() + 1;
     Some(DAYS.into_iter().cycle().skip(first).take(count).map(str::to_owned).collect())
 }

@@ -37,7 +37,10 @@ pub(super) fn merge(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting
             Setting::User => (old.user, old.second_user) = Default::default(),
             Setting::Window => old.window = None,
             Setting::TimeZone => old.time_zone.clear(),
-            Setting::Grace => (old.grace_ms_min, old.grace_ms_max) = (0, 0),
+            Setting::Grace => {
+                old.grace_ms_min = 0;
+                old.grace_ms_max = 0;
+            }
             Setting::Generate => old.generator = None,
         }
     }
@@ -91,7 +94,9 @@ pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Optio
 /// Merges generator options. If a kind is given, only the old options that apply to it are kept.
 fn merge_generator(given: v1::ValueGenerator, old: v1::ValueGenerator) -> v1::ValueGenerator {
     let applies = |kinds: &[&str]| given.kind.is_empty() || kinds.contains(&given.kind.as_str());
-    let (is_password, is_token, is_tls) = (applies(&["password"]), applies(&["token"]), applies(&["tls"]));
+    let is_password = applies(&["password"]);
+    let is_token = applies(&["token"]);
+    let is_tls = applies(&["tls"]);
     let keeps_names = applies(&["tls", "ssh-key"]) && (old.kind.is_empty() || applies(&[old.kind.as_str()]));
     v1::ValueGenerator {
         kind: given_or(given.kind, old.kind),

@@ -135,8 +135,11 @@ pub(super) async fn fetch_all(
     prefix: &str,
     state: &str,
 ) -> Result<Vec<v1::StoreCopy>, Failure> {
-    let (environment, prefix, state) = (environment.to_owned(), prefix.to_owned(), state.to_owned());
-    let (mut request, mut copies) = (v1::ListStoreCopiesRequest { environment, prefix, state, ..Default::default() }, Vec::new());
+    let environment = environment.to_owned();
+    let prefix = prefix.to_owned();
+    let state = state.to_owned();
+    let mut request = v1::ListStoreCopiesRequest { environment, prefix, state, ..Default::default() };
+    let mut copies = Vec::new();
     loop {
         let page = client.routes().list_copies(request.clone()).await.context(|| "list the copies in stores".to_owned())?;
         copies.extend(page.copies);

@@ -76,7 +76,8 @@ pub(crate) struct Put {
 
 impl Put {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (name, client) = (self.name, session.client().await?);
+        let name = self.name;
+        let client = session.client().await?;
         let (environment, prefix) =
             resolve(session, &client, self.prefix.as_deref().unwrap_or_default(), Purpose::Folder).await?;
         let request = v1::PutRouteRequest {
@@ -120,7 +121,8 @@ impl Put {
 
 /// Waits for one scan, then deletes the route. A route with problems stays, so that they can be resolved.
 async fn migrate(session: &Session, client: &Client, route: &v1::Route, wait: Wait) -> Result<(), Failure> {
-    let (environment, name) = (route.environment.clone(), route.name.clone());
+    let environment = route.environment.clone();
+    let name = route.name.clone();
     let scanned = status::scan(client, &environment, &name, wait).await?;
     if let Err(failure) = status::check_in_sync(&scanned) {
         status::print(session, std::slice::from_ref(&scanned))?;
@@ -164,7 +166,8 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let listed = session.client().await?.routes().list(v1::ListRoutesRequest { environment: environment.clone() }).await;
     let routes = listed.context(|| format!("list the routes of {environment}"))?.routes;
     let row = |route: &v1::Route| {
-        let (names, every) = (route.remote_prefix.clone(), time::span(route.every_ms));
+        let names = route.remote_prefix.clone();
+        let every = time::span(route.every_ms);
         [
             route.name.clone(),
             format_selection(route),
@@ -198,7 +201,9 @@ pub(crate) struct Delete {
 
 impl Delete {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (name, environment, client) = (self.name, session.environment()?, session.client().await?);
+        let name = self.name;
+        let environment = session.environment()?;
+        let client = session.client().await?;
         if self.remove_copies {
             confirm(session, &format!("Services that read the copies of route {name} will no longer find them."))?;
         }

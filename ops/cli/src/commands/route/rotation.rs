@@ -15,14 +15,16 @@ const HOUR_MS: u64 = 60 * 60 * 1000;
 
 /// Requests all rotations first, then waits until each secret has its new version.
 pub(in crate::commands) async fn rotate_now(session: &Session, paths: &[String]) -> Result<(), Failure> {
-    let (client, mut requested) = (session.client().await?, Vec::new());
+    let client = session.client().await?;
+    let mut requested = Vec::new();
     for text in paths {
         let (environment, path) = resolve_existing(session, &client, text).await?;
         let request = v1::RotateByStoreRequest { environment: environment.clone(), path: path.clone(), every_ms: None };
         let copy = client.routes().rotate(request).await.context(|| format!("ask the store to rotate {path}"))?;
         requested.push((environment, copy));
     }
-    let (poll, mut rotated) = (Wait::default().start(), Vec::new());
+    let poll = Wait::default().start();
+    let mut rotated = Vec::new();
     for (environment, mut copy) in requested {
         let what = format!("the rotation of {} by store {}", copy.path, copy.store);
         while copy.rotating && copy.drift.is_empty() && copy.error.is_empty() {

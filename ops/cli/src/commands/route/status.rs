@@ -65,10 +65,12 @@ pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: W
 /// available.
 pub(super) fn check_in_sync(status: &v1::RouteStatus) -> Result<(), Failure> {
     let route = status.route.clone().unwrap_or_default();
-    let (what, env_flag) = (format!("route {} is not in sync", route.name), format!("-e {}", route.environment));
+    let what = format!("route {} is not in sync", route.name);
+    let env_flag = format!("-e {}", route.environment);
     let needed = || status.stores.iter().filter(|store| route.direction == "push" || store.store == status.active_store);
     let count = |field: fn(&v1::RouteStoreStatus) -> u64| status.stores.iter().map(field).sum::<u64>();
-    let (drifted, failed) = (count(|store| store.drifted), count(|store| store.failed));
+    let drifted = count(|store| store.drifted);
+    let failed = count(|store| store.failed);
     if drifted > 0 {
         let next =
             format!("`holdfast route resolve PATH {env_flag} --keep ours` or `--keep theirs` settles one, or a whole folder");

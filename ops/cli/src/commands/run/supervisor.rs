@@ -74,7 +74,8 @@ impl Supervisor<'_> {
     /// produced `selected`.
     pub(super) async fn run(self, selected: SelectedVariables, reader: Reader) -> Result<(), Failure> {
         let Supervisor { access, selection, .. } = self;
-        let (mut watcher, has_failed) = (Watcher::default(), reader.is_offline());
+        let mut watcher = Watcher::default();
+        let has_failed = reader.is_offline();
         if self.on_change.is_some() && !has_failed {
             watcher.check(&access.client, &reader.read_set).await?;
         }
@@ -141,7 +142,8 @@ impl Supervisor<'_> {
 
     fn after_update(&self, state: State, program: &Program, update: &Update) -> State {
         let Some(on_change) = self.on_change.filter(|_| update.differs_from(&program.applied)) else { return state };
-        let (out, name) = (&self.access.settings.out, self.launch.program.to_string_lossy());
+        let out = &self.access.settings.out;
+        let name = self.launch.program.to_string_lossy();
         if let Some(mask) = &program.mask {
             mask.set(self.masked_values(&program.started_with, update));
         }
@@ -171,7 +173,8 @@ impl Supervisor<'_> {
     ) -> Result<Option<ExitStatus>, Failure> {
         let update = Arc::clone(&newest.borrow());
         let Some(on_change) = self.on_change.filter(|_| update.differs_from(&program.applied)) else { return Ok(None) };
-        let (out, name) = (&self.access.settings.out, self.launch.program.to_string_lossy());
+        let out = &self.access.settings.out;
+        let name = self.launch.program.to_string_lossy();
         update.selected.warnings.iter().for_each(|warning| out.warn(warning));
         if let Some(signal) = on_change.signal {
             out.note(&format!("secrets changed; signalling {name}"));
@@ -180,7 +183,8 @@ impl Supervisor<'_> {
             return Ok(None);
         }
         out.note(&format!("secrets changed; restarting {name}"));
-        let (deadline, mut is_stopping) = (Instant::now() + on_change.stop_timeout, false);
+        let deadline = Instant::now() + on_change.stop_timeout;
+        let mut is_stopping = false;
         program.child.terminate();
         let status = loop {
             tokio::select! {
@@ -203,7 +207,8 @@ impl Supervisor<'_> {
             _ = signals.next_stop() => return Ok(Some(status)),
             _ = program.child.drain(status) => {}
         }
-        let (old, new) = (Arc::clone(&program.started_with), Arc::clone(&newest.borrow()));
+        let old = Arc::clone(&program.started_with);
+        let new = Arc::clone(&newest.borrow());
         *program = self.start(&new, &old).or_else(|failure| {
             out.warn(&format!("{failure:#}; trying its previous variables"));
             self.start(&old, &new)

@@ -35,7 +35,8 @@ impl ExportedIndex {
     pub(super) async fn export(session: &Session, prefix: String) -> Result<ExportedIndex, Failure> {
         let client = session.client().await?;
         let (environment, prefix) = resolve(session, &client, &prefix, Purpose::Folder).await?;
-        let (mut index, mut entries) = (v1::ScanIndex::default(), Vec::new());
+        let mut index = v1::ScanIndex::default();
+        let mut entries = Vec::new();
         loop {
             let cursor = index.next_cursor.clone();
             let request = v1::ExportScanIndexRequest { environment: environment.clone(), prefix: prefix.clone(), cursor };
@@ -129,7 +130,8 @@ impl ExportedIndex {
     }
 
     fn advice(&self, verdict: &v1::ScanVerdict) -> Option<String> {
-        let (environment, path) = (&self.environment, &verdict.path);
+        let environment = &self.environment;
+        let path = &verdict.path;
         verdict.current.then(|| match (path.is_empty(), verdict.rotatable) {
             (true, _) => "the cluster raised an alert that names each secret that you may not list".to_owned(),
             (false, true) => format!("replace {path}: holdfast rotate now {path} -e {environment} --emergency --reason leaked"),

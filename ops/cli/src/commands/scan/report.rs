@@ -69,7 +69,8 @@ fn print_notes(session: &Session, report: &Report) {
     ];
     let hidden: String = counts.iter().filter(|(count, _)| *count > 0).map(|(count, why)| format!("; {count} {why}")).collect();
     let pluralize = |count: u64, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
-    let (found, files) = (pluralize(report.findings.len() as u64, "secret"), pluralize(summary.files, "file"));
+    let found = pluralize(report.findings.len() as u64, "secret");
+    let files = pluralize(summary.files, "file");
     session.out.note(&format!("found {found} in {files} ({:.1} MB){hidden}", summary.bytes as f64 / 1e6));
     if !report.complete {
         session.out.warn("the scan is incomplete");

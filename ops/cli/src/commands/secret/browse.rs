@@ -130,7 +130,8 @@ pub(super) fn row(entry: &v1::ListEntry) -> Vec<String> {
     let Some(secret) = &entry.secret else { return vec![entry.path.clone()] };
     let version = if secret.deleted { "deleted".to_owned() } else { format!("v{}", secret.newest_version) };
     let tags = secret.tags.join(",");
-    let (updated, expires) = (time::local(secret.updated_at_ms), time::expiry(secret.expires_at_ms));
+    let updated = time::local(secret.updated_at_ms);
+    let expires = time::expiry(secret.expires_at_ms);
     vec![entry.path.clone(), version, secret.r#type.clone(), secret.owner.clone(), tags, updated, expires]
 }
 

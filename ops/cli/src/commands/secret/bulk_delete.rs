@@ -178,7 +178,8 @@ pub(super) async fn undelete(
         return proposal.submit_items(session, client, &environment, proposed_items(&targets, Change::Undelete)).await;
     }
     let calls = targets.iter().map(|target| {
-        let (environment, path) = (environment.clone(), target.path.clone());
+        let environment = environment.clone();
+        let path = target.path.clone();
         let request = v1::VersionsRequest { environment, path: path.clone(), ..Default::default() };
         async move { client.secrets().undelete(request).await.context(|| format!("undelete {path}")) }
     });

@@ -126,17 +126,20 @@ impl Compare {
         second: &str,
     ) -> Result<Comparison, Failure> {
         let (from, to) = join(Location::parse(session, client, first), Location::parse(session, client, second)).await;
-        let (mut from, mut to) = (from?, to?);
+        let mut from = from?;
+        let mut to = to?;
         match (first == from.environment, second == to.environment) {
             (true, false) => from = counterpart(client, from, &to).await?,
             (false, true) => to = counterpart(client, to, &from).await?,
             _ => {}
         }
         if to.is_folder() || from.resolves_to_folder(client).await? || to.resolves_to_folder(client).await? {
-            (from, to) = (from.to_folder(), to.to_folder());
+            from = from.to_folder();
+            to = to.to_folder();
         }
         let (left, right) = join(from.list(client, false), to.list(client, false)).await;
-        let (left, right) = (left?, right?);
+        let left = left?;
+        let right = right?;
         for (text, location, listing) in [(first, &from, &left), (second, &to, &right)] {
             // A misspelled environment would otherwise pass for an empty folder.
             if listing.is_empty() && !location.path.is_empty() && (from.path != to.path || left.len() + right.len() == 0) {
@@ -228,9 +231,11 @@ async fn compare_versions(
     client: &Client,
     [(from, old), (to, new)]: [(&str, u64); 2],
 ) -> Result<Comparison, Failure> {
-    let (from, to) = (resolve_existing(session, client, from).await?, resolve_existing(session, client, to).await?);
+    let from = resolve_existing(session, client, from).await?;
+    let to = resolve_existing(session, client, to).await?;
     let (before, after) = join(read_version(client, &from, old), read_version(client, &to, new)).await;
-    let ((old, before), (new, after)) = (before?, after?);
+    let (old, before) = before?;
+    let (new, after) = after?;
     let name = |(environment, path): &(String, String), version: u64| format!("{environment}:{path}@v{version}");
     let verdicts = BTreeMap::from([(from.1.clone(), Verdict::from_values((Ok(before), Ok(after))))]);
     Ok(Comparison { from: name(&from, old), to: name(&to, new), verdicts })

@@ -97,7 +97,8 @@ impl Move {
 
 /// Copies the secrets that `to` lacks, and returns their number.
 pub(crate) async fn copy_environment(session: &Session, client: &Client, from: &str, to: &str) -> Result<usize, Failure> {
-    let (environment, to_environment) = (from.to_owned(), to.to_owned());
+    let environment = from.to_owned();
+    let to_environment = to.to_owned();
     let request = v1::TransferRequest { environment, to_environment, skip_existing: true, ..Default::default() };
     let response = match send(session, client, &EditLog::new(Mode::RisksOnly, true, is_confirmed), request).await {
         Err(failure) if *failure.cause() == Cause::Missing("secret".to_owned()) => return Ok(0),
@@ -110,8 +111,10 @@ impl Transfer {
     async fn run(&self, session: &Session, mut request: v1::TransferRequest) -> Result<(), Failure> {
         let client = session.client().await?;
         let (from, to) = self.paths.resolve(session, &client, request.is_move).await?;
-        (request.environment, request.from) = (from.environment.clone(), from.path.clone());
-        (request.to_environment, request.to) = (to.environment.clone(), to.path.clone());
+        request.environment = from.environment.clone();
+        request.from = from.path.clone();
+        request.to_environment = to.environment.clone();
+        request.to = to.path.clone();
         request.assume_approved = self.proposal.propose;
         check_usage(&request)?;
         let mode = if self.dry_run || self.proposal.propose { Mode::DryRun } else { Mode::Apply };
@@ -210,7 +213,8 @@ async fn send(
     // `--timeout` is sized for a single secret. For a folder it limits only the search for a node, and the transfer itself gets a
     // longer timeout.
     let call_client = if request.is_of_folder() { client.with_attempt_timeout(LONG_TIMEOUT) } else { client.clone() };
-    let (mut options, verb) = (log.options(), if request.is_move { "move" } else { "copy" });
+    let mut options = log.options();
+    let verb = if request.is_move { "move" } else { "copy" };
     loop {
         request.options = Some(options.clone());
         let mut response = match call_client.transfers().apply(request.clone()).await {

@@ -31,7 +31,8 @@ struct Versions {
 
 impl Versions {
     fn request(&self, environment: &str, path: &str) -> v1::VersionsRequest {
-        let (environment, path) = (environment.to_owned(), path.to_owned());
+        let environment = environment.to_owned();
+        let path = path.to_owned();
         v1::VersionsRequest { environment, path, versions: self.versions.clone(), all: self.all }
     }
 

@@ -95,7 +95,9 @@ pub(crate) async fn destroy_all(
     }
     let calls: Vec<_> = paths.iter().map(|path| destroy_one(client, environment, path)).collect();
     let mut results = stream::iter(calls).buffered(CALLS_IN_FLIGHT);
-    let (mut done, mut copied, mut failed) = (0, 0_usize, Vec::new());
+    let mut done = 0;
+    let mut copied = 0_usize;
+    let mut failed = Vec::new();
     while !failed.last().is_some_and(bulk::is_fatal)
         && let Some(response) = results.next().await
     {

@@ -136,7 +136,8 @@ pub(super) fn write_changes(out: &mut dyn Write, changes: &[Change], reveal: boo
             (None, _) => writeln!(out, "+ {name}  added")?,
             (_, None) => writeln!(out, "- {name}  removed")?,
             (Some(before), Some(after)) => {
-                let (before, after) = (before.chars().count(), after.chars().count());
+                let before = before.chars().count();
+                let after = after.chars().count();
                 writeln!(out, "~ {name}  differs ({before} → {after} characters)")?;
             }
         }

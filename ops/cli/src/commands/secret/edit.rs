@@ -74,7 +74,8 @@ impl Edit {
             confirm_read_only(session, &location)?;
         }
         let mut editor = Editor::new()?;
-        let (mut choice, mut edits) = (Choice::Edit, 0);
+        let mut choice = Choice::Edit;
+        let mut edits = 0;
         loop {
             let before = draft.text.clone();
             if choice == Choice::Edit {
@@ -157,7 +158,8 @@ async fn save(
     proposal: &Proposal,
 ) -> Result<SaveOutcome, Failure> {
     use v1::{expectation::Kind, transact_item::Change};
-    let (mut items, mut actions) = (Vec::new(), Vec::new());
+    let mut items = Vec::new();
+    let mut actions = Vec::new();
     let changes = draft.changes()?;
     changes.notes.iter().for_each(|note| session.out.note(note));
     check_not_deleted(client, location, changes.values.keys().filter(|name| versions.contains_key(*name)).collect()).await?;

@@ -119,7 +119,9 @@ impl Get {
 
     async fn show_one(&self, session: &Session, client: &Client, environment: &str, path: &str) -> Result<(), Failure> {
         if let Some(ttl_ms) = self.wrap_ttl {
-            let (environment, path, version) = (environment.to_owned(), path.to_owned(), self.version.unwrap_or(0));
+            let environment = environment.to_owned();
+            let path = path.to_owned();
+            let version = self.version.unwrap_or(0);
             let request = v1::WrapSecretRequest { environment, path: path.clone(), version, ttl_ms };
             let wrapped = client.wrapping().wrap_secret(request).await.context(|| format!("wrap {path}"))?;
             return crate::commands::unwrap::print_wrap_token(session, wrapped);
@@ -196,7 +198,8 @@ impl Get {
 
 /// Resolves paths, which must all be in one environment so that they can be read as a batch.
 async fn resolve_paths(session: &Session, client: &Client, arguments: &[String]) -> Result<(String, Vec<String>), Failure> {
-    let (mut environment, mut paths) = (None, Vec::with_capacity(arguments.len()));
+    let mut environment = None;
+    let mut paths = Vec::with_capacity(arguments.len());
     for text in arguments {
         let (path_env, path) = resolve_existing(session, client, text).await?;
         if environment.get_or_insert_with(|| path_env.clone()) != &path_env {

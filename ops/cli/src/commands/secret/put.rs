@@ -82,7 +82,8 @@ impl Put {
             false => self.put(session, &client, location).await?,
         };
         if let Some(generate) = self.generate {
-            let (environment, generator) = (environment.clone(), Some(generate.generator()));
+            let environment = environment.clone();
+            let generator = Some(generate.generator());
             let request = v1::SetGeneratorRequest { environment, path: path.clone(), version: response.version, generator };
             // The value is already written, so a failure is only a note. For example, the cluster may be too old for this call.
             if let Err(error) = client.rotations().set_generator(request).await {

@@ -66,7 +66,8 @@ impl Rollback {
         let mut versions =
             client.secrets().history(request).await.context(|| format!("find the previous version of {path}"))?.versions;
         versions.sort_by_key(|version| version.version);
-        let (what, arguments) = (format!("cannot roll {path} back"), format!("{} -e {environment}", self.path));
+        let what = format!("cannot roll {path} back");
+        let arguments = format!("{} -e {environment}", self.path);
         let choose = format!("name one of the versions that `holdfast history {arguments}` shows");
         let (why, next) = match versions.as_slice() {
             [.., newest] if newest.state() == v1::VersionState::Deleted => {

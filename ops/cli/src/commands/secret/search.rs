@@ -105,7 +105,9 @@ impl Search {
     }
 
     async fn search_all(&self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let (mut found, mut denied, mut failed) = (Vec::new(), Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut denied = Vec::new();
+        let mut failed = Vec::new();
         for (v1::Environment { name, secrets, .. }, is_listable) in listable_environments(client).await? {
             if !is_listable {
                 denied.extend((secrets > 0).then_some(name));
@@ -167,7 +169,8 @@ impl Search {
             limit: if prefix == text { browse::page_size(self.limit) } else { PAGE_ENTRIES_MAX },
             cursor: String::new(),
         };
-        let (mut matches, limit) = (Matches::default(), self.limit.unwrap_or(usize::MAX));
+        let mut matches = Matches::default();
+        let limit = self.limit.unwrap_or(usize::MAX);
         loop {
             let page = client.secrets().search(request.clone()).await.context(|| format!("search {environment}"))?;
             matches.add_page(page.entries, text, limit);
@@ -181,7 +184,8 @@ impl Search {
 
 impl Matches {
     fn add_page(&mut self, page: Vec<v1::ListEntry>, text: &str, limit: usize) {
-        let (folder, text) = (folder(text), text.to_lowercase());
+        let folder = folder(text);
+        let text = text.to_lowercase();
         for entry in page {
             if entry.path.starts_with(&folder) {
                 self.entries.push(entry);

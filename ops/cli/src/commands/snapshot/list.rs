@@ -28,7 +28,8 @@ pub(super) async fn list(session: &Session, from: Option<&str>) -> Result<(), Fa
     let (set, status) = match from {
         Some(location) => {
             let store = open_for_reading(location)?;
-            let (location, names) = (store.location().to_owned(), names::list(session, Some(&store)).await?);
+            let location = store.location().to_owned();
+            let names = names::list(session, Some(&store)).await?;
             let status = LocationStatus {
                 location,
                 signer: String::new(),

@@ -45,7 +45,8 @@ async fn prune_location(session: &Session, prune: &Prune, location: &str) -> Res
     let set = store.whole_set().await.map_err(store_failure)?;
     let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64);
     let since_ms = now_ms.saturating_sub(prune.older_than.as_millis() as u64);
-    let (mut prunable, mut remaining) = (Vec::new(), set.clone());
+    let mut prunable = Vec::new();
+    let mut remaining = set.clone();
     for cluster in restorable::clusters(&set) {
         let timeline = restorable::follow_timeline(&store, &set, cluster, None).await?.map_err(|why| {
             Failure::new(Exit::Integrity, format!("cannot prune {location}"), why)

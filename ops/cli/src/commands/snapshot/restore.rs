@@ -56,7 +56,8 @@ struct Outcome {
 impl Restore {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         // `--secret` and `--prefix` are mutually exclusive.
-        let (is_prefix, names_folder) = (self.path.is_none(), self.prefix.is_some());
+        let is_prefix = self.path.is_none();
+        let names_folder = self.prefix.is_some();
         let argument = self.path.or(self.prefix).unwrap_or_default();
         let purpose = if is_prefix { Purpose::Folder } else { Purpose::Target };
         let (environment, path) = resolve(session, &session.client().await?, &argument, purpose).await?;
@@ -90,7 +91,8 @@ impl Restore {
             // Pin the confirmed point, even if snapshots were saved meanwhile. A named snapshot keeps its exact time, since its
             // record number may exist in two epochs.
             if self.name.is_none() {
-                (request.at_revision, request.at_time_us) = (revision, 0);
+                request.at_revision = revision;
+                request.at_time_us = 0;
             }
             outcome = send(session, &request).await?;
         }
@@ -181,7 +183,8 @@ fn write_outcome(out: &mut dyn Write, outcome: &Outcome, request: &v1::RestoreIn
         ]
     };
     table::rows(out, &["", "PATH", "NOW", "THEN", "SIZE"], outcome.differences.iter().map(row))?;
-    let (revision, when) = (outcome.point.revision, time::local(outcome.point.stamp_us / 1000));
+    let revision = outcome.point.revision;
+    let when = time::local(outcome.point.stamp_us / 1000);
     let done = if request.dry_run { "nothing was written".to_owned() } else { format!("{} secrets written", outcome.written) };
     writeln!(out, "{} differences to record {revision} ({when}); {done}", outcome.differences.len())?;
     write_not_restored(out, &outcome.not_restored)

@@ -70,7 +70,8 @@ async fn filter_by_cluster(client: &Client, set: BackupSet) -> Result<BackupSet,
 }
 
 fn increment_base(plan: &RestorePlan) -> Result<v1::SnapshotPoint, Failure> {
-    let (newest, key_version) = (plan.last(), plan.full.key_version);
+    let newest = plan.last();
+    let key_version = plan.full.key_version;
     let chain = hex::decode(&newest.chain)
         .map_err(|_| integrity_failure(&"the chain hash in the newest manifest entry cannot be parsed"))?;
     Ok(v1::SnapshotPoint {

@@ -26,7 +26,8 @@ pub(crate) struct Confirm {
 impl Confirm {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let Confirm { name, proposal } = self;
-        let (client, request) = (session.client().await?, v1::ConfirmUserRequest { name: name.clone() });
+        let client = session.client().await?;
+        let request = v1::ConfirmUserRequest { name: name.clone() };
         if proposal.propose {
             let admin = Some(v1::AdminRequest { kind: Some(Kind::Confirm(request)) });
             return proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await;

@@ -64,7 +64,8 @@ async fn set_grants(client: &Client, name: &str, grants: grants::GrantArgs) -> R
 }
 
 async fn set_requirement(client: &Client, name: &str, required: bool) -> Result<(v1::User, String), Failure> {
-    let (users, request) = (client.users(), v1::UserRequest { name: name.to_owned() });
+    let users = client.users();
+    let request = v1::UserRequest { name: name.to_owned() };
     let changed = if required { users.require_totp(request).await } else { users.lift_totp_requirement(request).await };
     let user = changed.context(|| format!("change whether {name} needs a second factor"))?;
     let message = match (required, user.has_totp) {

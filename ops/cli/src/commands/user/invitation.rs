@@ -98,7 +98,8 @@ impl Accept {
                 "omit it to be prompted, or give @FILE",
             )
         })?;
-        let (client, token) = (session.client().await?, extract_token(&link).to_owned());
+        let client = session.client().await?;
+        let token = extract_token(&link).to_owned();
         let found = client.invitations().lookup(v1::LookupInvitationRequest { token: token.clone() }).await;
         let found = found.context(|| "look up the invitation".to_owned())?;
         let name = found.user;
@@ -109,7 +110,8 @@ impl Accept {
         let mut request = v1::AcceptInvitationRequest { token, password, ..Default::default() };
         if self.totp || (found.requires_totp && !found.has_totp) {
             to_stderr(&format!("Add this to your authenticator:\n{}", super::with_qr_code(&found.totp_uri)));
-            (request.enrolment, request.code) = (found.enrolment, input::prompt_once("code")?.to_string());
+            request.enrolment = found.enrolment;
+            request.code = input::prompt_once("code")?.to_string();
         }
         let codes = client.invitations().accept(request).await.context(|| "accept the invitation".to_owned())?.recovery_codes;
         session.out.show(&json!({ "name": name, "recovery_codes": codes }), |out| {
@@ -123,7 +125,8 @@ impl Accept {
 }
 
 async fn create(session: &Session, verb: &str, request: v1::CreateInvitationRequest) -> Result<(), Failure> {
-    let (name, has_ca_file) = (request.name.clone(), session.ca_pem()?.is_some());
+    let name = request.name.clone();
+    let has_ca_file = session.ca_pem()?.is_some();
     let created = session.client().await?.invitations().create(request).await.context(|| format!("{verb} user {name}"))?;
     let v1::Invitation { token, url, accessor, expires_at_ms } = created;
     let document = json!({ "name": name, "token": token, "url": url, "accessor": accessor, "expires": time::utc(expires_at_ms) });

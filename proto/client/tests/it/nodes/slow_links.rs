@@ -33,7 +33,8 @@ impl Relay {
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 let is_first = self.connections.fetch_add(1, Ordering::SeqCst) == 0;
-                let (near, far) = (near.into_split(), TcpStream::connect(node).await.unwrap().into_split());
+                let near = near.into_split();
+                let far = TcpStream::connect(node).await.unwrap().into_split();
                 tokio::spawn(self.clone().carry(near.0, far.1, is_first));
                 tokio::spawn(self.clone().carry(far.0, near.1, is_first));
             }
@@ -53,7 +54,8 @@ impl Relay {
                 let _ = to.write_all(&bytes).await;
             }
         });
-        let (mut buffer, mut free_at) = ([0_u8; 8192], Instant::now());
+        let mut buffer = [0_u8; 8192];
+        let mut free_at = Instant::now();
         loop {
             let count = from.read(&mut buffer).await.unwrap_or(0);
             if count == 0 {
@@ -69,7 +71,8 @@ impl Relay {
 
 /// Concurrent calls with 8 kB in each direction.
 async fn exchange(client: &Client, calls: usize) {
-    let (environments, name) = (client.environments(), "a".repeat(8000));
+    let environments = client.environments();
+    let name = "a".repeat(8000);
     futures::future::try_join_all((0..calls).map(|_| environments.create(create(&name)))).await.unwrap();
 }
 

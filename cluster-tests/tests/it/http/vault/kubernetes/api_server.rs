@@ -25,9 +25,10 @@ impl ApiServer {
     /// Starts the programs in the folder `KUBERNETES_BIN`; `None` if it is not set.
     pub(super) async fn start(directory: &Path) -> Option<ApiServer> {
         let programs = PathBuf::from(std::env::var_os("KUBERNETES_BIN")?);
-        let (signer, tls) =
-            (rcgen::KeyPair::generate().unwrap(), rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
-        let (ca_pem, key_pem) = (tls.cert.pem(), signer.public_key_pem());
+        let signer = rcgen::KeyPair::generate().unwrap();
+        let tls = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let ca_pem = tls.cert.pem();
+        let key_pem = signer.public_key_pem();
         let files = [
             ("signer.key", signer.serialize_pem()),
             ("signer.pub", key_pem.clone()),

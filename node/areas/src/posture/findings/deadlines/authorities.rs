@@ -50,8 +50,8 @@ fn finding(
         ms => format!("; in its last {}, it cannot issue certificates of that lifetime", approximate(ms)),
     };
     let issuer_flag = if resolves_to_issuer("") { String::new() } else { format!(" --issuer {}", issuer.id) };
-    let (detail, fix) =
-        (format!("the CA {}{effect}", expiry.describe()), format!("holdfast pki renew {name} -e {environment}{issuer_flag}"));
+    let detail = format!("the CA {}{effect}", expiry.describe());
+    let fix = format!("holdfast pki renew {name} -e {environment}{issuer_flag}");
     let needs =
         if is_root(&issuer.certificate) { "the new certificate delivered to clients" } else { "the parent CA's signature" };
     Some(

@@ -19,7 +19,9 @@ const MINUTE_MS: u64 = 60_000;
 
 /// Reports explicitly created tokens that expire soon. Tokens from a login are skipped, because their clients can log in again.
 pub(super) fn tokens(viewer: &Viewer) -> Vec<Finding> {
-    let (state, now, mut findings) = (viewer.state(), viewer.now, Vec::new());
+    let state = viewer.state();
+    let now = viewer.now;
+    let mut findings = Vec::new();
     let mut by_holder = BTreeMap::<_, Vec<_>>::new();
     for token in state.tokens().filter(|token| token.login == Login::Token && token.is_valid_at(now)) {
         let end = state.lineage(token).filter_map(final_expiry).min();
@@ -35,14 +37,13 @@ pub(super) fn tokens(viewer: &Viewer) -> Vec<Finding> {
 }
 
 pub(super) fn secret_ids(viewer: &Viewer) -> Vec<Finding> {
-    let (state, now) = (viewer.state(), viewer.now);
+    let state = viewer.state();
+    let now = viewer.now;
     let finding = |machine: &Machine| {
         let all = holders::secret_ids(state, machine, now).map(|secret| (secret, secret.created, secret.expires)).collect();
         let (secret, deadline) = first_unreplaced(all, now)?;
-        let (detail, fix) = (
-            format!("secret id {} {}", secret.accessor, deadline.describe()),
-            secret_id_command(state, machine, secret, deadline),
-        );
+        let detail = format!("secret id {} {}", secret.accessor, deadline.describe());
+        let fix = secret_id_command(state, machine, secret, deadline);
         Some(
             Finding::new(Kind::SecretIdExpiring, Severity::Warning, machine.name.as_str(), detail, fix)
                 .due(deadline.date())
@@ -94,7 +95,8 @@ fn token_finding(token: &Token, deadline: Deadline, fix: String) -> Finding {
 /// Returns the command that creates a replacement token with the same restrictions. It uses `--orphan`, because a child token
 /// would expire with the operator's login.
 fn token_command(token: &Token, deadline: Deadline) -> String {
-    let (limits, name) = (&token.terms, token.principal.as_str());
+    let limits = &token.terms;
+    let name = token.principal.as_str();
     let renewal = (limits.renewal_ms > 0).then(|| single_unit(limits.renewal_ms));
     let parts = [
         format!("holdfast token create {} --orphan", shell_word(name)),

@@ -51,7 +51,8 @@ fn login_authority(viewer: &Viewer, environment: &EnvironmentName, secret: &Secr
 }
 
 fn credential(viewer: &Viewer, environment: &EnvironmentName, secret: &Secret) -> Option<Finding> {
-    let (state, path) = (viewer.state(), secret.path.as_str());
+    let state = viewer.state();
+    let path = secret.path.as_str();
     path.strip_prefix(PROVIDER_SECRETS).filter(|mount| viewer.may_see(Capability::Identities, &mount.replace('/', ".")))?;
     let found = |severity, detail| {
         Finding::new(

@@ -95,7 +95,8 @@ fn a_fill_undoes_no_later_destruction_or_rewrap() {
     node.values.replace(keys[1], rewrapped.clone());
     assert_eq!(node.read(keys[1]), Some(9));
     node.materializer.fill_in_background(&world.state).unwrap();
-    let (added, removed) = (vec![(production(), keys[1], rewrapped)], vec![(production(), keys[0])]);
+    let added = vec![(production(), keys[1], rewrapped)];
+    let removed = vec![(production(), keys[0])];
     node.materializer.enqueue(ValueChanges { revision: world.state.revision().0 + 1, added, removed });
     node.materializer.flush().unwrap();
     assert_eq!(keys.map(|key| node.read(key)), [None, Some(9), Some(3)]);

@@ -49,7 +49,8 @@ pub(super) fn parties(state: &State, request: &AdminRequest, approver: &Principa
     match request {
         AdminRequest::Confirm(user) => {
             let name = user_principal(user);
-            let (own, resetters) = (state.areas.entities.all_logins_of(&name), state.resetters(&name, None));
+            let own = state.areas.entities.all_logins_of(&name);
+            let resetters = state.resetters(&name, None);
             if resetters.is_empty() || !own.contains(approver) || state.issuer_of(approver).is_none() {
                 return BTreeSet::from([name.clone()]);
             }
@@ -83,7 +84,9 @@ pub(super) fn confirm_directly(ctx: &RequestContext<'_>, user: &IdentityName) ->
 }
 
 pub(super) fn confirm(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
-    let (state, now, name) = (ctx.state, ctx.context.stamp, user_principal(user));
+    let state = ctx.state;
+    let now = ctx.context.stamp;
+    let name = user_principal(user);
     state.identity.user(user).ok_or_else(|| Rejection::not_found("user", user))?;
     if !state.areas.credentials.history(&name).is_some_and(|history| history.is_password_own) {
         return Err(Rejection::invalid(format!(

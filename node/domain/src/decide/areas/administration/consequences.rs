@@ -19,7 +19,8 @@ impl State {
     /// The consequences of a request, as sentences. The first repeats only what was requested; the others reveal rules and members.
     #[must_use]
     pub fn admin_consequences(&self, change: &AdminChange) -> Vec<String> {
-        let (request, mut sentences) = (&change.request, vec![headline(self, change)]);
+        let request = &change.request;
+        let mut sentences = vec![headline(self, change)];
         // After it was applied or has gone stale, the state no longer shows what was reviewed.
         if request.policies().is_empty() || check_fresh(self, change).is_err() {
             return sentences;
@@ -108,7 +109,8 @@ fn describe_edit(state: &State, edit: &PolicyEdit) -> Vec<String> {
     let stored = state.policy(&edit.name);
     let old = stored.map(PolicyView::native_rules).unwrap_or_default();
     let new = edit.rules.as_deref().unwrap_or_default();
-    let (added, removed) = (difference(new, old), difference(old, new));
+    let added = difference(new, old);
+    let removed = difference(old, new);
     let mut sentences = describe_holders(state, &edit.name);
     sentences.extend(stored.and_then(vault_notice).map(|notice| format!("{notice} All of them are removed.")));
     sentences.extend(added.iter().map(|rule| describe_rule(rule, true)));

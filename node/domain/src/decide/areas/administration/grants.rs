@@ -59,7 +59,8 @@ pub(super) fn delegate(
             "a delegation has a fixed duration, and what it sets up is permanent: omit the time limit",
         ));
     }
-    let (state, expires) = (ctx.state, ctx.context.stamp.plus_ms(DELEGATION_TTL_MS));
+    let state = ctx.state;
+    let expires = ctx.context.stamp.plus_ms(DELEGATION_TTL_MS);
     let mut records = role_records(state, grant, requester);
     for name in &grant.policies {
         let written = state.policy(name).ok_or_else(|| Rejection::not_found("policy", name))?.updated();
@@ -108,7 +109,8 @@ fn add(
     by: &PrincipalName,
     mut records: Vec<GrantRecord>,
 ) -> Result<Vec<Event>, Rejection> {
-    let (state, (kind, name)) = (ctx.state, grant.to.parts());
+    let state = ctx.state;
+    let (kind, name) = grant.to.parts();
     let holder = Holder::find(state, &grant.to).ok_or_else(|| Rejection::not_found(kind, name))?;
     if matches!(holder, Holder::Issuer(issuer) if issuer.is_ldap()) && grant.ttl_ms > 0 {
         return Err(Rejection::invalid(
@@ -116,7 +118,8 @@ fn add(
         ));
     }
     let is_of_holder = |old: &&GrantRecord| old.entry == holder.entry_id() && (old.entry.is_some() || old.to == grant.to);
-    let (mut policies, mut events) = (holder.policies().to_vec(), Vec::new());
+    let mut policies = holder.policies().to_vec();
+    let mut events = Vec::new();
     for policy in &grant.policies {
         state.policy(policy).ok_or_else(|| Rejection::not_found("policy", policy))?;
         let earlier = state.areas.administration.temporary().filter(is_of_holder).find(|old| old.policy == *policy);

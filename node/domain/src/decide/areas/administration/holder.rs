@@ -71,11 +71,13 @@ impl<'a> Holder<'a> {
         let events = match self {
             Holder::Entry(entry) => return vec![entry_with_policies(entry, policies)],
             Holder::User(User { name, grants, .. }) => {
-                let (before, after) = (Box::new(grants.clone()), Box::new(changed(grants)));
+                let before = Box::new(grants.clone());
+                let after = Box::new(changed(grants));
                 vec![IdentityEvent::UserGrantsSet { name: name.clone(), before, after }]
             }
             Holder::Machine(Machine { name, grants, .. }) => {
-                let (before, after) = (Box::new(grants.clone()), Box::new(changed(grants)));
+                let before = Box::new(grants.clone());
+                let after = Box::new(changed(grants));
                 vec![IdentityEvent::MachineGrantsSet { name: name.clone(), before, after }]
             }
             Holder::CertRole(role) => {
@@ -102,6 +104,7 @@ fn entry_with_policies(entry: &Entry, policies: Vec<PolicyName>) -> Event {
         EntryBody::Alias(_) => {}
     }
     let operation = if entry.group().is_some() { Operation::GroupPut } else { Operation::EntityPut };
-    let (subject, changes) = (Grantee::from_entry(entry).subject(), vec![Change::update(entry, body)]);
+    let subject = Grantee::from_entry(entry).subject();
+    let changes = vec![Change::update(entry, body)];
     Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation, subject, changes }))
 }

@@ -19,7 +19,8 @@ impl State {
             (None, Some(_)) => return given.collect(),
             (None, None) => {}
         }
-        let (profile, requester) = (&incident.request.profile, &incident.request.requester);
+        let profile = &incident.request.profile;
+        let requester = &incident.request.requester;
         let mut valid: Vec<&PrincipalName> = Vec::new();
         for name in given {
             let is_eligible = |approver: &Approver| readiness::why_ineligible(self, profile, approver, Some(requester)).is_none();
@@ -48,7 +49,10 @@ pub(super) fn approve(
     comment: &str,
     signature: Option<&Signature>,
 ) -> DecideResult {
-    let (state, request, now, who) = (ctx.state, &incident.request, ctx.context.stamp, &ctx.token.principal);
+    let state = ctx.state;
+    let request = &incident.request;
+    let now = ctx.context.stamp;
+    let who = &ctx.token.principal;
     let approver = check_approve(ctx, incident)?;
     let comment = parse_line("comment", comment)?;
     if signature.is_some_and(|signature| !approver.ssh_keys.contains(&signature.key)) {
@@ -58,7 +62,9 @@ pub(super) fn approve(
         return Err(people::denial(ctx, "approve", incident, "the profile requires an SSH signature: sign the request's text"));
     }
     let earlier: Vec<PrincipalName> = state.valid_approvals(incident, now).into_iter().cloned().collect();
-    let (count, needed, id) = (earlier.len() + 1, request.profile.approvals as usize, request.id);
+    let count = earlier.len() + 1;
+    let needed = request.profile.approvals as usize;
+    let id = request.id;
     let is_enough = count >= needed;
     let next = if is_enough {
         format!(". {} can now run `holdfast break-glass activate {id}`", request.requester)
@@ -76,7 +82,10 @@ pub(super) fn approve(
 
 /// The caller's entry in the profile, if they can approve now.
 pub(super) fn check_approve<'a>(ctx: &RequestContext<'_>, incident: &'a Incident) -> Result<&'a Approver, Rejection> {
-    let (state, request, now, who) = (ctx.state, &incident.request, ctx.context.stamp, &ctx.token.principal);
+    let state = ctx.state;
+    let request = &incident.request;
+    let now = ctx.context.stamp;
+    let who = &ctx.token.principal;
     let denied = |why: String| people::denial(ctx, "approve", incident, why);
     if *who == request.requester {
         return Err(denied("the requester cannot approve their own request: other people must".to_owned()));

@@ -44,7 +44,8 @@ pub(super) fn close_by_caller(ctx: &RequestContext<'_>, incident: &Incident, end
 
 /// Closes a request or its grant, and raises an alert.
 pub(super) fn close(state: &State, incident: &Incident, closure: Closure) -> Vec<Event> {
-    let (request, step) = (&incident.request, closure.ending.status().word());
+    let request = &incident.request;
+    let step = closure.ending.status().word();
     let what = format!("break-glass request {} of {}", request.id, request.requester);
     let mut text = closure.by.as_ref().map_or_else(|| format!("{what} has {step}"), |by| format!("{what} was {step} by {by}"));
     if !closure.reason.is_empty() {
@@ -78,7 +79,8 @@ fn next_step(state: &State, incident: &Incident, now: Stamp) -> Vec<Event> {
 }
 
 fn remind(state: &State, incident: &Incident, now: Stamp) -> Option<Vec<Event>> {
-    let (request, id) = (&incident.request, incident.id());
+    let request = &incident.request;
+    let id = incident.id();
     let step = || format!("reminder {}", incident.reminders + 1);
     let is_pending = incident.closure.is_none() && incident.grant.is_none() && incident.approved.is_none();
     let alert = if is_pending && incident.reminded.plus_ms(limits::BREAK_GLASS_REMINDER_MS) <= now {
@@ -100,7 +102,8 @@ fn remind(state: &State, incident: &Incident, now: Stamp) -> Option<Vec<Event>> 
 
 /// Starts the rotations that are possible, and records the exposures whose state has changed.
 fn clean_up(state: &State, incident: &Incident) -> Option<Vec<Event>> {
-    let (request, id) = (&incident.request, incident.id());
+    let request = &incident.request;
+    let id = incident.id();
     let is_finished = incident.cleaned_up.is_some() && state.open_exposures(incident) == 0;
     let activity = state.areas.break_glass.activity(id).filter(|_| !is_finished)?;
     let open = activity.unresolved.iter().filter_map(|key| Some((key, activity.exposures.get(key)?)));
@@ -131,7 +134,8 @@ fn clean_up(state: &State, incident: &Incident) -> Option<Vec<Event>> {
 fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exposure) -> Option<(ExposureState, Option<Event>)> {
     let environment = &key.environment;
     let secret = state.environment(environment).ok()?.secret_by_id(key.secret)?;
-    let (newest, rotations) = (secret.versions.last()?, state.rotation.environment(environment));
+    let newest = secret.versions.last()?;
+    let rotations = state.rotation.environment(environment);
     let run = rotations.runs.get(&secret.id);
     if newest.state == VersionState::Destroyed {
         // The value still works where it was issued. Only a reviewer can confirm that the secret is retired.

@@ -13,7 +13,10 @@ use crate::rejection::Rejection;
 use crate::token::{Login, Token, TokenLimits, TokenSpec};
 
 pub(super) fn activate(ctx: &RequestContext<'_>, incident: &Incident, hash: TokenHash) -> DecideResult {
-    let (state, request, now, who) = (ctx.state, &incident.request, ctx.context.stamp, &ctx.token.principal);
+    let state = ctx.state;
+    let request = &incident.request;
+    let now = ctx.context.stamp;
+    let who = &ctx.token.principal;
     let approved_by = check_activate(ctx, incident)?;
     let id = request.id;
     if request.kind == RequestKind::Drill {
@@ -62,7 +65,8 @@ pub(super) fn check_activate(ctx: &RequestContext<'_>, incident: &Incident) -> R
 /// Builds a child of the caller's login token, so that it also becomes invalid when the user is disabled. It keeps the login's
 /// networks, but not its environments: reaching another environment is what the profile is for.
 fn grant_token(ctx: &RequestContext<'_>, incident: &Incident, hash: TokenHash) -> Result<Token, Rejection> {
-    let (request, who) = (&incident.request, &ctx.token.principal);
+    let request = &incident.request;
+    let who = &ctx.token.principal;
     let spec = TokenSpec::plain(hash, who.clone(), request.profile.policies.clone(), request.ttl_ms);
     let (expires, token_limits) = ctx.new_token_limits(&spec)?;
     Ok(Token {
@@ -86,7 +90,8 @@ pub(super) fn end(ctx: &RequestContext<'_>, incident: &Incident, reason: &str) -
 }
 
 pub(super) fn check_end(ctx: &RequestContext<'_>, incident: &Incident) -> Result<(), Rejection> {
-    let (state, profile) = (ctx.state, &incident.request.profile);
+    let state = ctx.state;
+    let profile = &incident.request.profile;
     let is_involved = people::is_own(state, incident, ctx.token) || people::is_approver_or_reviewer(state, profile, ctx.token);
     if !is_involved && !people::governs(ctx, profile) {
         let why = "only the requester, approvers, reviewers and callers with governance on the profile can";
@@ -100,9 +105,13 @@ pub(super) fn check_end(ctx: &RequestContext<'_>, incident: &Incident) -> Result
 }
 
 pub(super) fn review(ctx: &RequestContext<'_>, incident: &Incident, notes: &str) -> DecideResult {
-    let (state, request, now, who) = (ctx.state, &incident.request, ctx.context.stamp, &ctx.token.principal);
+    let state = ctx.state;
+    let request = &incident.request;
+    let now = ctx.context.stamp;
+    let who = &ctx.token.principal;
     check_review(ctx, incident)?;
-    let (notes, max) = (notes.trim().replace("\r\n", "\n"), limits::BREAK_GLASS_NOTES_BYTES_MAX);
+    let notes = notes.trim().replace("\r\n", "\n");
+    let max = limits::BREAK_GLASS_NOTES_BYTES_MAX;
     if notes.is_empty()
         || notes.len() > max
         || notes.chars().any(|character| is_control(character) && !"\n\t".contains(character))
@@ -138,13 +147,16 @@ pub(super) fn check_review(ctx: &RequestContext<'_>, incident: &Incident) -> Res
 
 /// Callers with `governance` may review too. Otherwise a requester whose reviewers have left could never request again.
 fn why_not_reviewer(ctx: &RequestContext<'_>, incident: &Incident) -> Option<&'static str> {
-    let (state, token, request) = (ctx.state, &**ctx.token, &incident.request);
-    let (profile, who) = (&request.profile, &token.principal);
+    let state = ctx.state;
+    let token = &**ctx.token;
+    let request = &incident.request;
+    let profile = &request.profile;
+    let who = &token.principal;
     let is_requester = match request.kind {
         RequestKind::Root => state.lineage(token).any(|token| is_from_root_token(ctx, incident, token.accessor)),
         _ => {
-            let (reviewer, requester) =
-                (state.person(who).with_ancestors(state.lineage_principals(token)), state.person(&request.requester));
+            let reviewer = state.person(who).with_ancestors(state.lineage_principals(token));
+            let requester = state.person(&request.requester);
             state.controllers(token).contains(&request.requester)
                 || reviewer.why_same_by_reset(&requester.since(request.requested)).is_some()
         }

@@ -11,14 +11,17 @@ use crate::rejection::Rejection;
 use std::sync::Arc;
 
 pub(super) fn put(ctx: &RequestContext<'_>, profile: &Profile) -> DecideResult {
-    let (state, name, who) = (ctx.state, &profile.name, &ctx.token.principal);
+    let state = ctx.state;
+    let name = &profile.name;
+    let who = &ctx.token.principal;
     permit(ctx, name)?;
     profile.check()?;
     // The author chooses who gets these policies, so they must be allowed to give them.
     ctx.check_grants(&profile.policies, &[])?;
     let old = state.areas.break_glass.profile(name);
     if old.is_none() {
-        let (profiles, logins) = (state.areas.break_glass.profiles(), state.areas.entities.all_logins_of(who));
+        let profiles = state.areas.break_glass.profiles();
+        let logins = state.areas.entities.all_logins_of(who);
         quota::BREAK_GLASS_PROFILES
             .check(profiles.len(), who, || profiles.filter(|existing| logins.contains(&existing.updated_by)).count())?;
     }

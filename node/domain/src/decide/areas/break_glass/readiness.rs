@@ -63,7 +63,8 @@ fn unproven_factors(state: &State, profile: &Profile) -> Vec<String> {
     }
     let is_unproven =
         |name: &PrincipalName| state.has_second_factor(name) == Some(false) && why_no_second_factor(state, name).is_none();
-    let (mut proven, mut needed) = (profile.clone(), requesters(state, profile));
+    let mut proven = profile.clone();
+    let mut needed = requesters(state, profile);
     proven.approvers.retain(|approver| !is_unproven(&approver.name));
     if needed.iter().map(Some).chain([None]).any(|requester| check_threshold(state, &proven, requester).is_err()) {
         needed.extend(profile.approvers.iter().map(|approver| approver.name.clone()));
@@ -93,7 +94,8 @@ pub(super) fn can_request(state: &State, profile: &Profile, name: &PrincipalName
 /// Checks that the profile has enough eligible, independent approvers. If `requester` is given, approvers who may be the same
 /// person as the requester are excluded.
 pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Option<&PrincipalName>) -> Result<(), Rejection> {
-    let (mut reasons, mut candidates) = (Vec::new(), Vec::new());
+    let mut reasons = Vec::new();
+    let mut candidates = Vec::new();
     for approver in &profile.approvers {
         match why_ineligible(state, profile, approver, requester) {
             Some(why) => reasons.push(why),
@@ -162,7 +164,8 @@ fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalNam
     }
     let controls_login = || {
         let token = state.next_login_token(approver).filter(|token| !state.has_root(token))?;
-        let (approver, label) = (state.label(approver), state.label(requester));
+        let approver = state.label(approver);
+        let label = state.label(requester);
         state.may_log_in_as(&token, requester).then(|| format!("{approver} manages the identity provider's role of {label}"))
     };
     state.person(approver).why_same(&state.person(requester)).or_else(controls_login)

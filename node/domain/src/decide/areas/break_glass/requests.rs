@@ -27,7 +27,9 @@ pub(super) fn create(
     (ttl_ms, is_drill): (u64, bool),
     nonce: [u8; 16],
 ) -> DecideResult {
-    let (state, now, who) = (ctx.state, ctx.context.stamp, &ctx.token.principal);
+    let state = ctx.state;
+    let now = ctx.context.stamp;
+    let who = &ctx.token.principal;
     let profile = state.areas.break_glass.profile(name).ok_or_else(|| profiles::not_found(name))?;
     check_requester(ctx, profile, is_drill)?;
     let reason = parse_line("reason", reason)?;
@@ -82,7 +84,8 @@ pub(in crate::decide) fn open_root_review(state: &State, token: &Token, earlier:
     if state.check_level(Operation::BreakGlassRoot).is_err() {
         return Ok(Vec::new());
     }
-    let (id, now) = (state.revision.0 + 1 + earlier as u64, token.created);
+    let id = state.revision.0 + 1 + earlier as u64;
+    let now = token.created;
     let profile = Profile::empty(IdentityName::parse(ROOT)?, token.principal.clone());
     let request = AccessRequest {
         id,
@@ -108,7 +111,8 @@ pub(in crate::decide) fn open_root_review(state: &State, token: &Token, earlier:
 
 /// Refuses a caller who may not request or activate access with this profile now.
 pub(super) fn check_requester(ctx: &RequestContext<'_>, profile: &Profile, is_drill: bool) -> Result<(), Rejection> {
-    let (state, who) = (ctx.state, &ctx.token.principal);
+    let state = ctx.state;
+    let who = &ctx.token.principal;
     let logins = state.areas.entities.all_logins_of(who);
     let is_overdue = |incident: &&Arc<Incident>| {
         let requester = &incident.request.requester;
@@ -162,7 +166,9 @@ fn terms_digest(state: &State, profile: &Profile) -> Result<[u8; 32], Rejection>
 
 /// Refuses a request beyond the quota of its profile or its requester. Each request alerts the approvers.
 fn check_quota(ctx: &RequestContext<'_>, profile: &IdentityName) -> Result<(), Rejection> {
-    let (state, now, who) = (ctx.state, ctx.context.stamp, &ctx.token.principal);
+    let state = ctx.state;
+    let now = ctx.context.stamp;
+    let who = &ctx.token.principal;
     let logins = state.areas.entities.all_logins_of(who);
     let in_profile = || state.areas.break_glass.incidents().filter(|incident| incident.request.profile.name == *profile);
     let unused = in_profile()

@@ -59,7 +59,8 @@ fn usage(state: &State, incident: &Incident, events: &[Event]) -> Option<Event> 
     let has_capacity = incident.request.kind != RequestKind::Root || activity.entries() < limits::BREAK_GLASS_ENTRIES_MAX;
     let has_refusal_capacity = activity.entries() < limits::BREAK_GLASS_ENTRIES_FOR_REFUSALS_MAX;
     let sweeps_tokens = events.iter().any(|event| event.new_token().is_some() || event.operation() == Operation::BreakGlassEnd);
-    let (mut usage, mut fingerprints) = (Usage::default(), Vec::new());
+    let mut usage = Usage::default();
+    let mut fingerprints = Vec::new();
     for (index, event) in events.iter().enumerate().filter(|(_, event)| is_reported(event, sweeps_tokens)) {
         let record = Revision(state.revision.0 + 1 + index as u64);
         for (key, path, fingerprint) in exposed_versions(state, event) {
@@ -140,8 +141,10 @@ fn action(state: &State, incident: &Incident, event: &Event) -> Action {
         Event::Refused { .. } => Outcome::Refused,
         _ => Outcome::Done,
     };
-    let (target, operation) = (event.audit_target(), event.operation() as u16);
-    let (environment, subject) = (target.environment.to_owned(), target.subject.to_owned());
+    let target = event.audit_target();
+    let operation = event.operation() as u16;
+    let environment = target.environment.to_owned();
+    let subject = target.subject.to_owned();
     Action { operation, environment, subject, version: target.version, outcome, effect: effect(state, incident, event) }
 }
 

@@ -10,7 +10,8 @@ use crate::policy::ROOT;
 
 /// Returns why the caller cannot approve until their login is confirmed: it could be an administrator's second account.
 pub(in crate::decide) fn why_unconfirmed(ctx: &RequestContext<'_>) -> Option<String> {
-    let (state, who) = (ctx.state, &ctx.token.principal);
+    let state = ctx.state;
+    let who = &ctx.token.principal;
     if let Some(change) = state.provider_changes_behind(ctx.token).first() {
         return Some(format!("your login must be confirmed, because {}", state.explain_provider_change(change)));
     }

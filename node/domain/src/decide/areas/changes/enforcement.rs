@@ -205,7 +205,8 @@ impl Check<'_> {
         path: &SecretPath,
         route: Option<&Exception>,
     ) -> Result<(), Rejection> {
-        let (state, token) = (self.ctx.state, self.ctx.token);
+        let state = self.ctx.state;
+        let token = self.ctx.token;
         let rules = state.areas.changes.covering(environment, path);
         if rules.is_empty() {
             return Ok(());

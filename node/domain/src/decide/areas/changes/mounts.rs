@@ -27,7 +27,8 @@ pub(super) fn check(ctx: &RequestContext<'_>, events: &[Event]) -> Result<(), Re
     if mounts.is_empty() {
         return Ok(());
     }
-    let (before, after) = (ctx.state, ctx.state.after_events(events, ctx.context.stamp, &ctx.token.principal)?);
+    let before = ctx.state;
+    let after = ctx.state.after_events(events, ctx.context.stamp, &ctx.token.principal)?;
     for mount in mounts.into_iter().filter(|mount| target(before, mount) != target(&after, mount)) {
         // Moving a mount first creates a second mount for the same folder. So treat the change as a move if an enabled mount
         // already serves that folder.

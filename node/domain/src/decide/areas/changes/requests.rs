@@ -19,7 +19,8 @@ pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, p
         .filter_map(|(index, (_, prepared))| Some((index, Sealed { checked: None, ..prepared.sealed.clone()? })))
         .collect();
     check_quota(ctx, !sealed.is_empty())?;
-    let (id, requester) = (ctx.seq(0).0, &ctx.token.principal);
+    let id = ctx.seq(0).0;
+    let requester = &ctx.token.principal;
     let notification = alerts::approval_request(ctx.state, "change", id, requester, &change.summary(), reason);
     let proposal = Box::new(ChangeRequest {
         id,
@@ -40,7 +41,8 @@ pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, p
 
 pub(super) fn approve(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<Vec<Event>, Rejection> {
     let ChangeRequest { id, requested_by, makers: creators, created, approved_by, .. } = request;
-    let (who, creators) = (&ctx.token.principal, creators.as_slice());
+    let who = &ctx.token.principal;
+    let creators = creators.as_slice();
     // No permission lets requesters approve their own request, so their error must not suggest one.
     if who != requested_by {
         kinds::permit_approval(ctx, request)?;
@@ -175,7 +177,8 @@ fn check_reason(reason: &str) -> Result<(), Rejection> {
 }
 
 fn check_quota(ctx: &RequestContext<'_>, has_values: bool) -> Result<(), Rejection> {
-    let (changes, who) = (&ctx.state.areas.changes, &ctx.token.principal);
+    let changes = &ctx.state.areas.changes;
+    let who = &ctx.token.principal;
     let logins = ctx.state.areas.entities.all_logins_of(who);
     let all: Vec<_> = changes.requests().filter(|request| request.closure.is_none()).collect();
     let own: Vec<_> = all.iter().copied().filter(|request| logins.contains(&request.requested_by)).collect();

@@ -38,7 +38,8 @@ pub(super) fn decide(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Decid
     kinds::permit_approval(ctx, request)?;
     items.iter().try_for_each(|item| ctx.permit(Capability::Read, environment, item.path.clone()).map(drop))?;
     kinds::check_fresh(ctx.state, &request.change)?;
-    let (operation, subject) = (Operation::ChangeReveal, RequestRef::to(request).subject);
+    let operation = Operation::ChangeReveal;
+    let subject = RequestRef::to(request).subject;
     let mut events = vec![Event::Observed { operation, environment: Some(environment.clone()), subject }];
     let mut versions = Vec::new();
     for item in &items {
@@ -49,7 +50,8 @@ pub(super) fn decide(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Decid
         let max = limits::REVEALED_BYTES_MAX;
         return Err(Rejection::Limit(format!("at most {max} bytes of stored values can be revealed: ask for smaller requests")));
     }
-    let (viewers, viewer) = (ctx.state.areas.changes.viewers(request.id), ctx.token.principal.clone());
+    let viewers = ctx.state.areas.changes.viewers(request.id);
+    let viewer = ctx.token.principal.clone();
     if !viewers.contains(&viewer) {
         let max = limits::CHANGE_VIEWS_MAX / items.len();
         if viewers.len() >= max {

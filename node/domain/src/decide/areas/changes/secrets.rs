@@ -54,7 +54,8 @@ pub(super) fn prepare_change(
             Err(_) => *difference = Difference { kind: DifferenceKind::Changed, ..Difference::default() },
         }
     }
-    let (change, max) = (Change::Secrets { environment: environment.clone(), items }, limits::CHANGE_DESCRIPTION_BYTES_MAX);
+    let change = Change::Secrets { environment: environment.clone(), items };
+    let max = limits::CHANGE_DESCRIPTION_BYTES_MAX;
     if change.size_hint() > max {
         return Err(Rejection::Limit(format!("a request can have at most {max} bytes of metadata and field names: split it")));
     }
@@ -162,8 +163,10 @@ fn decide_items(
     prepared: &[PreparedItem],
     decide: fn(&RequestContext<'_>, Command) -> DecideResult,
 ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
-    let (mut state, mut context) = (ctx.state.clone(), ctx.context.clone());
-    let (mut events, mut versions) = (Vec::new(), Vec::new());
+    let mut state = ctx.state.clone();
+    let mut context = ctx.context.clone();
+    let mut events = Vec::new();
+    let mut versions = Vec::new();
     for (item, prepared) in items.iter().zip(prepared) {
         let command = item.command(environment, prepared);
         let command = command.ok_or_else(|| Rejection::invalid(format!("the value of {} is missing", item.path)))?;
@@ -199,7 +202,8 @@ fn check_shape(environment: &EnvironmentName, items: &[ChangeItem], prepared: &[
 impl ChangeItem {
     /// The command that makes the change. `None` if it needs a value that `prepared` lacks.
     pub(crate) fn command(&self, environment: &EnvironmentName, prepared: &PreparedItem) -> Option<Command> {
-        let (environment, path) = (environment.clone(), self.path.clone());
+        let environment = environment.clone();
+        let path = self.path.clone();
         let PreparedItem { sealed, held: value_check, .. } = prepared.clone();
         let expect = Some(self.reviewed.map_or(Expectation::Absent, |reviewed| Expectation::Version(reviewed.newest)));
         Some(match self.step.clone() {

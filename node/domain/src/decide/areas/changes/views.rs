@@ -130,7 +130,8 @@ impl Approvers<'_> {
     /// Who can approve an unrelated person's changes in the whole folder, without a root token: at most `LISTED_APPROVERS_MAX`.
     #[must_use]
     pub fn of_rule(&self, rule: &ChangeRule) -> Vec<&PrincipalName> {
-        let (environment, path) = (Some(&rule.environment), rules::any_path(rule));
+        let environment = Some(&rule.environment);
+        let path = rules::any_path(rule);
         let is_relevant =
             |grants: &Grants| approving_rules(grants).any(|own| own.matches(Capability::Approve, environment, &path));
         let check = |ctx: &RequestContext<'_>| {
@@ -144,7 +145,8 @@ impl Approvers<'_> {
     /// Counts the different people who can approve changes under a rule.
     #[must_use]
     pub fn headcount(&self, rule: &ChangeRule) -> Headcount {
-        let (approvals, path) = (rule.approvals as usize, rules::any_path(rule));
+        let approvals = rule.approvals as usize;
+        let path = rules::any_path(rule);
         let (people, _) = self.state.different_people(self.of_rule(rule), approvals + 1);
         let one_writes = people.iter().any(|name| {
             self.state.could_access(name, Capability::Update, (&rule.environment, [path.as_str()].as_slice()), self.now)

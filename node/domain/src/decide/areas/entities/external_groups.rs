@@ -32,7 +32,8 @@ impl State {
         let (true, Some(LoginSource::Issuer(issuer))) = (is_logged_in, self.identity.login_source(&sync.principal)) else {
             return Err(Rejection::NotLoggedIn("the token of this login was revoked meanwhile: log in again".into()));
         };
-        let (entities, providers) = (&self.areas.entities, self.group_providers(issuer));
+        let entities = &self.areas.entities;
+        let providers = self.group_providers(issuer);
         if !providers.iter().any(|provider| entities.group_aliases_at(provider).next().is_some()) {
             return Ok(Vec::new());
         }
@@ -54,7 +55,8 @@ impl State {
         lists_groups: bool,
     ) -> Vec<Change> {
         let Some((entity, _)) = after.entity_for(principal) else { return Vec::new() };
-        let (mut changes, providers) = (Vec::new(), self.group_providers(issuer));
+        let mut changes = Vec::new();
+        let providers = self.group_providers(issuer);
         let is_of_provider = |id: EntityId| after.aliases_of(id).any(|(_, alias)| providers.contains(&alias.mount));
         // Otherwise a user would shed a deny rule by logging in once with a role that has no groups claim.
         let must_stay = |id: EntityId| !lists_groups && after.policies_of(id).iter().any(|name| self.has_denials(name));
@@ -73,7 +75,8 @@ impl State {
 
     /// Ties the principal to the entity of its alias name, so that the memberships of the right entity are updated.
     fn plan_entity(&self, sync: &GroupSync, needs_entity: bool) -> Result<Vec<Change>, Rejection> {
-        let (entities, principal) = (&self.areas.entities, &sync.principal);
+        let entities = &self.areas.entities;
+        let principal = &sync.principal;
         let Some((mount, fallback)) = self.alias_for(principal) else { return Ok(Vec::new()) };
         let link = |name: &str| {
             let login = AliasLogin { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids: sync.ids };
@@ -100,7 +103,8 @@ impl State {
 
 /// The external groups that have one of these names at an issuer's provider.
 pub(super) fn reported_groups<'a>(state: &State, issuer: &Issuer, names: impl Iterator<Item = &'a String>) -> BTreeSet<EntityId> {
-    let (entities, providers) = (&state.areas.entities, state.group_providers(issuer));
+    let entities = &state.areas.entities;
+    let providers = state.group_providers(issuer);
     let aliased = |name: &'a String| providers.iter().filter_map(move |provider| entities.alias_at(true, provider, name));
     names.flat_map(aliased).map(|(_, alias)| alias.of).collect()
 }

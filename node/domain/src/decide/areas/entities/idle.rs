@@ -22,7 +22,8 @@ impl State {
     /// The steps that remove idle CI identities. It may look at every entity and token.
     #[must_use]
     pub fn idle_identity_steps(&self, times: Times) -> Vec<EntitiesSystemCommand> {
-        let (now, retention) = (times.log, times.retention.as_stamp());
+        let now = times.log;
+        let retention = times.retention.as_stamp();
         if self.members().level() < MAINTENANCE_LEVEL {
             return Vec::new();
         }

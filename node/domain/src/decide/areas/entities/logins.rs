@@ -73,7 +73,9 @@ fn remove_principal((entry, alias): EntryAndBody<'_, Alias>, principal: &Princip
 /// An alias that grants policies accepts only principals authenticated by an issuer or a CA, because configuring those required
 /// holding the policies. A machine, in contrast, can be given any role id.
 fn add_principal(state: &State, (entry, alias): EntryAndBody<'_, Alias>, login: &AliasLogin) -> Result<Change, Rejection> {
-    let (entities, identity, principal) = (&state.areas.entities, &state.identity, &login.principal);
+    let entities = &state.areas.entities;
+    let identity = &state.identity;
+    let principal = &login.principal;
     // Alias lookup ignores case, but issuers distinguish `Main` from `main`.
     let is_other_case = |other: &PrincipalName| alias.name != login.name && subject_of(principal) != subject_of(other);
     let is_another = |other: &PrincipalName| {
@@ -123,7 +125,8 @@ fn may_be_same_user(identity: &IdentityState, one: &PrincipalName, other: &Princ
     match (identity.login_source(one), identity.login_source(other)) {
         (Some(LoginSource::Issuer(one)), Some(LoginSource::Issuer(other))) => (&one.url, &one.keys) == (&other.url, &other.keys),
         (Some(LoginSource::CertRole(one)), Some(LoginSource::CertRole(other))) => {
-            let (one, other) = (authorities_of(one), authorities_of(other));
+            let one = authorities_of(one);
+            let other = authorities_of(other);
             // A role that names no CA accepts certificates from any trusted CA.
             one.is_empty() || other.is_empty() || one == other
         }

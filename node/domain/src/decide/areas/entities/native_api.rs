@@ -18,7 +18,9 @@ use std::sync::Arc;
 type Plan = Result<Vec<Change>, Rejection>;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &NamedCommand) -> DecideResult {
-    let (state, subject, name) = (ctx.state, command.subject(), command.name.as_str());
+    let state = ctx.state;
+    let subject = command.subject();
+    let name = command.name.as_str();
     state.check_groups_level("the native API for entities and groups")?;
     let entities = &state.areas.entities;
     let found = entities.find(command.is_about_group(), name);
@@ -57,7 +59,8 @@ fn put_entity(found: Option<&Arc<Entry>>, command: &NamedCommand, settings: &Ent
 }
 
 fn link(ctx: &RequestContext<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId) -> Plan {
-    let (state, entities) = (ctx.state, &ctx.state.areas.entities);
+    let state = ctx.state;
+    let entities = &ctx.state.areas.entities;
     let (found, alias) = match entities.alias_for(principal) {
         Some((entry, alias)) => (Some(entry), Alias { of: entity.id, ..alias.clone() }),
         None => {

@@ -30,7 +30,8 @@ impl AuthenticatedUser<'_> {
     /// # Errors
     /// `NotLoggedIn`, with the cause for the operator, if the person is disabled. Others if a group cannot take them.
     pub(in crate::decide) fn entity_records(&self, state: &State, context: &Context) -> Result<Vec<Event>, Rejection> {
-        let (entities, statement) = (&state.areas.entities, self.statement);
+        let entities = &state.areas.entities;
+        let statement = self.statement;
         let groups = statement.attributes.groups.as_ref();
         let reported = reported_groups(state, self.issuer, groups.into_iter().flatten().chain(&statement.local_groups));
         self.check_not_evading(state)?;
@@ -92,7 +93,8 @@ impl AuthenticatedUser<'_> {
     }
 
     fn plan_link(&self, state: &State, has_groups: bool) -> Result<Vec<Change>, Rejection> {
-        let (entities, principal) = (&state.areas.entities, self.principal);
+        let entities = &state.areas.entities;
+        let principal = self.principal;
         let Some((mount, fallback)) = state.alias_for(principal) else { return Ok(Vec::new()) };
         let link = |name: &str| {
             let ids = self.statement.ids.map(EntityId);
@@ -145,7 +147,8 @@ impl AuthenticatedUser<'_> {
     /// because the role's author chose it, but it never links two subjects. For OIDC logins, another subject of the same provider
     /// is another person, unless the role has moved to a new provider since that subject last logged in.
     fn may_use_name(&self, state: &State, named: Option<&Alias>) -> bool {
-        let (by_email, verified) = (state.names_by_email(self.issuer), self.statement.attributes.email_verified);
+        let by_email = state.names_by_email(self.issuer);
+        let verified = self.statement.attributes.email_verified;
         let may_share = |login: &PrincipalName| {
             let Some(role) = state.issuer_of(login) else { return true };
             if jwt_principal(&role.name, self.subject).is_ok_and(|own| own == *login) {

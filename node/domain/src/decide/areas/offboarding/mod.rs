@@ -36,9 +36,11 @@ pub(super) fn system_command(_state: &State, _context: &Context, system_command:
 }
 
 fn apply(ctx: &RequestContext<'_>, name: &PrincipalName, id: &ItemId, action: &Action) -> Events {
-    let (state, person) = (ctx.state, ctx.state.leaver(name));
+    let state = ctx.state;
+    let person = ctx.state.leaver(name);
     if !id.kind.actions().contains(&action.word()) {
-        let (action, kind) = (action.word(), id.kind.word());
+        let action = action.word();
+        let kind = id.kind.word();
         return Err(Rejection::invalid(format!("cannot {action} an item of the kind {kind}: the inventory lists its actions")));
     }
     // As in the inventory, an item that the caller may not manage does not exist for them.
@@ -73,7 +75,8 @@ fn revoke(ctx: &RequestContext<'_>, person: &Leaver, item: &Item) -> Events {
             "your token would be revoked with those of {name}: use another administrator's login"
         )));
     }
-    let (name, identity) = (&item.id.name, |command| ctx.decide_identity(command).map(|(events, _)| events));
+    let name = &item.id.name;
+    let identity = |command| ctx.decide_identity(command).map(|(events, _)| events);
     match item.id.kind {
         ItemKind::User => identity(IdentityCommand::DisableUser { name: IdentityName::parse(name)? }),
         ItemKind::Entity => disable_entity(ctx, person, item),

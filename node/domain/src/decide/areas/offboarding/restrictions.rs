@@ -48,7 +48,8 @@ impl RequestContext<'_> {
         let (alias, _) = areas.entities.alias_for(user).filter(|(alias, _)| areas.offboarding.is_alias_stale(alias.id))?;
         let subject = format!("{ENTITIES_FOLDER}{}", areas.entities.entity_for(user)?.1.name);
         self.permit_system(Capability::Identities, &subject).ok()?;
-        let (changes, mut after) = (vec![Change::Drop(alias.id)], self.state.clone());
+        let changes = vec![Change::Drop(alias.id)];
+        let mut after = self.state.clone();
         after.areas.entities.apply(&changes, self.context.stamp, &mut Digest::disabled()).ok()?;
         Some((
             Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation: Operation::EntityPut, subject, changes })),

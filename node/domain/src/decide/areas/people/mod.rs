@@ -37,7 +37,8 @@ pub(super) fn system_command(_state: &State, _context: &Context, system_command:
 
 fn mark_distinct(ctx: &RequestContext<'_>, names: &[String; 2]) -> Result<Event, Rejection> {
     let state = ctx.state;
-    let (one, other) = (any_login(state, &names[0])?, any_login(state, &names[1])?);
+    let one = any_login(state, &names[0])?;
+    let other = any_login(state, &names[1])?;
     let subject = format!("{one} and {other}");
     if state.areas.entities.all_logins_of(&one).contains(&other) {
         return Err(Rejection::invalid(format!("{subject} are logins of one entity: unlink one of them first")));

@@ -67,7 +67,8 @@ fn is_another_person(before: &Attributes, after: &Attributes) -> bool {
 fn with_earlier_names(mut stated: Attributes, earlier: Option<&Attributes>) -> Attributes {
     let Some(earlier) = earlier else { return stated };
     if stated.email.is_empty() {
-        (stated.email, stated.email_verified) = (earlier.email.clone(), earlier.email_verified);
+        stated.email = earlier.email.clone();
+        stated.email_verified = earlier.email_verified;
     }
     let names = [(&mut stated.name, &earlier.name), (&mut stated.username, &earlier.username)];
     for (own, earlier) in names.into_iter().chain([(&mut stated.entry_id, &earlier.entry_id)]) {

@@ -109,7 +109,8 @@ fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {
 }
 
 fn record_of(state: &State, token: &Token, (role, after): RoleWrite, is_for_people: bool, now: Stamp) -> Option<Event> {
-    let (stored, before) = (state.areas.people.provider_change(&role), state.provider_fingerprint(&role));
+    let stored = state.areas.people.provider_change(&role);
+    let before = state.provider_fingerprint(&role);
     let mut authors = state.person(&token.principal).with_ancestors(state.lineage_principals(token)).possible_users();
     authors.extend(state.provider_authors(token).into_iter().cloned());
     authors.retain(|name| ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));

@@ -27,7 +27,8 @@ pub(in crate::decide) fn role_record(state: &State, token: &Token, event: &Ident
 
 /// `None` if the role needs no history, or it stays the same.
 fn history_after(state: &State, token: &Token, issuer: &Issuer, now: Stamp) -> Option<RoleHistory> {
-    let (old, stored) = (state.identity.issuer(&issuer.name), state.areas.people.role(&issuer.name));
+    let old = state.identity.issuer(&issuer.name);
+    let stored = state.areas.people.role(&issuer.name);
     let proves_mfa = state.has_mfa_claims(issuer);
     if stored.is_none() && !issuer.is_oidc_only() && !proves_mfa {
         return None;

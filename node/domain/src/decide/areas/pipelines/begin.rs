@@ -15,10 +15,13 @@ use std::sync::Arc;
 
 pub(in crate::decide) fn begin(state: &State, context: &Context, request: &BeginRun) -> DecideResult {
     state.check_level(Operation::PipelineBegin)?;
-    let (pipelines, name, now) = (&state.areas.pipelines, &request.pipeline, context.stamp);
+    let pipelines = &state.areas.pipelines;
+    let name = &request.pipeline;
+    let now = context.stamp;
     let pipeline = pipelines.get(name).ok_or_else(|| Rejection::NotLoggedIn(format!("pipeline {name} does not exist")))?;
     if pipeline.version != request.version {
-        let (found, expected) = (format!("v{}", pipeline.version), format!("v{}", request.version));
+        let found = format!("v{}", pipeline.version);
+        let expected = format!("v{}", request.version);
         return Err(Rejection::Conflict { path: format!("pipeline {name}"), found, expected });
     }
     let (identity, job) = request.verdict.clone().map_err(Rejection::NotLoggedIn)?;
@@ -53,7 +56,8 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, request: &Begin
         return Err(Rejection::invalid("the heartbeat timeout must be at least 1 second"));
     }
     let replaces = run_to_evict(state, pipeline, context)?;
-    let (id, token) = (state.revision.0 + 1, run_token(pipeline, request, now));
+    let id = state.revision.0 + 1;
+    let token = run_token(pipeline, request, now);
     let run = Run {
         id,
         pipeline: name.clone(),
@@ -73,7 +77,8 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, request: &Begin
 
 /// The run to evict if the table is full. Its access must be revoked, and its identity token must have expired.
 fn run_to_evict(state: &State, pipeline: &Pipeline, context: &Context) -> Result<Option<u64>, Rejection> {
-    let (pipelines, name) = (&state.areas.pipelines, &pipeline.name);
+    let pipelines = &state.areas.pipelines;
+    let name = &pipeline.name;
     let max = limits::PIPELINE_OPEN_RUNS_MAX;
     if state.has_logins(&pipeline.principal(), max, context.stamp) {
         return Err(Rejection::Limit(format!("pipeline {name} has reached the limit of {max} running or held runs: end some")));

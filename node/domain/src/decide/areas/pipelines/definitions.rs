@@ -14,7 +14,8 @@ use crate::state::State;
 use std::sync::Arc;
 
 pub(super) fn put(ctx: &RequestContext<'_>, pipeline: &Pipeline) -> Result<Vec<Event>, Rejection> {
-    let (state, policy) = (ctx.state, pipeline.policy_name());
+    let state = ctx.state;
+    let policy = pipeline.policy_name();
     pipeline.check()?;
     let rules = pipeline.rules()?;
     let (policy_events, _) = ctx.put_policy(policy.clone(), rules.iter().map(|(_, rule)| rule.clone()).collect())?;
@@ -36,7 +37,8 @@ pub(super) fn put(ctx: &RequestContext<'_>, pipeline: &Pipeline) -> Result<Vec<E
                 "the pipeline would replace the existing policy {policy}: choose another name"
             )));
         }
-        let (all, environment) = (state.areas.pipelines.all(), &pipeline.environment);
+        let all = state.areas.pipelines.all();
+        let environment = &pipeline.environment;
         quota::PIPELINES.check(all.len(), environment, || all.filter(|other| other.environment == *environment).count())?;
     }
     let pipeline = Arc::new(Pipeline { version: ctx.seq(0).0, updated: ctx.context.stamp, ..pipeline.clone() });
@@ -62,7 +64,8 @@ pub(in crate::decide) fn cancel_runs(state: &State, name: &IdentityName) -> Vec<
 
 /// A run has no second factor and works at any hour, so access that the author has only under conditions is not enough.
 fn check_author_access(ctx: &RequestContext<'_>, pipeline: &Pipeline, folder: &str, rule: &Rule) -> Result<(), Rejection> {
-    let (state, environment) = (ctx.state, &pipeline.environment);
+    let state = ctx.state;
+    let environment = &pipeline.environment;
     for (capability, _) in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
         state.authorize_all_under(&ctx.access(), capability, environment, folder)?;
         ctx.check_unconditional(capability, environment, Scope::Prefix(folder))?;

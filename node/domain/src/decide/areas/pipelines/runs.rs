@@ -36,7 +36,8 @@ pub(in crate::decide::areas) fn system_command(
 /// Finishes a run. Repeating this is not an error, because a job's clean-up step does not know whether an earlier step did it.
 /// With `may_hold` false, a repeat releases a held run.
 pub(super) fn end(ctx: &RequestContext<'_>, run: &Run, outcome: Outcome, may_hold: bool) -> Result<Vec<Event>, Rejection> {
-    let (state, now) = (ctx.state, ctx.context.stamp);
+    let state = ctx.state;
+    let now = ctx.context.stamp;
     if outcome == Outcome::Abandoned {
         return Err(Rejection::invalid("the outcome must be one of succeeded, failed, cancelled"));
     }

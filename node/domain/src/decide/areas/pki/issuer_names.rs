@@ -11,7 +11,8 @@ use crate::rejection::Rejection;
 /// Fails if a rule denies this operation on the named issuer, or on any path below it, such as its signing paths.
 pub(super) fn check_not_denied(ctx: &RequestContext<'_>, target: &PkiTarget, name: &str) -> Result<(), Rejection> {
     let Some(capability) = target.operation.capability() else { return Ok(()) };
-    let (grants, circumstances) = (ctx.state.grants_of(ctx.token), ctx.access().condition_context());
+    let grants = ctx.state.grants_of(ctx.token);
+    let circumstances = ctx.access().condition_context();
     let subject = format!("{FOLDER}{}/issuer/{name}", target.authority);
     let itself = grants.evaluate(capability, Some(&target.environment), &subject, &circumstances);
     let below = grants.evaluate_all_under(capability, &target.environment, &format!("{subject}/"), &circumstances);

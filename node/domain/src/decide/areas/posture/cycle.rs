@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 /// Records one phase. `caller` is `None` for the leader's schedule.
 pub(super) fn advance(state: &State, context: &Context, caller: Option<&PrincipalName>, step: &CycleStep) -> DecideResult {
-    let (record, now) = (Revision(state.revision.0 + 1), context.stamp);
+    let record = Revision(state.revision.0 + 1);
+    let now = context.stamp;
     let (id, phase) = match step {
         CycleStep::Plan { .. } => (record.0, Phase::Plan),
         CycleStep::Do { id, .. } => (*id, Phase::Do),
@@ -124,12 +125,15 @@ fn check(state: &State, mut cycle: Cycle, after: &Measurement) -> Cycle {
 
 fn act(state: &State, mut cycle: Cycle) -> (Cycle, Vec<Event>) {
     let actions_in = |wanted| cycle.tasks_in(wanted).map(|task| task.action).collect::<BTreeSet<_>>();
-    let (fixed, failed) = (actions_in(TaskState::Fixed), actions_in(TaskState::Failed));
+    let fixed = actions_in(TaskState::Fixed);
+    let failed = actions_in(TaskState::Failed);
     // An action that an operator has disallowed meanwhile does not come back as a standing rule.
     let kept = fixed.difference(&failed).copied().filter(|action| is_allowed(state, &cycle, *action)).collect();
     let dropped = failed.into_iter().filter(|action| state.areas.posture.pdca().standing.contains_key(action)).collect();
-    (cycle.kept, cycle.dropped) = (kept, dropped);
-    let (mut events, id) = (Vec::new(), cycle.id);
+    cycle.kept = kept;
+    cycle.dropped = dropped;
+    let mut events = Vec::new();
+    let id = cycle.id;
     for task in cycle.tasks.iter_mut().filter(|task| task.state == TaskState::Failed) {
         if let Some(undone) = tasks::undo(state, id, task) {
             task.state = TaskState::Undone;

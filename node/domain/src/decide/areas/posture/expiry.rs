@@ -28,7 +28,8 @@ impl State {
     /// What the leader has to do about a secret at `now`, if anything.
     #[must_use]
     pub fn expiry_step(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<ExpiryStep> {
-        let (posture, rotation) = (&self.areas.posture, self.rotation.environment(environment));
+        let posture = &self.areas.posture;
+        let rotation = self.rotation.environment(environment);
         let (stage, _) = posture.expiry().stage_of(secret, now)?;
         // During an upgrade, wait for the log entry that switches automatic rotation off (see `upgrade`).
         if self.members.is_level_rising() {

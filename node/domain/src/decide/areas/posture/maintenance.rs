@@ -10,7 +10,9 @@ use crate::ids::Stamp;
 use crate::rejection::Rejection;
 
 pub(super) fn announce(ctx: &RequestContext<'_>, text: &str, (starts, duration_ms): (Stamp, u64), when: &str) -> DecideResult {
-    let (posture, now, text) = (&ctx.state.areas.posture, ctx.context.clock.as_stamp(), text.trim());
+    let posture = &ctx.state.areas.posture;
+    let now = ctx.context.clock.as_stamp();
+    let text = text.trim();
     if text.is_empty() || text.len() > WINDOW_TEXT_BYTES_MAX || text.contains(char::is_control) {
         return Err(Rejection::invalid(format!("describe the maintenance in one line of at most {WINDOW_TEXT_BYTES_MAX} bytes")));
     }
@@ -43,7 +45,8 @@ pub(super) fn cancel(ctx: &RequestContext<'_>, id: u64) -> DecideResult {
 }
 
 fn records(ctx: &RequestContext<'_>, (verb, which): (&str, &str), window: MaintenanceWindow, replaces: Vec<u64>) -> Vec<Event> {
-    let (id, who) = (window.id, &ctx.token.principal);
+    let id = window.id;
+    let who = &ctx.token.principal;
     let text = format!("{who} {verb} maintenance {which}: {}", window.text);
     // Use `Warning`, because sinks skip the severity `Note` by default.
     let raised = alert(ctx.state, AlertKind::Maintenance, Severity::Warning, &format!("maintenance {id} {verb}"), text);

@@ -30,7 +30,8 @@ use std::sync::Arc;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &PostureCommand) -> DecideResult {
     use PostureCommand as C;
-    let (state, posture) = (ctx.state, &ctx.state.areas.posture);
+    let state = ctx.state;
+    let posture = &ctx.state.areas.posture;
     state.check_level(Operation::PostureReport)?;
     permit(ctx, command)?;
     let changed = |event| Ok((vec![to_event(event)], CommandReply::Done));

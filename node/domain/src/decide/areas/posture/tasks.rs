@@ -15,7 +15,8 @@ use std::collections::BTreeSet;
 
 /// A cycle acts on the whole cluster, so only a caller who could take an action everywhere may allow it.
 pub(super) fn permit(ctx: &RequestContext<'_>, action: Action) -> Result<(), Rejection> {
-    let (state, access) = (ctx.state, ctx.access());
+    let state = ctx.state;
+    let access = ctx.access();
     let on_the_system = |capability| {
         ctx.permit_system(capability, "")?;
         let grants = state.grants_of(ctx.token);
@@ -101,7 +102,8 @@ impl<'a> Starter<'a> {
         if !self.secrets.insert(id) {
             return Err("another task covers the secret");
         }
-        let (env, path) = (state.rotation.environment(environment), secret.path.clone());
+        let env = state.rotation.environment(environment);
+        let path = secret.path.clone();
         let event = if action == Action::RetryRotation {
             let run = env.runs.get(&id).filter(|run| run.allows(&RunStep::Resumed)).ok_or("the rotation is no longer failing")?;
             RotationEvent::RunStepped { environment: environment.clone(), path, secret: id, run: run.id, step: RunStep::Resumed }

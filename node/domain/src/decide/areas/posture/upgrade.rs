@@ -24,7 +24,8 @@ pub(in crate::decide) fn next_level(state: &State, common: u32) -> u32 {
 /// Returns the event that switches automatic rotation off, if an existing cluster reaches the level of expiry in this entry. A
 /// new cluster, which rises from level 0 at or soon after its initialization, keeps it on.
 pub(in crate::decide) fn on_level_raised(state: &State, now: Stamp, level: u32) -> Option<Event> {
-    let (before, needed) = (state.members.level(), Operation::ExpirySet.level());
+    let before = state.members.level();
+    let needed = Operation::ExpirySet.level();
     let initialized = state.policies.get(ROOT)?.updated;
     let is_existing = before > 0 || now > initialized.plus_ms(NEW_CLUSTER_MS);
     (before < needed && level >= needed && is_existing).then(|| switch_off(state)).flatten()

@@ -67,13 +67,15 @@ fn changes_profile(command: &BreakGlassCommand) -> bool {
 }
 
 fn lift(ctx: &RequestContext<'_>, id: u64, reason: &str) -> Result<Vec<Event>, Rejection> {
-    let (who, now) = (&ctx.token.principal, ctx.context.stamp);
+    let who = &ctx.token.principal;
+    let now = ctx.context.stamp;
     let measure = ctx.state.areas.protection.measure(id).ok_or_else(|| Rejection::not_found("measure", id))?;
     if !measure.is_active(now) {
         return Err(Rejection::Conflict { path: format!("measure {id}"), found: "over".into(), expected: "active".into() });
     }
     check_length("reason", reason)?;
-    let (subject, principal) = (measure_path(id), measure.principal.clone());
+    let subject = measure_path(id);
+    let principal = measure.principal.clone();
     let because = if reason.is_empty() { String::new() } else { format!(": {reason}") };
     let text = format!("{who} lifted measure {id} ({}){because}", response::summary(measure));
     let raised = alert(ctx.state, AlertKind::Protection, Severity::Warning, &format!("measure {id} lifted"), text);

@@ -47,7 +47,8 @@ impl<'a> ReadBudget<'a> {
     /// Accounts for an event if it discloses a value.
     pub(in crate::decide) fn charge(&mut self, event: &Event) -> Result<(), Rejection> {
         let Some((environment, path, secret, _)) = event.disclosed() else { return Ok(()) };
-        let (protection, who) = (&self.state.areas.protection, self.token.principal.as_str());
+        let protection = &self.state.areas.protection;
+        let who = self.token.principal.as_str();
         // Deny forwarding a canary outright: a route would keep exporting the rest of its folder even after a measure has stopped
         // its author.
         if matches!(event, Event::SecretForwarded { .. })
@@ -75,7 +76,8 @@ impl<'a> ReadBudget<'a> {
             && !protection.is_silenced(rule.kind, who, (environment.as_str(), path.as_str()), self.now)
         {
             if protection.counts().has_reached(who, (rule.threshold as usize).saturating_sub(self.added.len()), self.now) {
-                let (opening, window) = (Restriction::LimitReached.message_prefix(), single_unit(rule.window_ms));
+                let opening = Restriction::LimitReached.message_prefix();
+                let window = single_unit(rule.window_ms);
                 return Err(Rejection::Denied {
                     principal: who.to_owned(),
                     capability: "read".to_owned(),
@@ -163,7 +165,8 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
         }
         _ => ("read", Finding::canary_text(who, location, &from)),
     };
-    let (subject, text) = (format!("{who} {verb} {name}"), format!("{what} (token {}){others}", token.accessor));
+    let subject = format!("{who} {verb} {name}");
+    let text = format!("{what} (token {}){others}", token.accessor);
     Some(Finding { subject, text, ..finding(RuleKind::Canary, state, context, token, (index, location.0)) })
 }
 

@@ -21,7 +21,8 @@ const OVERLAP_MS: u64 = 60 * 1000;
 
 /// The records for a finding. `first` is the number that the first of them will have.
 pub(super) fn finding_records(state: &State, now: Stamp, first: u64, finding: Finding) -> Vec<Event> {
-    let (protection, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
+    let protection = &state.areas.protection;
+    let rule = state.areas.protection.rule(finding.rule);
     if finding.is_informational() {
         let subject = format!("{} by replicas: {}", finding.rule.word(), finding.subject);
         let raised = alert(state, AlertKind::Anomaly, Severity::Note, &subject, finding.text.as_str());
@@ -79,7 +80,8 @@ struct Plan {
 impl Plan {
     /// `first` is the number that the record of the first measure will have.
     fn new(state: &State, now: Stamp, first: u64, finding: &Finding, actions: &[Action]) -> Plan {
-        let (mut measures, mut withheld) = (Vec::new(), Vec::new());
+        let mut measures = Vec::new();
+        let mut withheld = Vec::new();
         for action in actions {
             match measure(state, now, finding, *action) {
                 Ok(measure) => measures.push(Measure { id: first + measures.len() as u64, ..measure }),
@@ -93,7 +95,8 @@ impl Plan {
 
     fn text(&self, explanation: &str) -> String {
         let imposed = self.measures.iter().map(|measure| {
-            let (id, time) = (measure.id, single_unit(measure.ends.as_ms() - measure.begins.as_ms()));
+            let id = measure.id;
+            let time = single_unit(measure.ends.as_ms() - measure.begins.as_ms());
             match measure.action {
                 Action::Rotate => format!("Measure {id}: {}", summary(measure)),
                 _ => format!("Measure {id}: {} for {time}; `holdfast protect lift {id}` ends it", summary(measure)),
@@ -113,7 +116,8 @@ impl Plan {
 
 /// The measure for one action, without its ids; or why there is none.
 fn measure(state: &State, now: Stamp, finding: &Finding, action: Action) -> Result<Measure, String> {
-    let (protection, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
+    let protection = &state.areas.protection;
+    let rule = state.areas.protection.rule(finding.rule);
     let principal = finding.principal.as_ref().ok_or("it was caused by several principals, by a store, or under break-glass")?;
     let environment = match action {
         Action::Seal => Some(finding.environment.clone().ok_or("the principal has read in no environment")?),

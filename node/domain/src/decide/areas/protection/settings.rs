@@ -18,7 +18,8 @@ pub(super) fn set_rule(ctx: &RequestContext<'_>, kind: RuleKind, change: &RuleCh
     if *change == RuleChange::default() {
         return Err(Rejection::invalid("name at least one setting to change"));
     }
-    let (old, name) = (ctx.state.areas.protection.rule(kind), kind.word());
+    let old = ctx.state.areas.protection.rule(kind);
+    let name = kind.word();
     let rule = Rule { updated: ctx.context.stamp, ..change.apply_to(old)? };
     let switched_off = (old.enabled && !rule.enabled).then(|| {
         let text = format!("{} switched off the detection rule {name}", ctx.token.principal);
@@ -49,7 +50,8 @@ pub(super) fn silence(
     if !secrets.is_empty() {
         check_secrets_pattern(ctx, rule, secrets)?;
     }
-    let (protection, who) = (&ctx.state.areas.protection, &ctx.token.principal);
+    let protection = &ctx.state.areas.protection;
+    let who = &ctx.token.principal;
     let logins = ctx.state.areas.entities.all_logins_of(who);
     let own = || protection.silences(now).filter(|silence| logins.contains(&silence.created_by)).count();
     quota::SILENCES.check(protection.silences(now).count(), who, own)?;
@@ -97,7 +99,8 @@ pub(super) fn unsilence(ctx: &RequestContext<'_>, id: u64) -> Events {
 }
 
 pub(super) fn add_canary(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
-    let (protection, secret) = (&ctx.state.areas.protection, ctx.state.environment(environment)?.secret(path)?.id);
+    let protection = &ctx.state.areas.protection;
+    let secret = ctx.state.environment(environment)?.secret(path)?.id;
     if protection.is_canary(secret) {
         return Err(Rejection::Exists { what: "canary".into(), name: path.to_string() });
     }

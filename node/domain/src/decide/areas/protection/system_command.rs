@@ -28,7 +28,8 @@ impl State {
     /// Whether a finding on the journal is still to be reported.
     #[must_use]
     pub fn needs_report(&self, finding: &Finding) -> bool {
-        let (protection, rule) = (&self.areas.protection, self.areas.protection.rule(finding.rule));
+        let protection = &self.areas.protection;
+        let rule = self.areas.protection.rule(finding.rule);
         // Ten denials within a minute have raised their own alert, and a second one would add nothing.
         let is_duplicate = rule.kind == RuleKind::Denials
             && rule.actions.is_empty()
@@ -41,8 +42,8 @@ impl State {
     /// The secret of a version that was read, if readers still get that version and no rotation is about to replace it.
     #[must_use]
     pub fn still_exposed(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> Option<&Secret> {
-        let (found, rotation) =
-            (self.environments.get(environment)?.secret_by_id(secret)?, self.rotation.environment(environment));
+        let found = self.environments.get(environment)?.secret_by_id(secret)?;
+        let rotation = self.rotation.environment(environment);
         let is_running = rotation.runs.get(&secret).is_some_and(|run| !run.is_published() && !run.is_given_up);
         let is_rotating = is_running || rotation.queued.contains_key(&secret);
         (found.newest == version && !is_rotating && !self.areas.protection.is_canary(secret)).then_some(&**found)
@@ -68,7 +69,8 @@ pub(in crate::decide::areas) fn system_command(
     system_command: &ProtectionSystemCommand,
 ) -> DecideResult {
     state.check_level(Operation::DetectionReport)?;
-    let (protection, now) = (&state.areas.protection, context.stamp);
+    let protection = &state.areas.protection;
+    let now = context.stamp;
     let events = match system_command {
         ProtectionSystemCommand::Report(finding) if state.needs_report(finding) => {
             response::finding_records(state, now, state.revision.0 + 1, Finding::clone(finding))
@@ -113,8 +115,11 @@ fn rotate(
     if secrets.len() > limits::ROTATE_NOW_MAX {
         return Err(Rejection::Limit(format!("at most {} rotations are started at once", limits::ROTATE_NOW_MAX)));
     }
-    let (id, who) = (measure.id, &measure.principal);
-    let (mut rotations, mut rotated, mut not_rotated) = (Vec::new(), 0, others.unwrap_or(0));
+    let id = measure.id;
+    let who = &measure.principal;
+    let mut rotations = Vec::new();
+    let mut rotated = 0;
+    let mut not_rotated = others.unwrap_or(0);
     for (environment, secret, version) in secrets {
         let Some(secret) = state.still_exposed(environment, *secret, *version) else { continue };
         if !state.can_start_rotation(environment, secret) {
@@ -133,7 +138,8 @@ fn rotate(
     let mut events = vec![to_event(ProtectionEvent::RotationsStarted { subject: measure_path(id), id, rotated, not_rotated })];
     events.append(&mut rotations);
     if others.is_some() {
-        let (rotated, left) = (measure.rotated + rotated, measure.not_rotated + not_rotated);
+        let rotated = measure.rotated + rotated;
+        let left = measure.not_rotated + not_rotated;
         let advice = if left > 0 {
             format!(". Replace them yourself: `holdfast audit seen {who}` lists what was read")
         } else {

@@ -118,7 +118,8 @@ pub(super) fn put_route(ctx: &RequestContext<'_>, environment: &EnvironmentName,
             )));
         }
     }
-    let (old, what) = (env.routes.get(&route.name), format!("route {}", route.name));
+    let old = env.routes.get(&route.name);
+    let what = format!("route {}", route.name);
     if old.is_none() {
         quota::ROUTES.check_folder(env.routes.len(), &route.prefix, env.routes.values().map(|other| other.prefix.as_str()))?;
     }
@@ -158,7 +159,8 @@ pub(super) fn change_route(
             RouteStep::Paused
         }
         RouteAction::Resume => {
-            (route.status.is_paused, route.status.scan_wanted) = (false, ctx.seq(0).0);
+            route.status.is_paused = false;
+            route.status.scan_wanted = ctx.seq(0).0;
             RouteStep::Resumed
         }
         RouteAction::Check if route.status.is_paused => {
@@ -178,7 +180,8 @@ pub(super) fn change_route(
         }
         RouteAction::Remove => {
             permit_all(ctx, environment, Capability::Delete, &route)?;
-            (route.status.is_paused, route.status.is_removing) = (false, true);
+            route.status.is_paused = false;
+            route.status.is_removing = true;
             RouteStep::Removing
         }
     };

@@ -63,12 +63,14 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &StoresCommand) -> Decid
 }
 
 fn store_event(environment: &EnvironmentName, step: StoreStep, store: Store) -> Event {
-    let (environment, subject) = (environment.clone(), store_path(store.name.as_str()));
+    let environment = environment.clone();
+    let subject = store_path(store.name.as_str());
     Event::Area(AreaEvent::Stores(StoresEvent::Store { environment, subject, step, store: Arc::new(store) }))
 }
 
 fn route_event(environment: &EnvironmentName, step: RouteStep, route: Route) -> Event {
-    let (environment, subject) = (environment.clone(), route_path(route.name.as_str()));
+    let environment = environment.clone();
+    let subject = route_path(route.name.as_str());
     Event::Area(AreaEvent::Stores(StoresEvent::Route { environment, subject, step, route: Arc::new(route) }))
 }
 

@@ -63,7 +63,10 @@ pub(super) fn rotate(
         }
         Some(every_ms) => copy.rotation.every_ms = every_ms,
         None if copy.drift.is_some() => return Err(conflict(path, "drifted", "resolved first: run `holdfast route resolve`")),
-        None => (copy.rotation.is_wanted, copy.rotation.failure) = (copy.rotation.started.is_none(), None),
+        None => {
+            copy.rotation.is_wanted = copy.rotation.started.is_none();
+            copy.rotation.failure = None;
+        }
     }
     Ok(copy_event(environment, CopyStep::RotationRequested, copy))
 }

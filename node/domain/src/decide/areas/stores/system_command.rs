@@ -100,7 +100,8 @@ fn set_breaker(
     let changed = Store { outage, ..store.clone() };
     let mut after = before.clone();
     after.stores.load(name.clone(), changed.clone().into());
-    let (mut events, mut alerts) = (vec![store_event(environment, step, changed)], Vec::new());
+    let mut events = vec![store_event(environment, step, changed)];
+    let mut alerts = Vec::new();
     alerts.extend(store_alert(state, severity, &subject, &text));
     for route in before.routes_of(name).filter(|route| before.active_store(route) != after.active_store(route)) {
         let (event, raised) = failover_records(state, environment, &after, route);
@@ -117,7 +118,8 @@ fn failover_records(
     env: &EnvironmentStores,
     route: &Route,
 ) -> (Option<Event>, Option<Event>) {
-    let (name, active) = (&route.name, env.active_store(route));
+    let name = &route.name;
+    let active = env.active_store(route);
     if !env.is_available(active) {
         return (None, None);
     }

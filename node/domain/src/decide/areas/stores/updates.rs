@@ -43,7 +43,8 @@ pub(super) fn decide(state: &State, now: Stamp, name: &EnvironmentName, store: &
     if paths.len() != updates.len() || updates.len() > limits::COPY_UPDATES_MAX {
         return Err(Rejection::invalid(format!("a batch has up to {} different secrets", limits::COPY_UPDATES_MAX)));
     }
-    let (environment, stores) = (state.environment(name)?, state.areas.stores.of(name));
+    let environment = state.environment(name)?;
+    let stores = state.areas.stores.of(name);
     let mut batch =
         Batch { state, now, name, environment, stores, store, events: Vec::new(), sending: Vec::new(), alerts: Vec::new() };
     let results = updates.iter().map(|update| batch.add(update) as u64).collect();
@@ -52,7 +53,8 @@ pub(super) fn decide(state: &State, now: Stamp, name: &EnvironmentName, store: &
         return Err(conflict("each secret of the batch", "changed", "as the leader knew it"));
     }
     if !sending.is_empty() {
-        let (environment, subject) = (name.clone(), store_path(store.name.as_str()));
+        let environment = name.clone();
+        let subject = store_path(store.name.as_str());
         events.push(Event::Area(AreaEvent::Stores(StoresEvent::Sending { environment, subject, copies: sending })));
     }
     events.extend(alerts);
@@ -61,9 +63,11 @@ pub(super) fn decide(state: &State, now: Stamp, name: &EnvironmentName, store: &
 
 impl Batch<'_> {
     fn add(&mut self, update: &CopyUpdate) -> UpdateResult {
-        let (stores, environment, path) = (self.stores, self.environment, &update.copy.path);
-        let (old, secret) =
-            (stores.copy(&self.store.name, path).map(Arc::as_ref), environment.secrets.get(path).map(Arc::as_ref));
+        let stores = self.stores;
+        let environment = self.environment;
+        let path = &update.copy.path;
+        let old = stores.copy(&self.store.name, path).map(Arc::as_ref);
+        let secret = environment.secrets.get(path).map(Arc::as_ref);
         let route = stores.routes.get(&update.copy.route).filter(|route| route.has_copies_in(&self.store.name));
         let is_based_on_row = update.copy.store == self.store.name && update.copy.turn == old.map_or(0, |old| old.turn);
         let Some(route) = route.filter(|route| is_based_on_row && self.still_applies(update, route, old, secret)) else {
@@ -81,7 +85,9 @@ impl Batch<'_> {
                 return UpdateResult::Done;
             }
             (CopyStep::DeletionAccepted, Some(secret)) if secret.live().is_some() => {
-                let (environment, path, versions) = (self.name.clone(), path.clone(), vec![secret.newest]);
+                let environment = self.name.clone();
+                let path = path.clone();
+                let versions = vec![secret.newest];
                 self.events.push(Event::SecretVersionsDeleted { environment, path, secret: secret.id, versions });
             }
             (CopyStep::RotationStarted, _) => {
@@ -143,15 +149,14 @@ impl Batch<'_> {
         if secret.is_none() && contains_token(path.as_str()) {
             return Err(Rejection::invalid("the name contains what looks like a token"));
         }
-        let (metadata, principal) = (
-            secret.map_or_else(SecretMetadata::default, |secret| SecretMetadata::clone(&secret.about)),
-            store_principal(&self.store.name),
-        );
+        let metadata = secret.map_or_else(SecretMetadata::default, |secret| SecretMetadata::clone(&secret.about));
+        let principal = store_principal(&self.store.name);
         // If Holdfast's own value is restored, it has already passed the value rules, and keeps its expiry.
         let restored = secret.and_then(Secret::live).filter(|live| live.seal.value_id == winner.seal.value_id);
         let expires = restored.map_or_else(|| metadata.expiry(self.now), |live| live.expires.get());
         if restored.is_none() {
-            let (checked, reuse) = (winner.checked.as_deref(), winner.reuse.whole());
+            let checked = winner.checked.as_deref();
+            let reuse = winner.reuse.whole();
             let incoming =
                 Incoming { environment: self.name, path, kind: metadata.kind, checked, reuse, created: self.now, expires };
             self.alerts.extend(self.state.check_value_rules(principal.as_str(), &incoming)?);
@@ -160,7 +165,8 @@ impl Batch<'_> {
         let needed =
             if update.step == CopyStep::Resolved { update.values.len() as u32 + u32::from(restored.is_none()) } else { 1 };
         let max_versions = (metadata.versions_kept() < u64::from(needed)).then_some(needed);
-        let (kept, writer) = (metadata.versions_kept().max(u64::from(needed)), BTreeSet::from([principal]));
+        let kept = metadata.versions_kept().max(u64::from(needed));
+        let writer = BTreeSet::from([principal]);
         let id = secret.map_or(SecretId(self.next_seq()), |secret| secret.id);
         let mut version = self.environment.next_version(path) - 1;
         for sealed in &update.values {
@@ -203,7 +209,8 @@ impl Batch<'_> {
         old: Option<&StoreCopy>,
         copy: &StoreCopy,
     ) -> Option<(&'static str, Severity, String)> {
-        let (path, environment) = (&copy.path, self.name);
+        let path = &copy.path;
+        let environment = self.name;
         let label = format!("{path} of {environment} ({} in store {})", copy.name, copy.store);
         match (step, &copy.drift) {
             (CopyStep::Drifted, Some(drift)) if old.is_none_or(|old| old.drift.is_none()) => {

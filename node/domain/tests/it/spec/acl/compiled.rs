@@ -19,7 +19,8 @@ const ALIAS: EntityId = EntityId([5; 16]);
 
 #[test]
 fn compiled_rules_agree_with_a_scan_right_after_every_change() {
-    let (mut found, start) = ([0; 3], given([]));
+    let mut found = [0; 3];
+    let start = given([]);
     for seed in 0..12 {
         let mut dice = Dice::new(seed);
         let mut world = with_tokens(start.clone(), &mut dice);
@@ -61,7 +62,8 @@ fn compare(state: &State, token: &Token, dice: &mut Dice, found: &mut [usize; 3]
     let scope = if dice.once_in(5) { Scope::OwnToken } else { Scope::Other };
     let namespace = dice.pick(&[None, Some("a"), Some("a--b")]).map(environment);
     let request = AclRequest { namespace, scope, ..request_for("read", "") };
-    let (acl, oracle) = (state.acl(token, &request), Oracle::of(state, token, &request));
+    let acl = state.acl(token, &request);
+    let oracle = Oracle::of(state, token, &request);
     assert_eq!(acl.is_some(), oracle.is_some(), "{when}");
     let Some((acl, oracle)) = acl.zip(oracle) else { return };
     let patterns: Vec<&str> = oracle.patterns().chain(["+", "+/+", "+/+/*"]).collect();
@@ -96,9 +98,11 @@ fn path_near(pattern: &str, dice: &mut Dice) -> String {
 fn with_tokens(world: World, dice: &mut Dice) -> World {
     let mut events = vec![entity(&world.state, 0, dice), entity(&world.state, 1, dice), alias(&world.state, 0)];
     for number in [1, 2] {
-        let (hash, accessor) = ([number; 32], Accessor::from_hash(&[number; 32]));
+        let hash = [number; 32];
+        let accessor = Accessor::from_hash(&[number; 32]);
         let root = world.state.tokens().next().unwrap().clone();
-        let (policies, roles) = (some_policies(dice), vec![role("team")]);
+        let policies = some_policies(dice);
+        let roles = vec![role("team")];
         let token = Token { hash, accessor, principal: principal("ana"), login: Login::Password, policies, roles, ..root };
         let note = TokenAttributes {
             token: accessor,
@@ -114,7 +118,8 @@ fn with_tokens(world: World, dice: &mut Dice) -> World {
 }
 
 fn change(state: &State, dice: &mut Dice) -> Vec<Event> {
-    let (name, at) = (*dice.pick(&POLICIES), dice.below(2));
+    let name = *dice.pick(&POLICIES);
+    let at = dice.below(2);
     let nested = environment(&environment_name("a/b"));
     let event = match dice.below(16) {
         0 if state.policy(&policy(name)).is_some() => Event::PolicyDeleted { name: policy(name) },

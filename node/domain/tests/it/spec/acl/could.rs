@@ -23,7 +23,8 @@ fn with_user() -> World {
 }
 
 fn logged_in(mut world: World) -> World {
-    let (user, token) = (IdentityName::parse("ana").unwrap(), world.draw_hash());
+    let user = IdentityName::parse("ana").unwrap();
+    let token = world.draw_hash();
     let credential = world.state.identity().user(&user).unwrap().credential;
     let login = PasswordLogin { user, credential, password_fits: true, factor: SecondFactor::None, token };
     world.establish(Command::Login(Box::new(LoginCommand::Password(login))));
@@ -38,7 +39,8 @@ fn could(world: &World, capability: Capability, at: &str) -> bool {
 fn native_rules(dice: &mut Dice) -> Vec<Rule> {
     let count = dice.below(3);
     let draw = |_| {
-        let (words, pattern) = (*dice.pick(&["read", "update", "read update delete"]), *dice.pick(&NATIVE_PATTERNS));
+        let words = *dice.pick(&["read", "update", "read update delete"]);
+        let pattern = *dice.pick(&NATIVE_PATTERNS);
         Rule { deny: dice.once_in(4), ..rule(words, pattern) }
     };
     (0..count).map(draw).collect()
@@ -46,7 +48,8 @@ fn native_rules(dice: &mut Dice) -> Vec<Rule> {
 
 #[test]
 fn could_agrees_with_real_requests_whatever_the_summary_says() {
-    let (start, mut outcomes) = (with_user(), [0; 2]);
+    let start = with_user();
+    let mut outcomes = [0; 2];
     for seed in 0..200 {
         let dice = &mut Dice::new(seed);
         let mut text = acl_policy("vault", &[]);

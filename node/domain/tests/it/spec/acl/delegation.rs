@@ -8,7 +8,8 @@ const ALL: Lines<'static> = &[("*", "create read update delete list sudo")];
 
 fn namespace(path: &'static str) -> Fact {
     done(Box::new(move |world| {
-        let (name, id) = (environment_name(path), u128::from(world.draw()).to_be_bytes());
+        let name = environment_name(path);
+        let id = u128::from(world.draw()).to_be_bytes();
         Command::CreateEnvironment {
             name: environment(&name),
             id,
@@ -71,7 +72,8 @@ fn the_policy_of_a_namespace_applies_in_it_and_below_it() {
     };
     let child = environment_name("team/EU_west");
     for (name, is_inside) in [("team", true), (child.as_str(), true), ("team--other", false), ("production", false)] {
-        let (environment, path) = (environment(name), path("db"));
+        let environment = environment(name);
+        let path = path("db");
         let read = Command::Read { environment, path, version: None };
         assert_eq!(inside(Box::new(|_| read)), is_inside, "{name}");
         assert_eq!(inside(put_acl(acl_policy(&format!("{name}/app"), &[]))), is_inside, "{name}");

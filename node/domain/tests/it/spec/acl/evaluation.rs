@@ -58,7 +58,8 @@ fn a_rule_whose_template_has_no_value_does_not_apply() {
 
 #[test]
 fn the_policy_default_applies_until_it_is_written() {
-    let (world, wrap) = (holding(&[], &[]), request_for("update", "sys/wrapping/wrap"));
+    let world = holding(&[], &[]);
+    let wrap = request_for("update", "sys/wrapping/wrap");
     assert!(allows(&world, "ana", &wrap));
     let world = world.and(written("default", &[("kv/shared", "read")]));
     assert!(!allows(&world, "ana", &wrap) && allows(&world, "ana", &request_for("read", "kv/shared")));

@@ -22,7 +22,8 @@ pub(super) struct Oracle {
 
 impl Oracle {
     pub(super) fn of(state: &State, token: &Token, request: &AclRequest) -> Option<Oracle> {
-        let (mut oracle, values) = (Oracle { rules: Vec::new(), poisoned: None }, values(state, token));
+        let mut oracle = Oracle { rules: Vec::new(), poisoned: None };
+        let values = values(state, token);
         for (policy, is_built_in) in policies(state, token)? {
             let namespace = if is_built_in { &request.namespace } else { &policy.namespace };
             let namespace = namespace.as_ref().filter(|_| request.scope != Scope::OwnToken);

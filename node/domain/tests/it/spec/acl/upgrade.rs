@@ -13,7 +13,9 @@ fn translated(name: &'static str, rules: &[(&str, &str)]) -> Fact {
     Box::new(move |world| {
         world.establish(Command::PutPolicy { name: policy(name), rules });
         let about = MetadataPatch { custom: Some([("version".to_owned(), "1".to_owned())].into()), ..MetadataPatch::default() };
-        let (environment, path, sealed) = (environment("vault"), path(&format!("policies/{name}")), world.seal("text"));
+        let environment = environment("vault");
+        let path = path(&format!("policies/{name}"));
+        let sealed = world.seal("text");
         world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
     })
 }
@@ -31,7 +33,8 @@ fn differences(world: &World, upgraded: &[AclPolicy]) -> Vec<String> {
     assert!(is_complete);
     let lines = differences.into_iter().map(|one| {
         let policies: Vec<_> = one.policies.iter().map(ToString::to_string).collect();
-        let (change, words) = (if one.is_gain { "gains" } else { "loses" }, Vec::from_iter(one.capabilities).join(","));
+        let change = if one.is_gain { "gains" } else { "loses" };
+        let words = Vec::from_iter(one.capabilities).join(",");
         format!("{} {change} {words} {}", policies.join("+"), one.path)
     });
     lines.collect()
@@ -66,7 +69,8 @@ fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
         ("prod/*", "read", "narrow+wide loses update secret/data/app/prod/*"),
         ("prod/*", "", "narrow+wide loses read,update secret/data/app/prod/*"),
     ] {
-        let (native, whole) = (format!("app/{pattern}"), format!("secret/data/app/{pattern}"));
+        let native = format!("app/{pattern}");
+        let whole = format!("secret/data/app/{pattern}");
         let rules = [(native.as_str(), words)];
         let narrow = translated("narrow", if words.is_empty() { &[] } else { &rules });
         let world = earlier([translated("wide", &[("app/*", "read update")]), narrow]);

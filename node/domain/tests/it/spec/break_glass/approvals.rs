@@ -151,7 +151,8 @@ fn a_retried_request_returns_the_same_id_and_a_retried_activation_starts_nothing
     let world =
         world.when_under((1, 1), "ana", request()).then_answers(CommandReply::Written { version: id, expires: None }).world;
     let world = world.and(by("ben", approve())).and(by("cat", approve())).when_under((2, 2), "ana", activate()).then_is_done();
-    let (grant, tokens) = (newest(&world).grant.clone(), world.state.token_count());
+    let grant = newest(&world).grant.clone();
+    let tokens = world.state.token_count();
     let world = world.when_under((2, 2), "ana", activate()).then_is_done();
     assert_eq!((&newest(&world).grant, world.state.token_count()), (&grant, tokens));
 }

@@ -29,8 +29,12 @@ fn full_profile() -> Arc<Profile> {
 }
 
 fn access_request(kind: RequestKind) -> Arc<AccessRequest> {
-    let (requester, makers, reason) = (principal("ana"), vec![principal("root")], "down".into());
-    let (nonce, terms, profile) = ([1; 16], [2; 32], full_profile());
+    let requester = principal("ana");
+    let makers = vec![principal("root")];
+    let reason = "down".into();
+    let nonce = [1; 16];
+    let terms = [2; 32];
+    let profile = full_profile();
     Arc::new(AccessRequest {
         id: 57,
         kind,
@@ -72,7 +76,8 @@ fn action(effect: Effect) -> Action {
 }
 
 fn usage() -> Usage {
-    let (token, fields) = (Accessor([4; 12]), vec![("owner".into(), "team".into())]);
+    let token = Accessor([4; 12]);
+    let fields = vec![("owner".into(), "team".into())];
     let effects = [
         Effect::Unchanged,
         Effect::Changed,

@@ -89,8 +89,8 @@ fn a_grant_changes_permissions_or_leaves_credentials_only_if_its_profile_says_so
         ),
     ];
     let start = |profile| with_profile(profile).and(done(create_environment(vault_settings::VAULT_ENV))).and(activated());
-    let (strict, wide) =
-        (start(profile()), start(Profile { allow_permission_changes: true, allow_lasting_credentials: true, ..profile() }));
+    let strict = start(profile());
+    let wide = start(Profile { allow_permission_changes: true, allow_lasting_credentials: true, ..profile() });
     for (asked, cause) in cases {
         strict.clone().when("grant", asked()).then_fails_with(cause);
         let world = wide.clone().when("grant", asked()).then_is_done();

@@ -72,7 +72,8 @@ pub(super) fn disable(who: &str) -> Request {
 
 pub(super) fn logged_in(who: &'static str) -> Fact {
     Box::new(move |world| {
-        let (token, credential) = (world.draw_hash(), world.state.identity().user(&name(who)).unwrap().credential);
+        let token = world.draw_hash();
+        let credential = world.state.identity().user(&name(who)).unwrap().credential;
         let login = PasswordLogin { user: name(who), credential, password_fits: true, factor: SecondFactor::None, token };
         world.establish(Command::Login(Box::new(LoginCommand::Password(login))));
         world.hold(who, token);

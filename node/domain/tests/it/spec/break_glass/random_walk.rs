@@ -61,7 +61,8 @@ impl Walk {
     fn close(&mut self, is_affected: impl Fn(u64, &Observed) -> bool) {
         let now = self.world.now;
         for (_, known) in self.requests.iter_mut().filter(|(id, known)| is_affected(**id, known)) {
-            (known.is_closed, known.ends) = (true, known.ends.map(|end| end.min(now)));
+            known.is_closed = true;
+            known.ends = known.ends.map(|end| end.min(now));
         }
     }
 
@@ -98,7 +99,8 @@ impl Walk {
     fn decide(&mut self, holder: &'static str, person: &'static str) {
         use BreakGlassCommand as C;
         let Some(id) = self.recent(|_| true) else { return };
-        let (token, text) = (self.world.draw_hash(), String::new());
+        let token = self.world.draw_hash();
+        let text = String::new();
         let (holder, step) = match self.dice.below(20) {
             0..12 => (holder, C::Approve { id, comment: text, signature: None }),
             12 => (holder, C::Activate { id, token }),
@@ -118,7 +120,8 @@ impl Walk {
             C::Activate { .. } => {
                 assert!(known.approvers.len() >= 2 && holder == known.requester, "activated with {:?}", known.approvers);
                 assert!(known.ends.is_none() && !known.is_closed, "request {id} was activated before, or closed");
-                (known.ends, known.tokens) = (Some(self.world.now.plus_ms(known.ttl_ms)), vec![token]);
+                known.ends = Some(self.world.now.plus_ms(known.ttl_ms));
+                known.tokens = vec![token];
                 self.count("grants");
             }
             C::Review { .. } => assert_ne!(person, known.requester),
@@ -129,7 +132,9 @@ impl Walk {
     fn use_grant(&mut self) {
         let Some(id) = self.recent(|known| known.ends.is_some()) else { return };
         let earlier: Vec<TokenHash> = self.requests.range(..id).flat_map(|(_, known)| known.tokens.clone()).collect();
-        let (hash, secret, known) = (self.world.draw_hash(), *self.dice.pick(&SECRETS), &self.requests[&id]);
+        let hash = self.world.draw_hash();
+        let secret = *self.dice.pick(&SECRETS);
+        let known = &self.requests[&id];
         let reused = if earlier.is_empty() { hash } else { *self.dice.pick(&earlier) };
         self.world.hold("grant", *self.dice.pick(&known.tokens));
         let child = |hash, orphan| -> Request {
@@ -176,7 +181,8 @@ impl Walk {
     }
 
     fn check(&self) {
-        let (state, now) = (&self.world.state, self.world.now.max(self.world.state.stamp()));
+        let state = &self.world.state;
+        let now = self.world.now.max(self.world.state.stamp());
         for (id, known) in self.requests.iter().filter(|(_, known)| known.ends.is_some()) {
             let exposures = state.areas().break_glass.activity(*id).unwrap().exposures.iter();
             let reported: BTreeMap<_, _> =

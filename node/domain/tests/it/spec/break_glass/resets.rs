@@ -184,7 +184,8 @@ fn a_reset_that_was_recorded_before_the_upgrade_still_applies() {
 
 #[test]
 fn the_bytes_of_a_reset_history_never_change() {
-    let (reset_by, formerly) = (vec![principal("hal")], vec![principal("ivy")]);
+    let reset_by = vec![principal("hal")];
+    let formerly = vec![principal("ivy")];
     let history = Arc::new(ResetHistory {
         user: principal("ben"),
         reset_by,

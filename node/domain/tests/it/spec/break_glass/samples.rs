@@ -27,7 +27,8 @@ pub(in crate::spec) fn of_operation(operation: Operation) -> Option<(Sample, Vec
     use BreakGlassCommand as C;
     use Operation as O;
     let fixed = |asked: BreakGlassCommand| -> Request { Box::new(|_| command(asked)) };
-    let (requested, approved) = (|| by("ana", request()), || [by("ben", approve()), by("cat", approve())]);
+    let requested = || by("ana", request());
+    let approved = || [by("ben", approve()), by("cat", approve())];
     let sample = match operation {
         O::BreakGlassProfilePut => {
             Sample::Asked(after([], put_profile(Profile { policies: vec![policy("shared")], ..profile() })))

@@ -40,7 +40,8 @@ fn a_later_grant_can_reuse_a_token_id_and_snapshots_still_load() {
 fn a_snapshot_of_0_4_0_that_lists_a_token_under_both_grants_loads() {
     let (world, first) = second_grant();
     let world = world.and(by("grant", token_with_id(CHOSEN, false)));
-    let (second, accessor) = (newest(&world).id(), Accessor::from_hash(&CHOSEN));
+    let second = newest(&world).id();
+    let accessor = Accessor::from_hash(&CHOSEN);
     let row = |id| AreaRow::BreakGlass(BreakGlassRow::Credential(id, accessor));
     let mut rows: Vec<StateRow> = world.state.rows().collect();
     let at = rows.iter().position(|found| matches!(found, StateRow::Area(found) if **found == row(second))).unwrap();

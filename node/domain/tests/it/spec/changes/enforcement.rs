@@ -17,7 +17,8 @@ fn no_operation_changes_a_protected_secret() {
         let Sample::Asked(request) = matrix::samples::sample(*operation) else { continue };
         let mut world = full.clone();
         let command = request(&mut world);
-        let (before, same) = (secrets(&world), command.clone());
+        let before = secrets(&world);
+        let same = command.clone();
         if secrets(&world.clone().when("root", Box::new(|_| same)).world) == before {
             assert_ne!(operation.effect(), Effect::SecretChange, "the sample of {} changes nothing", operation.word());
             continue;
@@ -103,7 +104,8 @@ fn a_schedule_needs_its_exception_and_loses_it_when_it_is_deleted() {
 
 #[test]
 fn a_generated_value_is_not_rotated_without_a_schedule() {
-    let (environment, at) = (environment(HOME), path("pay/key"));
+    let environment = environment(HOME);
+    let at = path("pay/key");
     let mut generator = Box::new(rotation::schedule(rotation::of("pay/key"), When::Never).generator);
     generator.kind = Some(GeneratorKind::Password);
     let set = RotationCommand::SetGenerator { environment: environment.clone(), path: at.clone(), version: 1, generator };

@@ -46,7 +46,8 @@ fn with_every_step() -> ChangeRequest {
 
 #[test]
 fn events_and_rows_keep_their_bytes() {
-    let (rule, sealed) = (folder_rule("pay/", 2, &["ana", "schedule:pay/", "route:rds"]), newborn().seal("v"));
+    let rule = folder_rule("pay/", 2, &["ana", "schedule:pay/", "route:rds"]);
+    let sealed = newborn().seal("v");
     let request = || RequestRef::to(&with_every_step());
     let events = [
         E::RuleSet { rule: rule.clone() },

@@ -126,8 +126,8 @@ fn propose_rule(after: Option<ChangeRule>) -> Request {
 
 pub(super) fn propose_put(at: &'static str) -> Request {
     Box::new(move |world| {
-        let (step, reviewed) =
-            (Step::Put(MetadataPatch::default()), world.secret_in(HOME, at).as_ref().map(ReviewedState::from_secret));
+        let step = Step::Put(MetadataPatch::default());
+        let reviewed = world.secret_in(HOME, at).as_ref().map(ReviewedState::from_secret);
         let items = vec![ChangeItem { path: path(at), step, reviewed, other_reviewed: None, difference: None }];
         let prepared = vec![PreparedItem { sealed: Some(world.seal("proposed")), ..PreparedItem::default() }];
         let change = Change::Secrets { environment: environment(HOME), items };

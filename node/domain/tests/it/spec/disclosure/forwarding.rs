@@ -47,7 +47,8 @@ fn a_writer_without_read_still_writes_under_a_route() {
 
 #[test]
 fn removing_what_hid_a_secret_from_a_wider_route_or_schedule_needs_read() {
-    let (spare, wide) = (stores::put_store(stores::store("spare", StoreKind::Vault)), stores::push("all", "", "bao"));
+    let spare = stores::put_store(stores::store("spare", StoreKind::Vault));
+    let wide = stores::push("all", "", "bao");
     let world = without_read([spare, stores::put_route(stores::push("apps", "app/", "spare")), stores::put_route(wide)]);
     world.when("ana", stores::change("apps", RouteAction::Delete)).then_fails_with(TO_STORE);
 
@@ -63,7 +64,8 @@ fn a_conditional_read_is_not_passed_on_even_while_its_condition_holds() {
     let world = without_read([stores::put_route(by_tag())]).and(calling_from(Some("192.0.2.1")));
     let world = world.and(ana_has([Rule { conditions: within(&["192.0.2.0/24"]), ..rule("read", "*") }]));
     let world = world.when("ana", read(SECRET)).then_is_done();
-    let (route, tag) = (stores::put_route(stores::push("new", "empty/", "bao")), set_metadata(SECRET, tagged(&["partner"])));
+    let route = stores::put_route(stores::push("new", "empty/", "bao"));
+    let tag = set_metadata(SECRET, tagged(&["partner"]));
     for request in [route, tag, webhook_for(Target::Folder("empty/".into()))] {
         world.clone().when("ana", request).then_fails_with("only under conditions");
     }
@@ -72,7 +74,8 @@ fn a_conditional_read_is_not_passed_on_even_while_its_condition_holds() {
 #[test]
 fn a_grant_forwards_nothing_unless_its_profile_allows_lasting_credentials() {
     let world = under_grant(without_read([stores::put_route(by_tag())]), false);
-    let (tag, connection) = (set_metadata(SECRET, tagged(&["partner"])), rotation::ask(rotation::put_connection(None)));
+    let tag = set_metadata(SECRET, tagged(&["partner"]));
+    let connection = rotation::ask(rotation::put_connection(None));
     for request in [tag, connection, webhook_for(Target::Folder("empty/".into()))] {
         world.clone().when("ana", request).then_fails_with("credentials that outlive the grant");
     }

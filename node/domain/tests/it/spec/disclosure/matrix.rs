@@ -84,7 +84,8 @@ pub(super) fn under_grant(mut world: World, allow_lasting_credentials: bool) -> 
 
 /// Takes all steps of a way. Returns the last, and whether a record names `ana` as a recipient.
 fn take(way: Way, mut world: World, before_last: Option<Control>) -> (Asked, bool) {
-    let (mut steps, mut names_ana) = (way.steps().into_iter().peekable(), false);
+    let mut steps = way.steps().into_iter().peekable();
+    let mut names_ana = false;
     loop {
         let (who, request) = steps.next().unwrap();
         if let Some(control) = before_last.filter(|_| steps.peek().is_none()) {
@@ -110,7 +111,8 @@ fn has_left(way: Way, asked: &Asked) -> bool {
         _ if asked.answer.is_err() => false,
         Way::Unwrap => true,
         Way::Scan => {
-            let (token, secret) = (state.token(&asked.world.credential("ana")).unwrap(), asked.world.secret(SECRET));
+            let token = state.token(&asked.world.credential("ana")).unwrap();
+            let secret = asked.world.secret(SECRET);
             let asking = AccessContext::at(token, *now);
             state.scan_clearance(&asking, &environment(HOME), (&secret, &secret.versions[0])).is_some()
         }
@@ -156,7 +158,8 @@ fn each_exception_is_one_line_of_the_threat_model() {
 
 #[test]
 fn every_operation_that_discloses_a_value_is_in_the_matrix() {
-    let (team, full) = (team().uncompared(), full_world().uncompared());
+    let team = team().uncompared();
+    let full = full_world().uncompared();
     let events = Way::ALL.iter().flat_map(|way| take(*way, team.clone(), None).0.decision.events);
     let covered: Vec<_> = events.map(|event| event.operation()).collect();
     let discloses = |operation: &&Operation| {

@@ -90,7 +90,8 @@ fn apply() -> Request {
 
 pub(super) fn wrap(hash: [u8; 32]) -> Request {
     Box::new(move |world| {
-        let (payload, of) = (world::wrapped_key("value"), Some((environment(HOME), world.secret(SECRET).id, 1)));
+        let payload = world::wrapped_key("value");
+        let of = Some((environment(HOME), world.secret(SECRET).id, 1));
         let wish = WrapSpec { hash, payload, about: format!("secret {HOME}:{SECRET}"), ttl_ms: 60_000, of };
         break_glass::identity(IdentityCommand::Wrap(wish))(world)
     })
@@ -98,7 +99,8 @@ pub(super) fn wrap(hash: [u8; 32]) -> Request {
 
 fn call_webhook() -> Request {
     Box::new(|world| {
-        let (secret, connection) = (world.secret(SECRET).id, rotation::connection(None).name);
+        let secret = world.secret(SECRET).id;
+        let connection = rotation::connection(None).name;
         let disclose = RotationSystemCommand::Disclose { environment: environment(HOME), secret, version: 1, connection };
         Command::System(Box::new(SystemCommand::Rotation(Box::new(disclose))))
     })

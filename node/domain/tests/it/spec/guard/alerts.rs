@@ -161,14 +161,16 @@ fn a_full_outbox_drops_what_was_delivered_and_only_then_the_oldest_and_says_so()
 #[test]
 fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
     use node_domain::operation::{EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
-    let (at_level, gap) = (crate::spec::members::all_understand, |world: &World| world.state.guard().outbox.incomplete_until());
+    let at_level = crate::spec::members::all_understand;
+    let gap = |world: &World| world.state.guard().outbox.incomplete_until();
     let note = |world: World| world.when_unchecked("root", test_alert(Severity::Note));
     let flood = |world: World| (0..=limits::ALERTS_MAX).fold(world, |world, _| note(world));
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Node, severity: Severity::Warning, subject: "a".into(), text: "b".into() };
 
     let world = given([at_level(EVIDENCE_LEVEL)]).when("nobody", upkeep(raise)).then_is_done();
-    let (alert, raised) = (newest(&world).id, newest(&world).last);
+    let alert = newest(&world).id;
+    let raised = newest(&world).last;
     let world = flood(world);
     assert!(world.state.guard().outbox.counts().dropped > 0 && gap(&world).is_none());
     let world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert }));
@@ -268,7 +270,8 @@ fn every_word_reads_back() {
 }
 
 fn routed(name: &'static str, kind: SinkKind, kinds: &[AlertKind]) -> Request {
-    let (place, sealed) = ("https://hooks.example.com".to_owned(), wrapped_key("sink"));
+    let place = "https://hooks.example.com".to_owned();
+    let sealed = wrapped_key("sink");
     let sink = SinkSpec { name: sink_name(name), kind, place, sealed, least: Severity::Note };
     guard(GuardCommand::PutRoutedSink { sink, kinds: kinds.to_vec() })
 }

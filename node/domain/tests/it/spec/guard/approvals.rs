@@ -112,7 +112,8 @@ fn nobody_approves_twice_as_a_user_that_he_made() {
     let world = world.and(done(needing(2))).and(granted("bob", "identities", "*"));
     let world = world.when("bob", identity(IdentityCommand::CreateUser(wish))).then_is_done();
     let logs_in: Request = Box::new(move |world| {
-        let (token, credential) = (world.draw_hash(), world.state.identity().user(&name()).unwrap().credential);
+        let token = world.draw_hash();
+        let credential = world.state.identity().user(&name()).unwrap().credential;
         world.hold("zed", token);
         let login = PasswordLogin { user: name(), credential, password_fits: true, factor: SecondFactor::None, token };
         Command::Login(Box::new(LoginCommand::Password(login)))

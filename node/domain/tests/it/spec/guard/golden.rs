@@ -87,7 +87,8 @@ fn events() -> Vec<GuardEvent> {
         resumes: Stamp(1_790_000_000_000_000),
         last_error: "connection refused".into(),
     };
-    let (promotion, to) = (4711, environment("production"));
+    let promotion = 4711;
+    let to = environment("production");
     vec![
         GuardEvent::AlertRaised {
             kind: AlertKind::Violation,

@@ -27,7 +27,8 @@ pub(super) fn upkeep(command: GuardSystemCommand) -> Request {
 
 /// Alerts of at least `least` go to a webhook of this name.
 pub(super) fn sink(name: &'static str, least: Severity) -> Request {
-    let (kind, place) = (SinkKind::Webhook, "https://hooks.example.com".to_owned());
+    let kind = SinkKind::Webhook;
+    let place = "https://hooks.example.com".to_owned();
     guard(GuardCommand::PutSink(SinkSpec { name: sink_name(name), kind, place, sealed: wrapped_key("sink"), least }))
 }
 

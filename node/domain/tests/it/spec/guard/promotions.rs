@@ -25,7 +25,8 @@ pub(super) fn plan(items: &'static [(&'static str, &'static str)]) -> Request {
 fn plan_kinds(items: Vec<(&'static str, &'static str, DifferenceKind)>) -> Request {
     Box::new(move |world| {
         let items = items.into_iter().map(|(from, to, kind)| item(world, from, to, kind)).collect();
-        let (from, to) = (environment("staging"), environment("production"));
+        let from = environment("staging");
+        let to = environment("production");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     })
 }
@@ -210,7 +211,8 @@ fn whoever_asked_does_not_approve_as_a_user_that_he_made() {
     let create: Request = Box::new(move |_| Command::Identity(Box::new(IdentityCommand::CreateUser(wish))));
     let world = world.when("ana", create).then_is_done();
     let log_in: Request = Box::new(move |world| {
-        let (token, credential) = (world.draw_hash(), world.state.identity().user(&name()).unwrap().credential);
+        let token = world.draw_hash();
+        let credential = world.state.identity().user(&name()).unwrap().credential;
         world.hold("zed", token);
         let login = PasswordLogin { user: name(), credential, password_fits: true, factor: SecondFactor::None, token };
         Command::Login(Box::new(LoginCommand::Password(login)))
@@ -340,9 +342,11 @@ fn the_right_to_promote_is_no_right_to_read() {
 #[test]
 fn nobody_carries_a_value_to_where_he_reads_it_from_where_he_does_not() {
     let down: Request = Box::new(|_| {
-        let (at, difference) = (path("app/db"), Difference::default());
+        let at = path("app/db");
+        let difference = Difference::default();
         let items = vec![PromotionItem { from: at.clone(), from_version: 1, to: at, to_version: 2, difference }];
-        let (from, to) = (environment("production"), environment("staging"));
+        let from = environment("production");
+        let to = environment("staging");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     });
     let asked = world().when("ana", down).then_denies("ana may not read app/db in production: no rule allows it");
@@ -367,10 +371,13 @@ fn whoever_applies_a_plan_of_somebody_else_reads_its_source_too() {
 fn found(kind: DifferenceKind) -> Request {
     Box::new(move |world| {
         let names = |name: &str| vec![name.to_owned()];
-        let (added, removed, changed) = (names("port"), names("host"), names("password"));
+        let added = names("port");
+        let removed = names("host");
+        let changed = names("password");
         let difference = Difference { kind, from_bytes: 7, to_bytes: 9, added, removed, changed };
         let items = vec![PromotionItem { difference, ..item(world, "app/db", "app/db", kind) }];
-        let (from, to) = (environment("staging"), environment("production"));
+        let from = environment("staging");
+        let to = environment("production");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     })
 }
@@ -499,7 +506,8 @@ fn a_new_secret_is_described_as_its_source_is() {
 fn a_plan_that_cannot_be_right_is_refused() {
     let into_itself: Request = Box::new(|world| {
         let items = vec![item(world, "app/db", "app/db", DifferenceKind::New)];
-        let (from, to) = (environment("staging"), environment("staging"));
+        let from = environment("staging");
+        let to = environment("staging");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     });
     world()
@@ -564,7 +572,9 @@ fn settings_of_an_environment_are_changed_by_who_governs_and_within_bounds() {
 fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     use node_domain::operation::MAINTENANCE_LEVEL;
     let pager = |name: &str, kinds: Vec<AlertKind>| {
-        let (kind, place, sealed) = (SinkKind::PagerDuty, "https://events.example.com".to_owned(), wrapped_key("sink"));
+        let kind = SinkKind::PagerDuty;
+        let place = "https://events.example.com".to_owned();
+        let sealed = wrapped_key("sink");
         let sink = SinkSpec { name: sink_name(name), kind, place, sealed, least: Severity::Warning };
         done(guard(GuardCommand::PutRoutedSink { sink, kinds }))
     };

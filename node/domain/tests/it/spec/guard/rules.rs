@@ -71,14 +71,18 @@ fn a_value_checked_by_older_rules_or_for_another_type_is_checked_again() {
         let sealed = world.seal("value");
         let mut sealed = checked(world, sealed, SecretType::Generic, None);
         sealed.checked.as_mut().unwrap().rules = Revision(1);
-        let (environment, path, about) = (environment("production"), path("a"), Default::default());
+        let environment = environment("production");
+        let path = path("a");
+        let about = Default::default();
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     });
     let world = world.when("root", older).then_refuses(&told).world;
     let other_type: Request = Box::new(|world| {
         let sealed = world.seal("value");
         let sealed = checked(world, sealed, SecretType::Generic, None);
-        let (environment, path, about) = (environment("production"), path("a"), of_type(SecretType::Password));
+        let environment = environment("production");
+        let path = path("a");
+        let about = of_type(SecretType::Password);
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     });
     world.when("root", other_type).then_refuses(&told);
@@ -108,7 +112,9 @@ fn a_longest_validity_is_held_against_what_the_type_or_the_caller_says() {
         Box::new(move |world| {
             let sealed = world.seal("value");
             let sealed = checked(world, sealed, SecretType::Generic, None);
-            let (environment, path, about) = (environment("production"), path("a"), valid_for_ms(ttl_ms));
+            let environment = environment("production");
+            let path = path("a");
+            let about = valid_for_ms(ttl_ms);
             Command::Put { environment, path, sealed, expect: None, about, patch: false }
         })
     };
@@ -294,7 +300,8 @@ pub(crate) fn patch_checked(broken: Option<&'static str>) -> Request {
         let sealed = world.seal("merged");
         let sealed = checked(world, sealed, SecretType::Generic, broken);
         let expect = Some(node_domain::command::Expectation::Version(world.secret("app/db").newest));
-        let (environment, path) = (environment("production"), path("app/db"));
+        let environment = environment("production");
+        let path = path("app/db");
         Command::Put { environment, path, sealed, expect, about: Default::default(), patch: true }
     })
 }

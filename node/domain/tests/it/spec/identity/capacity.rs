@@ -21,7 +21,9 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         caps: &["cert-roles"],
         prepare: |_| {},
         create: |world, number| {
-            let (name, common_names, grants) = (called(item(number)), vec!["web".to_owned()], gives(&["root"]));
+            let name = called(item(number));
+            let common_names = vec!["web".to_owned()];
+            let grants = gives(&["root"]);
             world.establish_all([asks(IdentityCommand::PutCertRole { name, names: Vec::new(), common_names, grants })]);
         },
         delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteCertRole { name: called(item(number)) })]),
@@ -71,7 +73,8 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         caps: &["wrappings", "wrapped-bytes", "all-wrappings", "all-wrapped-bytes"],
         prepare: |_| {},
         create: |world, number| {
-            let (hash, payload) = (hash_of(number), vec![0; 4096].into());
+            let hash = hash_of(number);
+            let payload = vec![0; 4096].into();
             let wish = WrapSpec { hash, payload, about: String::new(), ttl_ms: 60_000, of: None };
             world.establish_all([asks(IdentityCommand::Wrap(wish))]);
         },

@@ -214,7 +214,9 @@ fn nobody_gives_by_an_entity_what_he_has_not_himself() {
 
 /// Lets in whom an authority vouches for.
 fn puts_role(policies: &[&str]) -> Request {
-    let (name, names, common_names) = (called("web"), Vec::new(), vec!["web".to_owned()]);
+    let name = called("web");
+    let names = Vec::new();
+    let common_names = vec!["web".to_owned()];
     asks(IdentityCommand::PutCertRole { name, names, common_names, grants: gives(policies) })
 }
 
@@ -413,7 +415,8 @@ fn people_whom_an_issuer_or_an_authority_tells_apart_by_case_are_two() {
 #[test]
 fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
     let role = |name: &str, authority: &str| {
-        let (names, grants) = (vec![NameGlob::parse(authority).unwrap()], gives(&["readers"]));
+        let names = vec![NameGlob::parse(authority).unwrap()];
+        let grants = gives(&["readers"]);
         done(asks(IdentityCommand::PutCertRole { name: called(name), names, common_names: Vec::new(), grants }))
     };
     let world = with_ana().and(role("people", "signed-by:aa")).and(role("admins", "signed-by:aa"));
@@ -445,7 +448,8 @@ fn bytes_of_the_events_of_entities_never_drift() {
     };
     let entries = [(ANA, entity(&["readers"])), (OPS, EntryBody::Group(group)), (LOGIN, login("ana", &["ana"]))];
     let changes = entries.into_iter().map(|(id, about)| Change::Put(Arc::new(Entry::new(id, about)))).chain([Change::Drop(ALL)]);
-    let (operation, subject) = (Operation::EntityPut, "entity/ana".to_owned());
+    let operation = Operation::EntityPut;
+    let subject = "entity/ana".to_owned();
     let event = Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation, subject, changes: changes.collect() }));
     let bytes = codec::encode(Kind::Event, &event);
     assert_eq!(codec::decode::<Event>(Kind::Event, &bytes).unwrap(), event);

@@ -48,7 +48,8 @@ fn user() -> User {
 }
 
 fn machine() -> Machine {
-    let (created, created_by) = (MADE, principal("root"));
+    let created = MADE;
+    let created_by = principal("root");
     Machine { name: called("ci"), role_id: [4; 16], grants: grants(), secret_ttl_ms: 1, secret_uses: 2, created, created_by }
 }
 
@@ -136,7 +137,9 @@ fn issuer(keys: IssuerKeys) -> Issuer {
 
 fn events() -> Vec<IdentityEvent> {
     use IdentityEvent as E;
-    let (name, accessor, ana) = (|| called("ana"), Accessor([7; 12]), || principal("ana"));
+    let name = || called("ana");
+    let accessor = Accessor([7; 12]);
+    let ana = || principal("ana");
     let mut events = vec![
         E::TokenRenewed { accessor, principal: ana(), expires: MADE },
         E::TokenUsed { accessor, principal: ana(), left: 3 },

@@ -64,7 +64,8 @@ pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
 /// Ana logs in at an issuer and holds the token. The request is what the node then asks for.
 fn reports(at: &'static str, groups: Option<&'static [&'static str]>) -> Request {
     Box::new(move |world| {
-        let (token, version) = (world.draw_hash(), world.state.identity().issuer(&called(at)).unwrap().version);
+        let token = world.draw_hash();
+        let version = world.state.identity().issuer(&called(at)).unwrap().version;
         let expires = world.now.plus_ms(30_000).as_clock_time();
         let login = JwtLogin { issuer: called(at), version, subject: "ana".into(), id: String::new(), expires, token };
         world.establish_as("nobody", Command::Login(Box::new(LoginCommand::Jwt(login))));

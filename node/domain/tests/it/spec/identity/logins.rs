@@ -18,7 +18,8 @@ fn machine(secret_ttl_ms: u64, secret_uses: u32) -> World {
 }
 
 fn machine_with(policy: &str, secret_ttl_ms: u64, secret_uses: u32) -> World {
-    let (name, grants) = (called("ci"), gives(&[policy]));
+    let name = called("ci");
+    let grants = gives(&[policy]);
     given([
         granted("bob", "read", "*"),
         done(asks(IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms, secret_uses })),
@@ -45,7 +46,8 @@ fn machine_said(name: &'static str, value: &'static str) -> World {
 fn said_of(machine: World, name: &'static str, value: &'static str) -> World {
     let said: Fact = Box::new(move |world| {
         let about = MetadataPatch { custom: Some([(name.to_owned(), value.to_owned())].into()), ..MetadataPatch::default() };
-        let (environment, path) = (environment("vault"), path("approles/ci"));
+        let environment = environment("vault");
+        let path = path("approles/ci");
         world.establish(Command::SetMetadata { environment, path, about, held: None });
     });
     let kept = machine.and(done(create_environment("vault"))).and(added_in("vault", "approles/ci", 1)).and(said);
@@ -243,7 +245,8 @@ fn certificate_for(names: &[&str], common_name: &'static str, lasts_ms: u64) -> 
 
 fn cert_role() -> Fact {
     let names = vec![NameGlob::parse("*.ci.example.org").unwrap()];
-    let (common_names, grants) = (vec!["backup".to_owned()], gives(&["root"]));
+    let common_names = vec!["backup".to_owned()];
+    let grants = gives(&["root"]);
     done(asks(IdentityCommand::PutCertRole { name: called("ci"), names, common_names, grants }))
 }
 
@@ -267,7 +270,8 @@ fn certificates_and_jwts_expire_by_the_clock_while_log_time_is_ahead() {
     use node_domain::decide::Context;
     for login in [certificate("a.ci.example.org", "", 40_000), jwt(None, 40_000)] {
         let mut world = given([cert_role(), done(put_issuer("holdfast"))]);
-        let (command, log) = (login(&mut world), world.now.plus_ms(7_200_000));
+        let command = login(&mut world);
+        let log = world.now.plus_ms(7_200_000);
         let after = |ms| {
             let context = Context { clock: world.now.plus_ms(ms).as_clock_time(), ..Context::at(log) };
             node_domain::decide(&world.state, &context, command.clone())
@@ -289,11 +293,14 @@ fn whoever_logs_in_by_his_authority_is_known_by_what_his_certificate_shows() {
 #[test]
 fn a_certificate_logs_in_by_the_case_of_its_uri_and_an_older_role_stays_as_it_was() {
     let mesh = |names| {
-        let (name, common_names, grants) = (called("mesh"), Vec::new(), gives(&["root"]));
+        let name = called("mesh");
+        let common_names = Vec::new();
+        let grants = gives(&["root"]);
         given([done(asks(IdentityCommand::PutCertRole { name, names, common_names, grants }))])
     };
     let log_in = |world: World, uri| world.when("nobody", certificate_for(&["other.example.org", uri], "", 30_000));
-    let (exact, other) = ("spiffe://CLUSTER/sa/Deploy", "spiffe://cluster/sa/deploy");
+    let exact = "spiffe://CLUSTER/sa/Deploy";
+    let other = "spiffe://cluster/sa/deploy";
     let today = mesh(NameGlob::parse_all(&["spiffe://cluster/sa/Deploy"]).unwrap());
     let world = log_in(today, exact).by("cert/mesh/spiffe://CLUSTER/sa/Deploy").then_is_done();
     not_logged_in(log_in(world, other));
@@ -309,7 +316,8 @@ fn tokens_end_when_what_logs_them_in_or_what_that_gives_becomes_another() {
     // The same again changes nothing.
     world().and(cert_role()).when("cert", lookup_self()).then_is_done();
     let put = |glob: &str, grants: Grants| {
-        let (name, names) = (called("ci"), vec![NameGlob::parse(glob).unwrap()]);
+        let name = called("ci");
+        let names = vec![NameGlob::parse(glob).unwrap()];
         done(asks(IdentityCommand::PutCertRole { name, names, common_names: vec!["backup".to_owned()], grants }))
     };
     let fewer = Grants { ttl_ms: 1000, ..gives(&["root"]) };

@@ -50,7 +50,9 @@ fn settings_at(at: &'static str, keys: Option<&'static str>) -> Fact {
         }
         let said = keys.map(|keys| (Issuer::SOURCE.to_owned(), Issuer::source_of(URL, keys)));
         let about = MetadataPatch { custom: Some(said.into_iter().collect()), ..MetadataPatch::default() };
-        let (environment, path, sealed) = (environment(VAULT), path(at), world.seal("settings"));
+        let environment = environment(VAULT);
+        let path = path(at);
+        let sealed = world.seal("settings");
         world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
     })
 }

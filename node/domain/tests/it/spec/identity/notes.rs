@@ -163,7 +163,8 @@ fn what_outlives_its_maker_lasts_as_long_as_a_login_unless_root_makes_it() {
     for (renewal_ms, ttl_ms_max) in [(0, 0), (60_000, 12 * limits::LOGIN_TTL_MS_MAX)] {
         let below = noted("below", move |noted| {
             noted.spec.policies = vec![policy("of-max")];
-            (noted.spec.renewal_ms, noted.spec.ttl_ms_max) = (renewal_ms, ttl_ms_max);
+            noted.spec.renewal_ms = renewal_ms;
+            noted.spec.ttl_ms_max = ttl_ms_max;
         });
         let made = made.clone().when("max", below).then_is_done();
         made.when("max", revoke_alone("max")).then_refuses(why).when("root", revoke_alone("max")).then_is_done();

@@ -148,7 +148,8 @@ fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
     let world = given([]).when("root", bound).then_is_done();
     let ask = |networks: &[&str]| {
         let networks = networks.iter().map(|text| text.parse().unwrap()).collect();
-        let (password, grants) = (hashed(1), Grants { networks, ..gives(&["root"]) });
+        let password = hashed(1);
+        let grants = Grants { networks, ..gives(&["root"]) };
         let wish = UserSpec { name: called("zed"), password, grants, requires_totp: false };
         let world = world.clone();
         from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(wish))))
@@ -167,7 +168,8 @@ fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywh
     // The role has no entry of its own, and counts all the same.
     let world = given([done(create_environment("vault")), done(all)]);
     let world = world.and(super::directories::role("ldap.people", "ldap", None, "all")).when("root", bound).then_is_done();
-    let (name, grants) = (called("ci"), gives(&["all"]));
+    let name = called("ci");
+    let grants = gives(&["all"]);
     let world = world.and(done(asks(IdentityCommand::CreateMachine {
         name,
         role_id: [4; 16],

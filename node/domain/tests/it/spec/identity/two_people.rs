@@ -47,7 +47,8 @@ fn user_made_by(maker: &str, name: &'static str, world: World) -> World {
 /// `maker` has made the machine `ci`, which may write policies. It has logged in by a secret id from dora, which is good for `uses` logins, or for
 /// any number if that is 0.
 fn machine_made_by(maker: &str, uses: u32) -> World {
-    let (name, grants) = (called("ci"), gives(&["vouching"]));
+    let name = called("ci");
+    let grants = gives(&["vouching"]);
     let machine = IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms: 0, secret_uses: 0 };
     let world = world().when(maker, asks(machine)).then_is_done();
     let world = world.when("dora", issue([5; 32], 0, uses)).then_is_done();

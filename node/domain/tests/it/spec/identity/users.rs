@@ -202,7 +202,8 @@ fn the_requirement_cannot_be_changed_until_all_nodes_are_upgraded() {
 #[test]
 fn what_a_door_verified_against_another_credential_does_not_count_and_is_no_failure() {
     let stale: Request = Box::new(|_| {
-        let (user, factor) = (called("ana"), SecondFactor::None);
+        let user = called("ana");
+        let factor = SecondFactor::None;
         let login = PasswordLogin { user, credential: 0, password_fits: false, factor, token: [8; 32] };
         Command::Login(Box::new(LoginCommand::Password(login)))
     });

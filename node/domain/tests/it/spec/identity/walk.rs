@@ -78,7 +78,8 @@ impl Model {
         self.failures.retain(|then| now - then <= 15 * 60 * 1_000_000);
         self.failures.push(now);
         if self.failures.len() == 5 {
-            (self.failures, self.locked_until) = (Vec::new(), now + 15 * 60 * 1_000_000);
+            self.failures = Vec::new();
+            self.locked_until = now + 15 * 60 * 1_000_000;
         }
         false
     }

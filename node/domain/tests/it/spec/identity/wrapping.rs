@@ -99,7 +99,8 @@ fn a_wrapped_value_does_not_open_while_its_environment_is_sealed() {
 fn whatever_was_wrapped_of_an_environment_waits_while_that_is_sealed() {
     let wrap = |hash| -> Request {
         let of = Some((environment("production"), WrapSource::NO_SECRET, 0));
-        let (payload, about) = (b"<<ciphertext>> of a key".to_vec().into(), "answer to transit/backup/cards".into());
+        let payload = b"<<ciphertext>> of a key".to_vec().into();
+        let about = "answer to transit/backup/cards".into();
         asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about, ttl_ms: 60_000, of }))
     };
     let keys = |command| -> Request { Box::new(move |_| Command::Keys(Box::new(command))) };

@@ -155,7 +155,8 @@ fn the_newest_key_and_one_that_is_not_there_are_not_retired() {
 fn a_copy_and_a_rollback_of_a_value_that_was_rewrapped_meanwhile_still_count() {
     let world = given([added("a", 1), added("a", 2)]).when("root", rotate(HOME, 2)).then_is_done();
     let mut world = world;
-    let (old, older) = (world.fetch(HOME, "a", Some(2)), world.fetch(HOME, "a", Some(1)));
+    let old = world.fetch(HOME, "a", Some(2));
+    let older = world.fetch(HOME, "a", Some(1));
     let copy =
         node_domain::Command::Copy { environment: environment(HOME), from: path("a"), to: path("b"), sealed: old, expect: None };
     let rollback =

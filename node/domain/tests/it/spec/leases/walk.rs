@@ -38,7 +38,10 @@ struct Place {
 impl Place {
     fn start() -> Place {
         let world = given([with_role(None)]).when("root", ask(create())).then_is_done();
-        let (is_on_its_way, was_made, has_user, was_revoked) = (false, false, false, false);
+        let is_on_its_way = false;
+        let was_made = false;
+        let has_user = false;
+        let was_revoked = false;
         Place { world, maker: Maker::Begun, is_on_its_way, was_made, has_user, was_revoked, waited: 0 }
     }
 
@@ -139,7 +142,8 @@ impl Place {
 
 #[test]
 fn whoever_dies_and_whatever_comes_late_no_user_is_left_that_no_lease_knows() {
-    let (mut seen, mut ahead) = (HashSet::new(), VecDeque::from([Place::start()]));
+    let mut seen = HashSet::new();
+    let mut ahead = VecDeque::from([Place::start()]);
     while let Some(place) = ahead.pop_front() {
         if !seen.insert(place.sign()) {
             continue;

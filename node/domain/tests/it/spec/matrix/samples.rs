@@ -275,7 +275,8 @@ samples! {
     RepairDone => Itself(repair(RepairStep::Done)),
     RepairFail => Itself(repair(RepairStep::Failed { why: "nobody has it".into() })),
     StateCheck => Itself(Box::new(|world| {
-        let (revision, digest) = (world.state.revision(), world.state.digest());
+        let revision = world.state.revision();
+        let digest = world.state.digest();
         Command::System(Box::new(SystemCommand::Repair(RepairSystemCommand::CheckState { revision, digest })))
     })),
     AlertRaise => Beside(Box::new(full_world()), keys::seal(HOME)),
@@ -534,7 +535,8 @@ fn log_in(password_fits: bool) -> Request {
 
 fn password_login(world: &World, name: &str, password_fits: bool, token: [u8; 32]) -> Command {
     let credential = world.state.identity().user(&called(name)).unwrap().credential;
-    let (user, factor) = (called(name), SecondFactor::None);
+    let user = called(name);
+    let factor = SecondFactor::None;
     Command::Login(Box::new(LoginCommand::Password(PasswordLogin { user, credential, password_fits, factor, token })))
 }
 
@@ -550,7 +552,8 @@ pub(super) fn has_logged_in(world: &mut World, who: &str) {
 }
 
 fn create_machine() -> IdentityCommand {
-    let (name, grants) = (called("ci"), grants());
+    let name = called("ci");
+    let grants = grants();
     IdentityCommand::CreateMachine { name, role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 }
 }
 
@@ -616,9 +619,11 @@ fn with_an_alert(world: &mut World) -> u64 {
 
 fn plan() -> Request {
     Box::new(|_| {
-        let (at, difference) = (path("app"), Difference::default());
+        let at = path("app");
+        let difference = Difference::default();
         let items = vec![PromotionItem { from: at.clone(), from_version: 1, to: at, to_version: 0, difference }];
-        let (from, to) = (environment("staging"), environment("production"));
+        let from = environment("staging");
+        let to = environment("production");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     })
 }

@@ -296,7 +296,8 @@ fn all_but(world: World, place: Place, words: &str) -> World {
 #[test]
 fn every_way_to_a_value_is_closed_to_who_has_every_right_but_the_one_that_it_takes() {
     let world = full_world();
-    let (whole, mut lines) = (all_but(world.clone(), SYSTEM, ""), Vec::new());
+    let whole = all_but(world.clone(), SYSTEM, "");
+    let mut lines = Vec::new();
     for operation in Operation::ALL {
         for (at, Way { reaches, takes }) in ways(*operation).into_iter().enumerate() {
             let named =

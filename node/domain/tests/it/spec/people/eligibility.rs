@@ -58,9 +58,11 @@ fn populate(world: &mut World, dice: &mut Dice) -> Vec<&'static str> {
 
 #[test]
 fn exactly_those_are_listed_whose_approval_succeeds_also_after_their_tokens_expire() {
-    let (team, mut approvals) = (team(), 0);
+    let team = team();
+    let mut approvals = 0;
     for seed in 0..12 {
-        let (mut world, mut dice) = (team.clone(), Dice::new(seed));
+        let mut world = team.clone();
+        let mut dice = Dice::new(seed);
         let mut able = populate(&mut world, &mut dice);
         world = proposed(world);
         world.establish_all([disable("val"), disable_entity(ANA)].into_iter().filter(|_| dice.once_in(3)));
@@ -91,7 +93,8 @@ fn approvals_through_groups_outlast_their_tokens_but_not_the_membership() {
 
 #[test]
 fn an_approver_is_listed_outside_their_hours_and_network() {
-    let (addresses, hours) = (vec!["10.0.0.0/8".parse().unwrap()], Some(Hours::parse("tue/08:00-08:01").unwrap()));
+    let addresses = vec!["10.0.0.0/8".parse().unwrap()];
+    let hours = Some(Hours::parse("tue/08:00-08:01").unwrap());
     let office = Rule { conditions: Conditions { addresses, hours, ..Conditions::default() }, ..rule("approve", "*") };
     let world = proposed(team().and(done(put_policy("office", vec![office]))).and(done(create_user("uma", &["office"]))));
     assert!(listed(&world).contains(&principal("uma")));

@@ -12,7 +12,8 @@ use std::sync::Arc;
 
 #[test]
 fn the_bytes_of_events_and_rows_about_people_never_change() {
-    let (name, username) = ("Ana".to_owned(), "a".to_owned());
+    let name = "Ana".to_owned();
+    let username = "a".to_owned();
     let attributes =
         Attributes { name, username, groups: Some(vec!["ops".into()]), factors: vec!["otp".into()], mfa: true, ..stated("ana") };
     let profile = Arc::new(LoginProfile {

@@ -73,7 +73,9 @@ fn setting(at: &'static str, pairs: &'static [(&str, &str)]) -> Fact {
     Box::new(move |world| {
         let custom = pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
-        let (environment, path, sealed) = (environment("vault"), path(at), world.seal("settings"));
+        let environment = environment("vault");
+        let path = path(at);
+        let sealed = world.seal("settings");
         world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
     })
 }
@@ -164,7 +166,8 @@ fn refused_by_node(cause: &'static str) -> Request {
 }
 
 fn jwt_login(world: &mut World, holder: &str, issuer: &str, subject: String) -> JwtLogin {
-    let (issuer, token) = (called(issuer), world.draw_hash());
+    let issuer = called(issuer);
+    let token = world.draw_hash();
     world.hold(holder, token);
     let version = world.state.identity().issuer(&issuer).unwrap().version;
     JwtLogin { issuer, version, subject, id: String::new(), expires: world.now.plus_ms(30_000).as_clock_time(), token }

@@ -138,7 +138,9 @@ fn new_ca(ca: &'static str) -> Request {
     Box::new(move |world| {
         let custom = [AuthMount::TRUST, "trust_certificate"].map(|name| (name.to_owned(), ca.to_owned())).into();
         let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
-        let (environment, path, sealed) = (environment("vault"), path("logins-elsewhere/oidc"), world.seal("settings"));
+        let environment = environment("vault");
+        let path = path("logins-elsewhere/oidc");
+        let sealed = world.seal("settings");
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     })
 }

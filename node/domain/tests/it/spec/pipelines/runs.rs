@@ -30,7 +30,8 @@ fn a_run_reads_and_writes_only_its_folders() {
 #[test]
 fn an_identity_token_opens_one_run_and_only_the_same_job_can_ask_again() {
     let world = running();
-    let (token, id) = (world.credential("job"), newest(&world).id);
+    let token = world.credential("job");
+    let id = newest(&world).id;
     let world = world.when("nobody", begin(1)).then_fails_with(&format!("has already opened run {id}"));
     let world = world.when("nobody", begin_with(1, move |asked| asked.token = token)).then_is_done();
     assert_eq!(world.state.areas().pipelines.runs().len(), 1);

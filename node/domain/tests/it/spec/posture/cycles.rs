@@ -44,7 +44,8 @@ fn failed_to_begin(at: &'static str) -> Fact {
         let Command::System(mut upkeep) = rotation::begin(at, "unused")(world) else { panic!("it is the leader's") };
         let SystemCommand::Rotation(begin) = &mut *upkeep else { panic!("it is about a rotation") };
         let RotationSystemCommand::Begin { beginning, failure, .. } = &mut **begin else { panic!("it begins one") };
-        (beginning.candidate, *failure) = (None, "no password field".into());
+        beginning.candidate = None;
+        *failure = "no password field".into();
         Command::System(upkeep)
     }))
 }

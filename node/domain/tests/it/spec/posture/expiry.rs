@@ -63,7 +63,8 @@ fn rising() -> World {
 
 #[test]
 fn nothing_is_rotated_while_the_level_rises_however_that_ends() {
-    let (same, joined) = (members::see(&[(1, "a", true)]), members::see(&[(1, "a", true), (2, "b", false)]));
+    let same = members::see(&[(1, "a", true)]);
+    let joined = members::see(&[(1, "a", true), (2, "b", false)]);
     for (next, level) in [(same, 8), (members::announce(1, 8), 8), (joined, 7), (members::announce(1, 7), 7)] {
         let world = rising().and(generated("key")).and(days(61));
         assert_eq!(step(&world, "key"), None);

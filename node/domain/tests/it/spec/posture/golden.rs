@@ -24,8 +24,9 @@ fn cycle() -> Arc<Cycle> {
         state: *state,
         note: "n".into(),
     };
-    let (findings, health, metrics) =
-        ([("unused".into(), 3)].into(), [("disk".into(), true)].into(), [("tokens".into(), 9)].into());
+    let findings = [("unused".into(), 3)].into();
+    let health = [("disk".into(), true)].into();
+    let metrics = [("tokens".into(), 9)].into();
     Arc::new(Cycle {
         id: 57,
         started_by: Some(principal("ana")),
@@ -46,7 +47,8 @@ fn cycle() -> Arc<Cycle> {
 fn the_bytes_of_posture_events_and_rows_never_change() {
     let periods = TypePeriods { period_ms: Some(9), lead_ms: Some(2) };
     let expiry = Arc::new(ExpirySettings { automatic: Some(false), types: [(SecretType::Tls, periods)].into() });
-    let (allowed, standing) = ([Action::RetryRotation].into(), [(Action::SaveSnapshot, 57)].into());
+    let allowed = [Action::RetryRotation].into();
+    let standing = [(Action::SaveSnapshot, 57)].into();
     let pdca = Arc::new(PdcaSettings { every_ms: 7, apply: true, allowed, standing, unused_after_ms: Some(5) });
     let window = MaintenanceWindow { id: 58, text: "t".into(), starts: Stamp(1), ends: Stamp(2), is_cancelled: true };
     let events = [

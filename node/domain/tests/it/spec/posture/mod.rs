@@ -135,7 +135,8 @@ fn set_pdca(change: PdcaChange) -> Request {
 
 fn plan(apply: bool, allow: &'static [Action], tasks: impl FnOnce(&World) -> Vec<(Action, Target)> + 'static) -> Request {
     Box::new(move |world| {
-        let (allow, tasks) = (allow.iter().copied().collect(), tasks(world));
+        let allow = allow.iter().copied().collect();
+        let tasks = tasks(world);
         ask(PostureCommand::Cycle(CycleStep::Plan { apply, allow, before: Measurement::default(), tasks, omitted_tasks: 0 }))(
             world,
         )

@@ -20,7 +20,9 @@ impl History {
         let mut review = AccessReview::new(&self.0.state);
         for (actor, event) in &self.1 {
             let what = event.audit_target();
-            let (environment, subject, version) = (what.environment, what.subject, what.version);
+            let environment = what.environment;
+            let subject = what.subject;
+            let version = what.version;
             review.record(&RequestGroup { actor, operation: event.operation(), environment, subject, version, count: 1 });
         }
         review
@@ -117,7 +119,8 @@ fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed()
         let Sample::Asked(request) = matrix::samples::sample(*operation) else { continue };
         let mut world = world.clone();
         let command = request(&mut world);
-        let (same, asked) = (command.clone(), world.clone().when("eve", Box::new(|_| command)));
+        let same = command.clone();
+        let asked = world.clone().when("eve", Box::new(|_| command));
         if asked.answer.is_err() {
             continue;
         }

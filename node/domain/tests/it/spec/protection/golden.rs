@@ -49,11 +49,17 @@ fn measure() -> Arc<Measure> {
 #[test]
 fn the_bytes_of_protection_events_and_rows_never_change() {
     use {ProtectionEvent as E, ProtectionRow as R};
-    let (s, ana, home, secret) = (|| "s".to_owned(), || principal("ana"), || environment(HOME), SecretId(5));
-    let (principal, secrets, reason) = ("a*".to_owned(), "b:*".to_owned(), "r".to_owned());
+    let s = || "s".to_owned();
+    let ana = || principal("ana");
+    let home = || environment(HOME);
+    let secret = SecretId(5);
+    let principal = "a*".to_owned();
+    let secrets = "b:*".to_owned();
+    let reason = "r".to_owned();
     let silence =
         Arc::new(Silence { id: 1, rule: RuleKind::Canary, principal, secrets, reason, created_by: ana(), ends: Stamp(2) });
-    let (rule_kind, text) = (RuleKind::Volume, "t".to_owned());
+    let rule_kind = RuleKind::Volume;
+    let text = "t".to_owned();
     let finding = Arc::new(Finding {
         rule: rule_kind,
         record: 1,

@@ -100,7 +100,8 @@ pub(super) fn set(rule: RuleKind, change: RuleChange) -> Request {
 }
 
 fn silence(rule: RuleKind, principal: &str, secrets: &str) -> Request {
-    let (principal, secrets) = (principal.to_owned(), secrets.to_owned());
+    let principal = principal.to_owned();
+    let secrets = secrets.to_owned();
     ask(ProtectionCommand::Silence { rule, principal, secrets, duration_ms: HOUR_MS, reason: "a migration".into() })
 }
 
@@ -120,7 +121,8 @@ fn remove_canary(at: &str) -> Request {
 }
 
 fn finding(rule: RuleKind, record: u64, world: &World, who: Option<&str>) -> Finding {
-    let (subject, text) = (who.unwrap_or("production:app/a").to_owned(), "it did too much".to_owned());
+    let subject = who.unwrap_or("production:app/a").to_owned();
+    let text = "it did too much".to_owned();
     Finding { rule, record, at: world.now, subject, text, principal: who.map(principal), environment: Some(environment(HOME)) }
 }
 

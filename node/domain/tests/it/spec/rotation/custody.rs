@@ -213,7 +213,8 @@ fn passwords() -> Generator {
 
 fn generated() -> Fact {
     done(Box::new(|world| {
-        let (version, generator) = (world.secret(KEY).newest, Box::new(passwords()));
+        let version = world.secret(KEY).newest;
+        let generator = Box::new(passwords());
         command(RotationCommand::SetGenerator { environment: environment(HOME), path: path(KEY), version, generator })
     }))
 }
@@ -247,7 +248,8 @@ fn requested() -> Fact {
 }
 
 fn request(is_emergency: bool) -> Request {
-    let (environment, paths) = (environment(HOME), vec![path(KEY)]);
+    let environment = environment(HOME);
+    let paths = vec![path(KEY)];
     ask(RotationCommand::Now { environment, paths, reason: "a drill".into(), is_emergency })
 }
 

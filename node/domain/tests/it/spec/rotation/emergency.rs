@@ -13,7 +13,9 @@ fn wants(approvals: u32) -> Request {
 }
 
 fn emergency(at: &str) -> Request {
-    let (environment, paths, reason) = (environment(HOME), vec![path(at)], "a laptop is gone".to_owned());
+    let environment = environment(HOME);
+    let paths = vec![path(at)];
+    let reason = "a laptop is gone".to_owned();
     ask(RotationCommand::Now { environment, paths, reason, is_emergency: true })
 }
 
@@ -49,7 +51,8 @@ fn nothing_changes_in_an_emergency_before_another_person_has_approved_it() {
         granted("eve", "approve", "db/other"),
     ]);
     let asked = world.when("ana", emergency("db/a")).then_versions([1]);
-    let (id, home) = (newest(&asked.world), |world: &World| world.state.rotation().environment(&environment(HOME)).clone());
+    let id = newest(&asked.world);
+    let home = |world: &World| world.state.rotation().environment(&environment(HOME)).clone();
     assert!(home(&asked.world).queued.is_empty(), "nothing changes yet");
     let asked = asked.when("ana", approve(id)).then_denies(&format!(
         "ana may not approve emergency {id} in production: the requester of an emergency cannot approve it: another principal \
@@ -132,7 +135,8 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
 
 #[test]
 fn programs_have_time_to_move_over_unless_it_is_an_emergency() {
-    let (reason, paths) = (String::new(), vec![path("db/a")]);
+    let reason = String::new();
+    let paths = vec![path("db/a")];
     let at_leisure = RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false };
     let is_urgent = |world: &World| world.state.rotation().environment(&environment(HOME)).is_urgent(world.secret("db/a").id);
     let world = given([added("db/a", 1), daily("db/a")]).when("root", ask(at_leisure)).then_is_done();
@@ -143,7 +147,8 @@ fn programs_have_time_to_move_over_unless_it_is_an_emergency() {
 #[test]
 fn an_ordinary_change_does_not_take_the_place_of_an_emergency() {
     let at_leisure = || {
-        let (reason, paths) = (String::new(), vec![path("db/a")]);
+        let reason = String::new();
+        let paths = vec![path("db/a")];
         ask(RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false })
     };
     let words = "db/a is at in an emergency rotation, not done with it first: a normal rotation would keep the old value valid for \
@@ -159,7 +164,8 @@ fn an_emergency_is_shown_to_whom_it_concerns_and_not_to_who_knows_the_id_of_a_re
     let people = [granted("ana", "update", "db/*"), granted("bob", "approve", "db/*"), granted("eve", "update", "db/*")];
     let world = people.into_iter().fold(given([done(wants(2)), added("db/a", 1), daily("db/a")]), World::and);
     let asked = world.when_under((7, 7), "ana", emergency("db/a"));
-    let (id, home) = (newest(&asked.world), environment(HOME));
+    let id = newest(&asked.world);
+    let home = environment(HOME);
     let found = |who: &str| asked.world.state.emergency_of(&principal(who), &home, &[7; 16]).map(|known| known.id);
     assert_eq!((found("ana"), found("eve")), (Some(id), None));
     // Nor to who approved it once, and may not any more.

@@ -32,7 +32,8 @@ fn whoever_governs_a_connection_by_its_path_governs_no_secret_of_its_name() {
 
 #[test]
 fn a_denial_of_a_connection_counts_by_either_of_its_names() {
-    let (name, path) = ("orders-db", "~databases/config/orders-db");
+    let name = "orders-db";
+    let path = "~databases/config/orders-db";
     for (allowed, taken) in [(name, path), (path, name)] {
         let world = given([granted("ana", "governance", allowed), denied("ana", "governance", taken)]);
         let asked = world.when("ana", ask(put_connection(None)));
@@ -60,7 +61,8 @@ fn a_secret_changes_when_somebody_has_put_a_better_value_and_asks_again() {
     let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let refused = RunStep::Refused { why: "no".into() };
     let world = world.when("nobody", step("db/a", refused)).when("nobody", step("db/a", RunStep::Undone)).then_is_done();
-    let (environment, paths) = (environment(HOME), vec![path("db/a")]);
+    let environment = environment(HOME);
+    let paths = vec![path("db/a")];
     let now = RotationCommand::Now { environment: environment.clone(), paths, reason: String::new(), is_emergency: false };
     let asked = world.when("root", put("db/a")).when("root", ask(now));
     let asked = asked.recording(["rotation.cancel production db/a done", "rotation.now production db/a done"]);

@@ -108,7 +108,9 @@ fn schedules() -> Vec<(&'static str, Schedule)> {
 }
 
 fn events() -> Vec<(String, RotationEvent)> {
-    let (place, at, secret) = (environment(HOME), path("db/a"), SecretId(70_000));
+    let place = environment(HOME);
+    let at = path("db/a");
+    let secret = SecretId(70_000);
     let text = || "why".to_owned();
     let mut events = vec![
         RotationEvent::ConnectionPut { environment: place.clone(), connection: connection(Some("db/admin")) },
@@ -162,7 +164,8 @@ fn events_of_issuing() -> Vec<(String, RotationEvent)> {
         RunStep::KeyRevoked { id: "old".into() },
         RunStep::KeysLeft { ids: vec!["unproven".into()] },
     ];
-    let (secret, run) = (SecretId(70_000), 70_001);
+    let secret = SecretId(70_000);
+    let run = 70_001;
     let stepped = |step| RotationEvent::RunStepped { environment: environment(HOME), path: path("db/a"), secret, run, step };
     let put = |kind: SystemKind| {
         let connection = Box::new(Connection { kind, ..*connection(None) });

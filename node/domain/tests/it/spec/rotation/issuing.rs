@@ -7,7 +7,8 @@ use node_domain::rotation::KeyLedger;
 const AT: &str = "vendor-key";
 
 fn put_issuer(kind: SystemKind) -> RotationCommand {
-    let (address, database) = ("https://keys.example.org".to_owned(), String::new());
+    let address = "https://keys.example.org".to_owned();
+    let database = String::new();
     let connection = Box::new(Connection { kind, address, database, ..*connection(Some("vendor-admin")) });
     RotationCommand::PutConnection { environment: environment(HOME), connection }
 }
@@ -93,7 +94,8 @@ fn the_ledger_follows_a_key_from_its_request_until_readers_have_it() {
 #[test]
 fn the_address_stays_while_a_rotation_has_keys_there_unless_that_fails() {
     let moved = || {
-        let (address, database) = ("https://other.example.org".to_owned(), String::new());
+        let address = "https://other.example.org".to_owned();
+        let database = String::new();
         let connection = Connection { kind: SystemKind::KeyWebhook, address, database, ..*connection(Some("vendor-admin")) };
         ask(RotationCommand::PutConnection { environment: environment(HOME), connection: Box::new(connection) })
     };

@@ -17,7 +17,8 @@ fn cancel() -> Request {
 }
 
 fn change_now() -> Request {
-    let (reason, paths) = (String::new(), vec![path("db/a")]);
+    let reason = String::new();
+    let paths = vec![path("db/a")];
     ask(RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false })
 }
 

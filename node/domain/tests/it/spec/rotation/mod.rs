@@ -128,7 +128,8 @@ fn run(world: &World, at: &str) -> Run {
 /// The leader begins a rotation with this new value, by the schedule that counts.
 pub(crate) fn begin(at: &'static str, value: &'static str) -> Request {
     Box::new(move |world| {
-        let (secret, sealed) = (world.secret(at), world.seal(value));
+        let secret = world.secret(at);
+        let sealed = world.seal(value);
         let home = world.state.rotation().environment(&environment(HOME));
         let schedule = home.schedule_on_request(&secret).expect("a schedule is about it");
         let beginning = RunStart {
@@ -455,7 +456,8 @@ fn what_is_wanted_while_an_outside_system_gets_the_current_value_back_is_done_af
     let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_outside("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let ended = |world: World| {
-        let (reason, paths) = ("a laptop is gone".into(), vec![path("db/a")]);
+        let reason = "a laptop is gone".into();
+        let paths = vec![path("db/a")];
         let now = RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: true };
         let world = world.when("root", ask(now)).when("nobody", step("db/a", RunStep::Undone)).then_is_done();
         let home = world.state.rotation().environment(&environment(HOME));

@@ -79,7 +79,10 @@ impl Effect {
     /// Whoever asked for it has heard that it was done.
     fn note(&self, seen: &mut TargetObservations) {
         match self {
-            Effect::Set(_) => (seen.was_set, seen.works) = (true, None),
+            Effect::Set(_) => {
+                seen.was_set = true;
+                seen.works = None;
+            }
             Effect::ShutOut(user) => seen.disabled_users.push((*user).to_owned()),
         }
     }
@@ -201,7 +204,8 @@ impl World {
         }
         assert!(self.log.run(two).is_some_and(|run| run.can_publish()), "{self:?}");
         let mut after = self.clone();
-        let (candidate, version) = (self.log.login(WhichPassword::New), self.log.current.1 + 1);
+        let candidate = self.log.login(WhichPassword::New);
+        let version = self.log.current.1 + 1;
         after.log.current = (candidate, version);
         after.log.run = Some(Position { phase: Phase::Grace, is_given_up: false, version, candidate: None });
         after.look()
@@ -283,7 +287,9 @@ impl World {
     fn linger(&self, two: bool) -> Vec<World> {
         let Some(rival) = &self.rival else { return Vec::new() };
         let gone = World { rival: None, ..self.clone() };
-        let (mut on, mut seen, mut ways) = (self.clone(), rival.seen.clone(), vec![gone.clone()]);
+        let mut on = self.clone();
+        let mut seen = rival.seen.clone();
+        let mut ways = vec![gone.clone()];
         let Some(action) = rival.known.next(two, &rival.seen) else { return ways };
         if let Action::Test(whose) = action {
             let (user, password) = rival.known.login(whose);
@@ -306,7 +312,8 @@ impl World {
         let calm = World { people: self.people - 1, ..self.clone() };
         let put = |user: &'static str| {
             let mut put = calm.clone();
-            (put.log.current, put.log.is_deleted) = (((user, 100), self.log.current.1 + 1), false);
+            put.log.current = ((user, 100), self.log.current.1 + 1);
+            put.log.is_deleted = false;
             put.outside.insert(user, 100);
             put
         };

@@ -19,7 +19,10 @@ fn full_store(kind: StoreKind) -> Arc<Store> {
 fn full_route() -> Arc<Route> {
     let scans = [(name("s"), Scan { index: 4, begins: Stamp(5), ends: Stamp(6), error: "e".into() })].into();
     let status = RouteStatus { is_paused: true, is_removing: false, scan_wanted: 3, scans, confirmed: Stamp(7) };
-    let (kind, tags, field, remote_prefix) = (Some(SecretType::Database), vec!["t".into()], "f".into(), "r/".into());
+    let kind = Some(SecretType::Database);
+    let tags = vec!["t".into()];
+    let field = "f".into();
+    let remote_prefix = "r/".into();
     Arc::new(Route {
         kind,
         tags,
@@ -64,7 +67,9 @@ fn full_copy(kind: DriftKind, keep: Keep) -> Arc<StoreCopy> {
 
 fn events() -> Vec<(String, StoresEvent)> {
     use {CopyStep as C, RouteStep as R, StoreStep as S, StoresEvent as E};
-    let (home, subject, mut events) = (|| environment(HOME), || "s".to_owned(), Vec::new());
+    let home = || environment(HOME);
+    let subject = || "s".to_owned();
+    let mut events = Vec::new();
     for (step, kind) in [S::Put, S::Resumed, S::Deleted, S::Down, S::Up].into_iter().zip(StoreKind::ALL.iter().cycle()) {
         events.push((
             format!("Store/{step:?}"),

@@ -24,7 +24,8 @@ const MINUTE_MS: u64 = 60_000;
 
 pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     use Operation as O;
-    let (environment, reading) = (environment(HOME), |reaches| vec![Way { reaches, takes: Takes::Right(Some(HOME), "read") }]);
+    let environment = environment(HOME);
+    let reading = |reaches| vec![Way { reaches, takes: Takes::Right(Some(HOME), "read") }];
     let (request, ways) = match operation {
         O::StorePut => {
             (put_store(store("new", StoreKind::Vault)), reading("its credential, at an address that the caller chooses"))
@@ -185,7 +186,8 @@ fn upkeep(upkeep: StoresSystemCommand) -> Command {
 
 fn set_breaker(store: &'static str, is_open: bool) -> Request {
     Box::new(move |world| {
-        let (version, error) = (home(world).stores[store].version, is_open.then(|| "connection refused".to_owned()));
+        let version = home(world).stores[store].version;
+        let error = is_open.then(|| "connection refused".to_owned());
         upkeep(StoresSystemCommand::SetBreaker { environment: environment(HOME), store: name(store), version, error })
     })
 }
@@ -193,7 +195,8 @@ fn set_breaker(store: &'static str, is_open: bool) -> Request {
 fn scanned(route: &'static str, store: &'static str) -> Request {
     Box::new(move |world| {
         let scan = Scan { index: world.state.revision().0, begins: world.now, ends: world.now, error: String::new() };
-        let (environment, version) = (environment(HOME), home(world).routes[route].version);
+        let environment = environment(HOME);
+        let version = home(world).routes[route].version;
         upkeep(StoresSystemCommand::Scanned {
             environment,
             route: name(route),
@@ -211,8 +214,8 @@ fn removed(route: &'static str) -> Request {
 
 /// The update that the leader would plan now for one secret.
 fn planned(world: &World, store: &str, at: &str, step: CopyStep) -> CopyUpdate {
-    let (route, known) =
-        (&home(world).routes[if store == "aws" { "rds" } else { "apps" }], home(world).copy(&name(store), &path(at)));
+    let route = &home(world).routes[if store == "aws" { "rds" } else { "apps" }];
+    let known = home(world).copy(&name(store), &path(at));
     let copy =
         known.map_or_else(|| StoreCopy::new(route, &name(store), &path(at), at.to_owned()), |known| StoreCopy::clone(known));
     CopyUpdate { step, copy, newest: world.secret_in(HOME, at).map_or(0, |secret| secret.newest), values: Vec::new() }
@@ -245,8 +248,12 @@ pub(super) fn update(
 /// `bao` has the newest version.
 pub(super) fn synced(at: &'static str) -> Fact {
     done(update("bao", at, CopyStep::Confirmed, move |world, update| {
-        let (secret, copy) = (world.secret(at), &mut update.copy);
-        (copy.secret, copy.version, copy.remote, copy.intent) = (secret.id, secret.newest, Some("1".to_owned()), 0);
+        let secret = world.secret(at);
+        let copy = &mut update.copy;
+        copy.secret = secret.id;
+        copy.version = secret.newest;
+        copy.remote = Some("1".to_owned());
+        copy.intent = 0;
     }))
 }
 

@@ -5,7 +5,9 @@ use node_domain::decide::after_restore::{AfterRestore, Restore};
 
 /// Makes the requests, and restores to before them. Also returns the operations to review.
 fn restored<const N: usize>(point: &World, requests: [Request; N]) -> (World, Vec<&'static str>) {
-    let (mut live, mut new, mut to_review) = (point.clone(), point.clone(), Vec::new());
+    let mut live = point.clone();
+    let mut new = point.clone();
+    let mut to_review = Vec::new();
     for request in requests {
         let asked = live.when("root", request);
         for event in &asked.decision.events {
@@ -43,7 +45,8 @@ fn a_restore_removes_no_copies_from_a_store() {
 
 #[test]
 fn a_pause_brings_no_later_settings_and_a_store_in_use_stays() {
-    let (pause, resume) = (change("apps", RouteAction::Pause), change("apps", RouteAction::Resume));
+    let pause = change("apps", RouteAction::Pause);
+    let resume = change("apps", RouteAction::Resume);
     let (new, to_review) =
         restored(&given([routes()]), [put_route(push("apps", "app/", "spare")), pause, resume, delete_store("bao")]);
     assert_eq!((route(&new, "apps").store.as_str(), route(&new, "apps").status.is_paused), ("bao", true));
@@ -52,7 +55,8 @@ fn a_pause_brings_no_later_settings_and_a_store_in_use_stays() {
 
 #[test]
 fn a_resume_undoes_only_a_pause_from_after_the_restore_point() {
-    let (pause, resume) = (|| change("apps", RouteAction::Pause), || change("apps", RouteAction::Resume));
+    let pause = || change("apps", RouteAction::Pause);
+    let resume = || change("apps", RouteAction::Resume);
     assert!(!route(&restored(&given([routes()]), [pause(), resume()]).0, "apps").status.is_paused);
     assert!(route(&restored(&given([routes(), done(pause())]), [resume()]).0, "apps").status.is_paused);
 }

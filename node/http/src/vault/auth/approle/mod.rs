@@ -107,7 +107,10 @@ impl Role<'_> {
 pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
     let mut segments = rest.splitn(4, '/');
     let mut next = || segments.next().unwrap_or_default();
-    let (resource, name, part, action) = (next(), next(), next(), next());
+    let resource = next();
+    let name = next();
+    let part = next();
+    let action = next();
     let role = Role { vault, call, name, machine: mount.identity(&mount.stored_name(name)) };
     if resource == "role" && !name.is_empty() {
         // Authorize first. Handlers often start with a read, and the record of a denied read would not show the operation that
@@ -380,7 +383,8 @@ async fn set_public(role: &Role<'_>, is_public: bool) -> Result<(), Refusal> {
 /// Saves a role's settings, after applying the request's `secret_id_ttl` and `secret_id_num_uses`.
 async fn save_settings(role: &Role<'_>, mut settings: Entry) -> Result<(), Refusal> {
     let call = role.call;
-    let (ttl_ms, uses) = (call.duration_ms("secret_id_ttl")?, call.number("secret_id_num_uses")?);
+    let ttl_ms = call.duration_ms("secret_id_ttl")?;
+    let uses = call.number("secret_id_num_uses")?;
     for (name, value) in [("ttl_ms", ttl_ms), ("uses", uses)] {
         value.map(|value| settings.insert(name.to_owned(), value.to_string()));
     }

@@ -9,7 +9,8 @@ use node_domain::operation::ROLE_IDS_LEVEL;
 use node_domain::policy::vault_settings::{MACHINE, ROLE_ID, UNRECORDED};
 
 pub(super) async fn set_custom(role: &Role<'_>) -> Result<Reply, Refusal> {
-    let (vault, call) = (role.vault, role.call);
+    let vault = role.vault;
+    let call = role.call;
     require_root_namespace(call)?;
     let role_id = call.nonempty_text("role_id")?.ok_or_else(|| Refusal::invalid("missing role_id"))?;
     role.check_exists().await?;

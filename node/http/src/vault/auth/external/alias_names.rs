@@ -56,7 +56,8 @@ pub(super) fn claim_warning(claim: &str) -> Option<String> {
 
 /// Whether the mount has any entity alias. Only then does the `user_claim` of its roles matter.
 pub(super) fn has_aliases(vault: &Vault, mount: &Mount<'_>) -> bool {
-    let (view, accessor) = (vault.services.view(), mount.accessor());
+    let view = vault.services.view();
+    let accessor = mount.accessor();
     view.state.areas().entities.entries().any(|entry| entry.alias().is_some_and(|alias| alias.mount == accessor))
 }
 

@@ -24,7 +24,8 @@ impl Role<'_> {
     /// Returns the proof for the role's next version, written by the caller. Returns `None` if this node's state does not allow
     /// the caller to grant `grants`.
     pub(super) fn proof(&self, settings: &Map<String, Value>, grants: &v1::Grants) -> Option<String> {
-        let (caller, grants) = (self.caller()?, identity::parse_grants(Some(grants)).ok()?);
+        let caller = self.caller()?;
+        let grants = identity::parse_grants(Some(grants)).ok()?;
         let view = self.vault.services.view();
         // Granting nothing needs no permission.
         let grants_nothing = grants.policies.is_empty() && grants.roles.is_empty();
@@ -41,8 +42,8 @@ impl Role<'_> {
         if self.active_grants().is_some_and(|grants| grants.policies.is_empty() && grants.roles.is_empty()) {
             return true;
         }
-        let (view, default) =
-            (self.vault.services.view(), v1::Grants { policies: vec![DEFAULT.to_owned()], ..requested.clone() });
+        let view = self.vault.services.view();
+        let default = v1::Grants { policies: vec![DEFAULT.to_owned()], ..requested.clone() };
         let may_grant =
             identity::parse_grants(Some(&default)).is_ok_and(|default| view.state.could_grant_by_role(&caller, None, &default));
         !(may_grant || view.state.has_root(&caller) || self.vault.acl_sudo(self.call).is_some())
@@ -79,7 +80,8 @@ impl Role<'_> {
     }
 
     fn caller(&self) -> Option<Arc<Token>> {
-        let ((credential, _), view) = (self.call.token_and_ip(), self.vault.services.view());
+        let (credential, _) = self.call.token_and_ip();
+        let view = self.vault.services.view();
         credential.and_then(|hash| view.state.token(&hash)).cloned()
     }
 }

@@ -171,7 +171,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_role_lets_in_no_certificate_that_the_client_does_not_mean() {
-        let (authority, other, own) = (made(true), made(true), made(false));
+        let authority = made(true);
+        let other = made(true);
+        let own = made(false);
         let der = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
         let trusted = [der(&authority)];
         let (sans, common) = allowed_names(&Call::test_write(json!({ "certificate": own })).await, &trusted).unwrap();

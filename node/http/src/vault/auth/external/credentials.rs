@@ -34,7 +34,8 @@ pub(super) async fn store(
 ) -> Result<Option<PendingCredential>, Refusal> {
     // `vault write … bindpass=-` includes the trailing line break, which is never part of the credential.
     let secret = secret.trim_end_matches(['\r', '\n']);
-    let (environment, path) = (VAULT_ENV.to_owned(), secret_path(mount));
+    let environment = VAULT_ENV.to_owned();
+    let path = secret_path(mount);
     if secret.is_empty() {
         // Delete it before the configuration changes, so that it is never sent to the next provider.
         let request = v1::VersionsRequest { environment: environment.clone(), path: path.clone(), ..Default::default() };

@@ -42,7 +42,8 @@ pub(super) fn key_source(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refus
         }
     }
     let kubernetes_url = setting("kubernetes_host")?.map(|host| format!("{}/openid/v1/jwks", host.trim_end_matches('/')));
-    let (configured, found) = (setting("jwks_url")?, setting(FOUND_JWKS_URL)?);
+    let configured = setting("jwks_url")?;
+    let found = setting(FOUND_JWKS_URL)?;
     let url = if found.as_deref() == Some(OWN_KEYS) { found } else { configured.or(found).or(kubernetes_url) };
     Ok(url.map(v1::issuer::Keys::JwksUrl))
 }
@@ -329,13 +330,15 @@ mod tests {
     async fn put_for_browser(mount: &Value, more: Value) -> Result<Option<v1::Issuer>, Refusal> {
         let mut whole = json!({ "user_claim": "email", "allowed_redirect_uris": "http://localhost:8250/oidc/callback" });
         whole.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-        let (mount, role) = (Call::test_write(mount.clone()).await, Call::test_write(whole).await);
+        let mount = Call::test_write(mount.clone()).await;
+        let role = Call::test_write(whole).await;
         build_issuer("oidc", "people".into(), Some(&mount), &role, v1::Grants::default())
     }
 
     #[tokio::test]
     async fn people_come_with_a_browser_once_their_issuer_knows_this_cluster() {
-        let (url, keys) = ("https://idp.example.org", "https://idp.example.org/keys");
+        let url = "https://idp.example.org";
+        let keys = "https://idp.example.org/keys";
         let mut mount = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", FOUND_JWKS_URL: keys });
         assert!(put_for_browser(&mount, json!({})).await.unwrap().is_none(), "nobody has said the secret of the client");
         mount[ENDPOINTS_KEY] = json!({});

@@ -86,7 +86,8 @@ impl LdapMount<'_> {
 
     /// Returns the mount's active roles, including those without stored settings.
     fn active_roles(&self) -> Vec<IdentityName> {
-        let (view, keys) = (self.vault.services.view(), self.keys());
+        let view = self.vault.services.view();
+        let keys = self.keys();
         view.state.identity().issuers().filter(|role| role.keys == keys).map(|role| role.name.clone()).collect()
     }
 
@@ -167,7 +168,9 @@ impl LdapMount<'_> {
         for policy in &mapping.policies {
             self.vault.ensure_policy(self.call, policy).await?;
         }
-        let (before, granted, stored) = (self.active_policies(&role), self.grants_for(&mapping)?, self.stored_role(&key));
+        let before = self.active_policies(&role);
+        let granted = self.grants_for(&mapping)?;
+        let stored = self.stored_role(&key);
         let mut body =
             Map::from_iter([("policies".to_owned(), json!(mapping.policies)), ("groups".to_owned(), json!(mapping.groups))]);
         if stored.is_caller_root() {
@@ -185,7 +188,8 @@ impl LdapMount<'_> {
 
     /// Returns the policies that a role of this mount grants, or none if it is inactive.
     fn active_policies(&self, role: &IdentityName) -> Vec<String> {
-        let (view, keys) = (self.vault.services.view(), self.keys());
+        let view = self.vault.services.view();
+        let keys = self.keys();
         let role = view.state.identity().issuer(role).filter(|role| role.keys == keys);
         role.into_iter().flat_map(|role| &role.grants.policies).map(ToString::to_string).collect()
     }
@@ -213,9 +217,11 @@ impl LdapMount<'_> {
     /// Updates the roles of a group's local members after its policies have changed from `before`. Returns a warning for each
     /// member who could not be updated.
     async fn refresh_members(&self, group: &str, before: &[String]) -> Result<Vec<String>, Refusal> {
-        let (mut warnings, needle) = (Vec::new(), format!(",{group},"));
+        let mut warnings = Vec::new();
+        let needle = format!(",{group},");
         for (key, name, _) in self.list_mappings("users").into_iter().filter(|(_, _, groups)| groups.contains(&needle)) {
-            let ((role, expected_key), stored) = (self.role_and_key("users", &name)?, self.stored_role(&key));
+            let (role, expected_key) = self.role_and_key("users", &name)?;
+            let stored = self.stored_role(&key);
             let Some(body) = stored.load().await? else { continue };
             let granted = if expected_key == key { self.member_grants(&role, &stored, body, (group, before))? } else { None };
             let result = match granted {
@@ -250,8 +256,8 @@ impl LdapMount<'_> {
         if !is_member || !stored.has_author_proof(&body) {
             return Ok(None);
         }
-        let (current, mut granted) =
-            (self.active_policies(&self.role_and_key("groups", group)?.0), self.grants_for(&self.parse_mapping(body)?)?);
+        let current = self.active_policies(&self.role_and_key("groups", group)?.0);
+        let mut granted = self.grants_for(&self.parse_mapping(body)?)?;
         // From the user's other groups, keep only policies that the user already holds, unless root wrote the mapping.
         granted.policies.retain(|policy| is_by_root || held.contains(policy) || current.contains(policy));
         Ok(Some(granted))
@@ -303,7 +309,8 @@ impl LdapMount<'_> {
         claim: Option<(&str, &str)>,
         granted: &v1::Grants,
     ) -> Result<Result<Issuer, Rejection>, Refusal> {
-        let (keys, view) = (self.keys(), self.vault.services.view());
+        let keys = self.keys();
+        let view = self.vault.services.view();
         if view.state.identity().issuer(&name).is_some_and(|existing| existing.keys != keys) {
             let why = format!("{name} already exists and was not created through the Vault API: delete it first");
             return Err(Refusal::invalid(why).recorded());
@@ -326,7 +333,9 @@ impl LdapMount<'_> {
     }
 
     async fn log_in(&self, name: &str) -> Result<Reply, Refusal> {
-        let (vault, call, mount) = (self.vault, self.call, self.mount);
+        let vault = self.vault;
+        let call = self.call;
+        let mount = self.mount;
         if vault.entry(MOUNTS, mount.path).is_none() {
             return Err(Refusal::invalid("ldap backend not configured"));
         }
@@ -369,8 +378,10 @@ impl LdapMount<'_> {
 
 /// Returns the prefix of the mount's role names. A long path is shortened, unless an earlier release has created roles with it.
 pub(super) fn role_prefix(vault: &Vault, mount: &Mount<'_>) -> String {
-    let (full, short) = (name_prefix(mount.path), short_prefix(mount.path));
-    let (view, keys) = (vault.services.view(), IssuerKeys::for_ldap(mount.path));
+    let full = name_prefix(mount.path);
+    let short = short_prefix(mount.path);
+    let view = vault.services.view();
+    let keys = IssuerKeys::for_ldap(mount.path);
     let uses_full = full == short || view.state.identity().issuers_with_prefix(&full).any(|role| role.keys == keys);
     if uses_full { full } else { short }
 }

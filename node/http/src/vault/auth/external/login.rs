@@ -65,7 +65,8 @@ pub(super) async fn finish_login(
     role: &str,
 ) -> Result<Reply, Refusal> {
     let token = response.details.unwrap_or_default();
-    let (mounts, view) = (vault.token_auth_mounts(&token), vault.services.view());
+    let mounts = vault.token_auth_mounts(&token);
+    let view = vault.services.view();
     let issuer = alias_names::token_issuer(&view.state, &token);
     // `holdfast issuer` can replace a role's issuer with another one, whose user names must not become aliases at this mount.
     let role_entry = |role: &str| {

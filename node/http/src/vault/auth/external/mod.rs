@@ -138,7 +138,8 @@ impl Role<'_> {
     async fn activate(&self, settings: &Call, mut grants: v1::Grants) -> Result<Option<String>, Refusal> {
         // Vault clients cannot set Holdfast roles and environments, so keep the existing ones.
         if let Some(active) = self.active_grants().as_ref().map(identity::grants_to_proto) {
-            (grants.roles, grants.environments) = (active.roles, active.environments);
+            grants.roles = active.roles;
+            grants.environments = active.environments;
         }
         if self.mount.kind == "cert" {
             let role = certificates::build_role(self.vault, self.identity(), settings, grants)?;
@@ -169,7 +170,8 @@ impl Role<'_> {
         if role_names::is_issuer_of_other(self.vault, self.mount, &self.name) {
             return Ok(());
         }
-        let (name, call) = (self.identity(), self.call);
+        let name = self.identity();
+        let call = self.call;
         let deleted = match self.mount.kind {
             "cert" => {
                 client!(call.requester(), cert_roles_client::CertRolesClient).delete(v1::CertRoleRequest { name }).await.map(drop)

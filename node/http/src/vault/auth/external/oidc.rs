@@ -99,8 +99,8 @@ async fn auth_url(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply
         at: call.clock.as_ms() / 1000,
         id: uuid::Uuid::new_v4(),
     };
-    let (client_id, scopes) =
-        (config.text("oidc_client_id")?.unwrap_or_default(), settings.texts("oidc_scopes")?.unwrap_or_default());
+    let client_id = config.text("oidc_client_id")?.unwrap_or_default();
+    let scopes = settings.texts("oidc_scopes")?.unwrap_or_default();
     let url = pending.auth_url(endpoints, &client_id, &scopes, seconds(&settings, "max_age")?, &hash);
     Ok(Reply::data(json!({ "auth_url": url })))
 }
@@ -126,7 +126,9 @@ async fn callback(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply
     let role = load_unchecked(vault, call, ROLES, &role_key).await?.ok_or_else(|| failed("Role could not be found"))?;
     if let Some(error) = call.nonempty_text("error")? {
         let more = call.text("error_description")?.unwrap_or_default();
-        let (role, why, more) = (&pending.role, truncate(&error), truncate(&more));
+        let role = &pending.role;
+        let why = truncate(&error);
+        let more = truncate(&more);
         tracing::warn!(mount = mount.path, ?role, ?why, ?more, "the identity provider rejected an OIDC browser login");
         let known = OAUTH_ERRORS.into_iter().find(|known| error.trim().eq_ignore_ascii_case(known));
         return Err(failed(

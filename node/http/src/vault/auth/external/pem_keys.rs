@@ -45,7 +45,8 @@ mod tests {
     #[test]
     fn public_keys_become_a_set_that_tokens_are_held_against() {
         let pair = |algorithm| KeyPair::generate_for(algorithm).unwrap();
-        let (curve, edwards) = (pair(&PKCS_ECDSA_P256_SHA256), pair(&PKCS_ED25519));
+        let curve = pair(&PKCS_ECDSA_P256_SHA256);
+        let edwards = pair(&PKCS_ED25519);
         let certificate = CertificateParams::default().self_signed(&curve).unwrap().pem();
         let set = key_set(&[curve.public_key_pem(), edwards.public_key_pem(), certificate]).unwrap();
         let parsed = jwks::parse(set.as_bytes()).unwrap();

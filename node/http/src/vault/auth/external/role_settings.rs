@@ -86,7 +86,8 @@ mod tests {
 
     #[tokio::test]
     async fn policies_that_a_role_does_not_give_are_not_taken_for_said() {
-        let (call, app) = (Call::test_write(json!({})).await, [PolicyName::parse("app").unwrap()]);
+        let call = Call::test_write(json!({})).await;
+        let app = [PolicyName::parse("app").unwrap()];
         for (said, left) in [
             (json!({ "token_policies": "app,default", "ttl": "1h" }), json!({ "token_policies": "app,default", "ttl": "1h" })),
             (json!({ "token_policies": ["app", "admin"] }), json!({ "token_policies": ["app"] })),

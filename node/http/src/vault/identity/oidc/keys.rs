@@ -28,8 +28,10 @@ pub(super) async fn read(vault: &Vault, call: &Call, name: &str) -> Result<Reply
 
 pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
     let seconds = |name: &str| Ok::<_, Refusal>(call.duration_ms(name)?.map(|ms| ms / 1000));
-    let (rotation, verification) = (seconds("rotation_period")?, seconds("verification_ttl")?);
-    let (algorithm, clients) = (call.nonempty_text("algorithm")?, call.texts("allowed_client_ids")?);
+    let rotation = seconds("rotation_period")?;
+    let verification = seconds("verification_ttl")?;
+    let algorithm = call.nonempty_text("algorithm")?;
+    let clients = call.texts("allowed_client_ids")?;
     authorize(vault, call).await?;
     let before = key_settings(vault, name);
     let current = before.clone().unwrap_or_else(Settings::new);
@@ -80,7 +82,8 @@ fn check_settings(vault: &Vault, name: &str, after: &Settings) -> Result<(), Str
 async fn save(vault: &Vault, call: &Call, name: &str, settings: &Settings) -> Result<(), Refusal> {
     vault.ensure_settings_env(call).await?;
     let mut transit = client!(call.requester(), transit_client::TransitClient);
-    let (environment, path) = (VAULT_ENV.to_owned(), key_path(name, &settings.algorithm));
+    let environment = VAULT_ENV.to_owned();
+    let path = key_path(name, &settings.algorithm);
     let rotate_every_ms = settings.rotation_seconds * 1000;
     let kind = settings.kind().map(|(kind, _)| kind.word().to_owned()).unwrap_or_default();
     let request = v1::CreateTransitKeyRequest {

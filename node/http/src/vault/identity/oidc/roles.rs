@@ -33,8 +33,10 @@ pub(super) async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Rep
 
 pub(super) async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
     let text = |name: &str| call.nonempty_text(name);
-    let (key, client_id) = (text("key")?, text("client_id")?);
-    let (ttl_ms, template) = (call.duration_ms("ttl")?, call.text("template")?);
+    let key = text("key")?;
+    let client_id = text("client_id")?;
+    let ttl_ms = call.duration_ms("ttl")?;
+    let template = call.text("template")?;
     authorize(vault, call).await?;
     let before = settings::role(vault, name);
     let bad = |why: String| Refusal::invalid(why).recorded();

@@ -85,7 +85,8 @@ impl Settings {
         .into();
         entry.extend(self.ttl_override.map(|(version, seconds)| ("hurried".to_owned(), format!("{version} {seconds}"))));
         entry.extend(self.pinned_start.map(|(version, start)| ("pinned".to_owned(), format!("{version} {}", start.0))));
-        let (mut rest, mut number) = (self.clients.join(","), 0);
+        let mut rest = self.clients.join(",");
+        let mut number = 0;
         while !rest.is_empty() {
             let more = rest.split_off(rest.floor_char_boundary(CUSTOM_VALUE_BYTES_MAX));
             entry.insert(format!("clients{number:02}"), std::mem::replace(&mut rest, more));

@@ -47,7 +47,8 @@ pub(super) fn render(
         text += rest;
     }
     serde_json::from_str(&text).map_err(|error| {
-        let (line, column) = (error.line(), error.column());
+        let line = error.line();
+        let column = error.column();
         format!("error parsing template JSON: expected an object (line {line}, column {column} after substitution)")
     })
 }

@@ -35,7 +35,8 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Reply
     let token = view.state.token(&vault.services.barrier.token_hash(call.token.trim()));
     let entity = token.and_then(|token| view.state.entity_of(token));
     let (entity, _) = entity.ok_or_else(|| bad("no entity associated with the request's token".to_owned()))?;
-    let (now, ttl) = (call.clock.as_ms() / 1000, role.ttl_seconds.min(settings.verification_seconds));
+    let now = call.clock.as_ms() / 1000;
+    let ttl = role.ttl_seconds.min(settings.verification_seconds);
     let entities = &view.state.areas().entities;
     // The template may have been written directly as a secret, which bypasses validation.
     template::check(&template).map_err(bad)?;
@@ -80,7 +81,9 @@ async fn with_key<T: Send + 'static>(
     let view = vault.services.view();
     let env = EnvironmentName::parse(VAULT_ENV).ok().and_then(|env| view.state.environment(&env).ok());
     let env = env.ok_or_else(Refusal::not_found)?.metadata.clone();
-    let (services, key_settings, version) = (vault.services.clone(), key.settings.clone(), version.clone());
+    let services = vault.services.clone();
+    let key_settings = key.settings.clone();
+    let version = version.clone();
     let hash = settings.kind().map_or("", |(_, hash)| hash);
     let task = raft::offload(move || {
         let decrypted =
@@ -91,7 +94,8 @@ async fn with_key<T: Send + 'static>(
 }
 
 pub(super) async fn introspect(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
-    let (token, client) = (call.text("token")?.unwrap_or_default(), call.text("client_id")?.unwrap_or_default());
+    let token = call.text("token")?.unwrap_or_default();
+    let client = call.text("client_id")?.unwrap_or_default();
     vault.authenticate(call).await?;
     let body = match verify_token(vault, call, &token, &client).await? {
         Ok(()) => json!({ "active": true }),

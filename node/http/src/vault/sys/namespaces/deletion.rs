@@ -25,7 +25,8 @@ const NAMESPACED_KINDS: [&str; 6] =
     [auth::TOKEN_ROLES, mounts::MOUNT_KIND, "built-in-mounts", "config", "password-policies", "written"];
 
 pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Reply, Refusal> {
-    let (vault, environment) = (namespace.vault, namespace.environment.as_str());
+    let vault = namespace.vault;
+    let environment = namespace.environment.as_str();
     vault.authorize(call, "environments", "", environment).await?;
     check_deletable(namespace)?;
     vault.check_level(ACL_LEVEL, "namespaces can be deleted")?;
@@ -45,7 +46,9 @@ pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Rep
 }
 
 fn check_deletable(namespace: &Namespace<'_>) -> Result<(), Refusal> {
-    let (vault, name, view) = (namespace.vault, &namespace.environment, namespace.vault.services.view());
+    let vault = namespace.vault;
+    let name = &namespace.environment;
+    let view = namespace.vault.services.view();
     let refused = |why: &str| Err(Refusal::invalid(format!("the namespace {:?} cannot be deleted: {why}", namespace.path)));
     let env =
         vault.environment(name).filter(|env| env.namespace_path().is_some() && !namespace.entry().contains_key(HAS_NATIVE_DATA));
@@ -71,7 +74,8 @@ fn check_deletable(namespace: &Namespace<'_>) -> Result<(), Refusal> {
 /// Whether an environment has secrets, keys, CAs or connections.
 pub(super) fn has_contents(vault: &Vault, environment: &str) -> bool {
     let (view, Some(env)) = (vault.services.view(), vault.environment(environment)) else { return false };
-    let (areas, name) = (view.state.areas(), &env.metadata.name);
+    let areas = view.state.areas();
+    let name = &env.metadata.name;
     let mut versions = env.secrets.values().flat_map(|secret| secret.versions.iter());
     versions.any(|version| version.state != VersionState::Destroyed)
         || areas.transit.keys(name).next().is_some()
@@ -173,6 +177,7 @@ async fn revoke_tokens(vault: &Vault, call: &Call, environment: &str) -> Result<
 /// Sends `DELETE` to a path outside any namespace.
 fn remove<'a>(vault: &'a Vault, call: &Call, path: String) -> futures::future::BoxFuture<'a, Result<(), Refusal>> {
     let mut request = call.with_body(Map::new());
-    (request.verb, request.path) = (Verb::Delete, path);
+    request.verb = Verb::Delete;
+    request.path = path;
     async move { vault.route(&request).await.map(drop) }.boxed()
 }

@@ -36,7 +36,8 @@ impl PasswordPolicy {
         } else {
             Value::from(parse_items(text)?)
         };
-        let (mut length, mut rules) = (0, Vec::new());
+        let mut length = 0;
+        let mut rules = Vec::new();
         for (name, value) in fields(&document)? {
             match name {
                 "length" => length = count(name, value)?,
@@ -127,7 +128,8 @@ mod tests {
 
     #[test]
     fn every_password_satisfies_its_policy() {
-        let (entropy, sets) = (SeededEntropy::new(1), ["abc", "0123456789", "äß€", "!"]);
+        let entropy = SeededEntropy::new(1);
+        let sets = ["abc", "0123456789", "äß€", "!"];
         for _ in 0..500 {
             let minimums = sets.map(|_| random_below(4, &entropy));
             let length = minimums.iter().sum::<usize>().max(4) + random_below(3, &entropy);
@@ -143,7 +145,8 @@ mod tests {
     #[test]
     fn a_required_character_can_be_at_every_position() {
         let text = r#"{"length": 4, "rule": {"charset": [{"charset": "a", "min-chars": 3}, {"charset": "1", "min-chars": 1}]}}"#;
-        let (policy, entropy) = (PasswordPolicy::parse(text).unwrap(), SeededEntropy::new(2));
+        let policy = PasswordPolicy::parse(text).unwrap();
+        let entropy = SeededEntropy::new(2);
         let passwords: BTreeSet<String> = (0..100).map(|_| policy.generate(&entropy).to_string()).collect();
         assert_eq!(Vec::from_iter(passwords), ["1aaa", "a1aa", "aa1a", "aaa1"]);
     }

@@ -91,7 +91,8 @@ impl LoginService {
             issuer.filter(|issuer| issuer.is_aws_iam() && issuer.url == sts.endpoint && issuer.audience == sts.server_id);
         let why = match issuer {
             Some(issuer) if check_bound(issuer, &claims).is_ok() => {
-                let (id, expires) = (identity.session.clone(), self.0.authn.clock.now().plus_ms(VALID_MS));
+                let id = identity.session.clone();
+                let expires = self.0.authn.clock.now().plus_ms(VALID_MS);
                 let accepted = JwtLogin { issuer: name, version: issuer.version, subject, id, expires, token };
                 return Ok((CheckedLogin::plain(LoginCommand::Jwt(accepted)), Some(identity)));
             }

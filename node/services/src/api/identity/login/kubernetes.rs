@@ -36,7 +36,8 @@ impl ServiceContext {
         // stored settings decide.
         let has_audience = issuer.audience != issuer.url
             || self.read_config(view, &role).await?.is_some_and(|role| !text(&role, "audience").is_empty());
-        let (ca_pem, audience) = (text(&settings, "kubernetes_ca_cert"), has_audience.then(|| issuer.audience.clone()));
+        let ca_pem = text(&settings, "kubernetes_ca_cert");
+        let audience = has_audience.then(|| issuer.audience.clone());
         Ok(Some(Cluster { host, ca_pem, reviewer, checks_issuer: checks_issuer(&settings), audience }))
     }
 
@@ -52,7 +53,8 @@ impl ServiceContext {
 fn mount_and_role(view: &View, issuer: &Issuer) -> Option<(String, String)> {
     let env = view.state.environment(&EnvironmentName::parse(VAULT_ENV).ok()?).ok()?;
     let (IssuerKeys::Inline(keys) | IssuerKeys::Url(keys)) = &issuer.keys;
-    let (source, name) = (Issuer::source_of(&issuer.url, keys), issuer.name.as_str());
+    let source = Issuer::source_of(&issuer.url, keys);
+    let name = issuer.name.as_str();
     let paths: BTreeSet<&str> = view.state.configured_mounts_naming(name).chain([KUBERNETES]).collect();
     paths.into_iter().find_map(|path| {
         let mount = env.secrets.get(format!("{EXTERNAL_AUTH}{path}").as_str());

@@ -107,7 +107,8 @@ impl ServiceContext {
         token: &NewToken,
     ) -> Result<(CheckedLogin, LdapAccount), AttemptError> {
         caller.check_admitted()?;
-        let (view, issuer) = (self.view(), IdentityName::parse(&format!("{}{ALL_USERS_ROLE}", request.role_prefix))?);
+        let view = self.view();
+        let issuer = IdentityName::parse(&format!("{}{ALL_USERS_ROLE}", request.role_prefix))?;
         let existing = view.state.identity().issuer(&issuer);
         let version = existing.map_or(0, |existing| existing.version);
         let (custom, settings) = self.read_setting(&view, &request.settings).await?.unwrap_or_default();
@@ -120,8 +121,8 @@ impl ServiceContext {
         }
         let secret = self.read_setting(&view, &request.secret).await?.and_then(|(_, mut fields)| fields.remove("password"));
         let username_as_alias = settings.get("username_as_alias").and_then(Value::as_bool).unwrap_or(false);
-        let (server, name) =
-            ((request.role_prefix.as_str(), directory(&settings, secret)), normalize_name(&request.name, case_sensitive));
+        let server = (request.role_prefix.as_str(), directory(&settings, secret));
+        let name = normalize_name(&request.name, case_sensitive);
         let found = self.authn.ldap.authenticate(server, (&name, &request.password), caller.waiter()).await?;
         Ok(match found {
             Ok(Some(person)) => {
@@ -129,7 +130,8 @@ impl ServiceContext {
                 // Group names follow the mount's case sensitivity.
                 let groups: Vec<String> = person.groups.iter().map(|group| normalize_name(group, case_sensitive)).collect();
                 let roles = role_names(&request.role_prefix, &name, &groups);
-                let (subject, expires) = (name.clone(), self.authn.clock.now().plus_ms(VALID_MS));
+                let subject = name.clone();
+                let expires = self.authn.clock.now().plus_ms(VALID_MS);
                 let id = String::new();
                 let person_login = JwtLogin { issuer, version, subject, id, expires, token: token.hash };
                 let uses = custom.get(TOKEN_USES).and_then(|uses| uses.parse().ok()).unwrap_or(0);

@@ -101,7 +101,8 @@ impl LoginService {
     ) -> (CheckedLogin, Map<String, Value>) {
         let view = self.0.view();
         let issuer = view.state.identity().issuer(&request.role).filter(|issuer| issuer.is_oidc_only());
-        let (name, version) = (&request.role, issuer.map_or(0, |issuer| issuer.version));
+        let name = &request.role;
+        let version = issuer.map_or(0, |issuer| issuer.version);
         let refused = |cause, why: &str, client_error| {
             let login = LoginCommand::JwtRefused { issuer: name.clone(), version, cause };
             (CheckedLogin::refused(&view.state, login, why, Some(client_error)), Map::new())
@@ -143,7 +144,8 @@ impl LoginService {
         (client, tokens): (&Client, &ProviderTokens),
         waiter: Waiter,
     ) -> Result<(jwt::VerifiedJwt, ProviderAssertion, Map<String, Value>), VerifyError> {
-        let (authn, key) = (&self.0.authn, jwt::key_id(&tokens.jwt)?);
+        let authn = &self.0.authn;
+        let key = jwt::key_id(&tokens.jwt)?;
         let IssuerKeys::Url(keys) = &issuer.keys else {
             return Err(VerifyError::Invalid((LoginFailure::Keys, "no JWKS URL is configured".to_owned())));
         };

@@ -152,7 +152,8 @@ impl Catalog {
 
     /// Reconstructs the controls that a report was generated with. Reports of earlier releases have only filters.
     pub(super) fn from_report(report: &Value) -> Option<Catalog> {
-        let (mut controls, mut questions) = (Vec::new(), BTreeMap::new());
+        let mut controls = Vec::new();
+        let mut questions = BTreeMap::new();
         for control in report["controls"].as_array()? {
             let control = Control {
                 id: field(control, "id")?,
@@ -163,7 +164,8 @@ impl Catalog {
             };
             for id in &control.questions {
                 let entry = &report["questions"][id];
-                let (filter, test) = (&entry["filter"], &entry["test"]);
+                let filter = &entry["filter"];
+                let test = &entry["test"];
                 let question = Question {
                     text: field(entry, "text")?,
                     assertion: field(entry, "assertion"),

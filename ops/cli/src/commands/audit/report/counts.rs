@@ -56,7 +56,8 @@ impl Counts {
         mut request: v1::SummarizeRequest,
         names: &mut Names,
     ) -> Result<(Counts, v1::SummarizeResponse), Failure> {
-        let (mut counts, bar) = (Counts::default(), session.out.progress(request.to_seq, "counting"));
+        let mut counts = Counts::default();
+        let bar = session.out.progress(request.to_seq, "counting");
         let mut first_page = v1::SummarizeResponse::default();
         loop {
             let mut page = client.proofs().summarize(request).await.context(|| "count the records of the period".to_owned())?;
@@ -65,7 +66,8 @@ impl Counts {
             page.groups.drain(..).for_each(|group| counts.add(group));
             let next_seq = page.next_seq;
             if request.from_seq == 0 {
-                (counts.oldest, first_page) = (page.oldest_seq, page);
+                counts.oldest = page.oldest_seq;
+                first_page = page;
             }
             if next_seq == 0 {
                 bar.finish_and_clear();

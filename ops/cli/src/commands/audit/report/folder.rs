@@ -123,7 +123,8 @@ fn verify_files(
         let proven = decode_text(&read(name)?).and_then(|text| history.add_proof(&path.join(name), &text, Some(&keys)));
         proven.map(|(head, proven)| (head, proven.document)).map_err(|why| format!("{name}: {why}"))
     };
-    let ((receipt_head, receipt_proof), manifest) = (verified(MANIFEST_PROOF)?, read(MANIFEST)?);
+    let (receipt_head, receipt_proof) = verified(MANIFEST_PROOF)?;
+    let manifest = read(MANIFEST)?;
     let receipt = receipt_proof["record"].clone();
     if receipt["operation_number"] != AUDIT_REPORT
         || receipt["outcome"] != "done"
@@ -134,7 +135,8 @@ fn verify_files(
     let manifest = String::from_utf8_lossy(&manifest);
     let listed = verify_manifest(path, &manifest)?;
     let report: Value = serde_json::from_slice(&read(REPORT)?).unwrap_or_default();
-    let (newer_format, no_records) = (report["format"].as_u64().filter(|format| *format > FORMAT), serde_json::Map::new());
+    let newer_format = report["format"].as_u64().filter(|format| *format > FORMAT);
+    let no_records = serde_json::Map::new();
     let records = if newer_format.is_some() { Some(&no_records) } else { report["evidence"].as_object() };
     let records =
         records.filter(|_| listed.contains_key(REPORT)).ok_or_else(|| format!("{REPORT} is not the report of this folder"))?;
@@ -194,7 +196,8 @@ fn verify_presentation(
 }
 
 fn describe(receipt: &Value, files: usize, records: usize, is_rendered: bool) -> String {
-    let (by, at) = (receipt["actor"].as_str().unwrap_or_default(), receipt["time"].as_str().unwrap_or_default());
+    let by = receipt["actor"].as_str().unwrap_or_default();
+    let at = receipt["time"].as_str().unwrap_or_default();
     let caveat =
         if is_rendered { "" } else { "; its page and tables come from a custom or earlier template, so rely on report.json" };
     format!("{files} files are as {by} recorded them at {at}, and {records} records are proven{caveat}")
@@ -202,7 +205,8 @@ fn describe(receipt: &Value, files: usize, records: usize, is_rendered: bool) ->
 
 /// Whether the record that is listed under `seq` is the proven one.
 fn matches_proof(seq: &str, listed: &Value, proven: &Value) -> bool {
-    let (name, unnamed) = (listed["operation"].as_str().unwrap_or_default(), format!("operation {}", proven["operation_number"]));
+    let name = listed["operation"].as_str().unwrap_or_default();
+    let unnamed = format!("operation {}", proven["operation_number"]);
     let is_known = evidence::OPERATIONS.lines().any(|line| line.split(':').next() == Some(name));
     // Accept a numeric operation name on either side: the release that wrote the report, or this release, may predate the
     // operation.

@@ -80,7 +80,9 @@ fn run_check(
     question: &str,
     mut gaps: Vec<String>,
 ) -> v1::ControlCheck {
-    let (mut passed, mut failures, mut undecided) = (0, Vec::new(), Vec::new());
+    let mut passed = 0;
+    let mut failures = Vec::new();
+    let mut undecided = Vec::new();
     // Suspended and paused identities regain access without a new grant, so they are checked too.
     for entry in entries.iter().filter(|identity| identity.blocked != "disabled") {
         match evaluate(entry) {

@@ -68,7 +68,8 @@ impl Sources<'_> {
     }
 
     fn derived_fields(&self) -> Value {
-        let (period, oldest_ms) = (requested_period(self.claims), self.time_ms(self.counts.oldest));
+        let period = requested_period(self.claims);
+        let oldest_ms = self.time_ms(self.counts.oldest);
         // The last record's time is proven, unlike the signing time.
         let until_ms = period.end.min(self.time_ms(self.last) + 1);
         let since_ms = if period.start == 0 { oldest_ms.min(until_ms) } else { period.start };
@@ -80,7 +81,8 @@ impl Sources<'_> {
             (outcome.to_owned(), json!({ "count": total(&groups), "series": bars.series(&groups) }))
         };
         let outcomes: Map<_, _> = OUTCOMES.into_iter().map(outcome_entry).collect();
-        let (all, framework): (Vec<_>, _) = (self.counts.groups.values().collect(), &self.catalog.framework);
+        let all: Vec<_> = self.counts.groups.values().collect();
+        let framework = &self.catalog.framework;
         let count = |verdict: Verdict| {
             self.catalog.questions.values().filter(|question| self.assess(question).verdict() == verdict).count()
         };
@@ -152,14 +154,13 @@ impl Sources<'_> {
         for (actor, count) in groups.iter().flat_map(|group| &group.actors) {
             *actors.entry(actor).or_default() += count;
         }
-        let (principals, mut actors) = (actors.len(), actors.into_iter().collect::<Vec<_>>());
+        let principals = actors.len();
+        let mut actors = actors.into_iter().collect::<Vec<_>>();
         actors.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         let actors = actors.into_iter().take(ACTORS_MAX).map(|(actor, count)| json!({ "actor": actor, "count": count }));
         let assessment = self.assess(question);
-        let (exceptions, note) = (
-            assessment.exceptions(),
-            [&assessment.findings[..], &assessment.gaps[..], &assessment.caveats[..]].concat().join(" "),
-        );
+        let exceptions = assessment.exceptions();
+        let note = [&assessment.findings[..], &assessment.gaps[..], &assessment.caveats[..]].concat().join(" ");
         json!({
             "text": question.text,
             "filter": { "operations": question.operations, "outcomes": question.outcomes },
@@ -228,7 +229,8 @@ struct Bars {
 
 impl Bars {
     fn new(since_ms: u64, until_ms: u64) -> Bars {
-        let (first_day, last_day) = ((since_ms / DAY_MS) as u32, (until_ms.saturating_sub(1) / DAY_MS) as u32);
+        let first_day = (since_ms / DAY_MS) as u32;
+        let last_day = (until_ms.saturating_sub(1) / DAY_MS) as u32;
         let length = last_day.saturating_sub(first_day) + 1;
         let days = if length <= BARS_MAX { 1 } else { length.div_ceil(BARS_MAX * 7) * 7 };
         Bars { first_day, days, count: length.div_ceil(days) }

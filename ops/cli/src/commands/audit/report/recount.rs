@@ -37,7 +37,8 @@ pub(crate) struct Recount<'a> {
 
 impl<'a> Recount<'a> {
     pub(crate) fn new(report: &'a VerifiedReport) -> Recount<'a> {
-        let (content, period) = (&report.content, &report.content["period"]);
+        let content = &report.content;
+        let period = &report.content["period"];
         let period_ms = if content["format"] == FORMAT {
             model::requested_period(content)
         } else {

@@ -34,7 +34,8 @@ pub(super) struct Assessment {
 impl Assessment {
     /// Evaluates a question. `checks` has the check results by name. `gap` says why records of the period may be missing.
     pub(super) fn new(question: &Question, counts: &Counts, checks: &Value, gap: Option<&str>) -> Assessment {
-        let (groups, mut result) = (counts.matching(question), Assessment::default());
+        let groups = counts.matching(question);
+        let mut result = Assessment::default();
         if question.exception {
             result.records = groups.iter().map(|(_, group)| group.count).sum();
         }

@@ -40,7 +40,9 @@ fn overview(report: &BreakGlassReport, request: &BreakGlassRequest) -> String {
         _ if request.review_overdue => "The review is overdue.",
         _ => "The review is not signed off yet.",
     };
-    let (read, open, changes) = (report.exposures.len(), request.open_exposures, report.changes.len());
+    let read = report.exposures.len();
+    let open = request.open_exposures;
+    let changes = report.changes.len();
     format!("Secret versions read: {read}. Not yet replaced: {open}. Changes made: {changes}. {review_status}")
 }
 

@@ -113,8 +113,8 @@ fn write_changes(out: &mut dyn Write, title: &str, list: &[v1::BranchChange]) ->
     }
     writeln!(out, "\n{title}:")?;
     let row = |entry: &v1::BranchChange| {
-        let (subject, version) =
-            (entry.subject.escape_debug().to_string(), if entry.version > 0 { entry.version.to_string() } else { String::new() });
+        let subject = entry.subject.escape_debug().to_string();
+        let version = if entry.version > 0 { entry.version.to_string() } else { String::new() };
         [entry.operation.clone(), entry.environment.clone(), subject, version, entry.count.to_string(), entry.seq.to_string()]
     };
     table::rows(

@@ -79,7 +79,8 @@ async fn wait(
     timeout: Duration,
 ) -> Result<v1::FailoverProgressResponse, Failure> {
     let unfinished = |why: String| Failure::new(Exit::Unavailable, "the promotion is not complete", why).hint(RESUME_HINT);
-    let (started, mut waiting_for) = (Instant::now(), plan.voters.clone());
+    let started = Instant::now();
+    let mut waiting_for = plan.voters.clone();
     while started.elapsed() < timeout {
         match client.failover().progress(v1::FailoverProgressRequest { receipt: plan.receipt.clone() }).await {
             Ok(progress) if progress.waiting_for.is_empty() => return Ok(progress),

@@ -55,16 +55,19 @@ struct OldNode {
 impl Rejoin {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let local = LocalNode { config: self.server_config, server: self.server, unseal_stdin: self.unseal_stdin };
-        let (old, client) = (set_aside(&local, None)?, session.client_for_long_calls().await?);
+        let old = set_aside(&local, None)?;
+        let client = session.client_for_long_calls().await?;
         let listed = branches::list(&client).await?;
         let status = client.cluster().status(v1::StatusRequest {}).await.context(|| "list the members".to_owned())?;
-        let (id, epoch) = (old.node, status.epoch);
+        let id = old.node;
+        let epoch = status.epoch;
         let conflict = |why: &str| Failure::new(Exit::Conflict, format!("node {id} cannot rejoin"), why.to_owned());
         if listed.succession.is_empty() {
             return Err(conflict("the cluster that answers has replaced no other").hint("address the live cluster with --addr"));
         }
         let member = status.members.iter().find(|member| member.node_id == id);
-        let (has_begun, mut is_standby) = (old.pinned_epoch == epoch, member.is_some_and(|member| member.standby));
+        let has_begun = old.pinned_epoch == epoch;
+        let mut is_standby = member.is_some_and(|member| member.standby);
         if has_begun && member.is_none() {
             return Err(conflict("it has rejoined before, and was removed").hint("add the machine under a new node id"));
         }

@@ -121,7 +121,9 @@ impl Importer<'_> {
                 Ok(response) => {
                     mapping.pairs.push((version.version, response.version));
                     response.warning_text(path).iter().for_each(|warning| self.session.out.warn(warning));
-                    (newest, expires_at_ms, metadata) = (response.version, response.expires_at_ms, v1::Metadata::default());
+                    newest = response.version;
+                    expires_at_ms = response.expires_at_ms;
+                    metadata = v1::Metadata::default();
                 }
                 Err(failure) if bulk::is_fatal(&failure) || failure.exit == Exit::Denied => return Err(failure),
                 // A value rule may refuse an old value and accept the current one.

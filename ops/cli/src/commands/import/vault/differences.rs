@@ -46,7 +46,9 @@ fn scan_rules(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
     let words = lines.flat_map(|line| line.split(|character: char| character.is_whitespace() || "\"=[],:".contains(character)));
     let is_syntax =
         |word: &str| word.chars().all(|character| "{}".contains(character)) || word.trim_matches('{') == "capabilities";
-    let (mut rules, mut current, mut expects_path) = (BTreeMap::<&str, BTreeSet<&str>>::new(), "", false);
+    let mut rules = BTreeMap::<&str, BTreeSet<&str>>::new();
+    let mut current = "";
+    let mut expects_path = false;
     for word in words.filter(|word| !is_syntax(word)) {
         if word == "path" {
             expects_path = true;
@@ -109,7 +111,8 @@ mod tests {
 
     #[test]
     fn a_limit_of_an_auth_mount_is_reported_unless_it_applies_here() {
-        let (limited, plain) = (json!({ "config": { "max_lease_ttl": 60 } }), json!({ "config": { "max_lease_ttl": 0 } }));
+        let limited = json!({ "config": { "max_lease_ttl": 60 } });
+        let plain = json!({ "config": { "max_lease_ttl": 0 } });
         assert!(compare_auth_mount("approle/", &limited, &plain).is_some_and(|report| report.contains("max_lease_ttl")));
         for (theirs, ours) in [(&limited, &limited), (&limited, &Value::Null), (&plain, &limited)] {
             assert_eq!(compare_auth_mount("approle/", theirs, ours), None);

@@ -162,7 +162,8 @@ mod tests {
         {
             assert_eq!(known(theirs).version_to_compare(&known(ours)), number, "{theirs} {ours}");
         }
-        let (theirs, ours) = (known("-DXL"), known("LLLL"));
+        let theirs = known("-DXL");
+        let ours = known("LLLL");
         assert_eq!(
             theirs.removed_versions(&ours).collect::<Vec<_>>(),
             [(2, VersionState::Deleted), (3, VersionState::Destroyed)]

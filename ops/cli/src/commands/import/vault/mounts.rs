@@ -191,7 +191,8 @@ fn kv_section(path: &str, mount: &Value, holdfast: &Value) -> Result<Option<Sect
         "system" | "identity" | "cubbyhole" | "ns_system" | "ns_identity" | "ns_cubbyhole" => return Ok(None),
         kind => return Err(format!("the import copies only kv mounts, and this is a {kind} mount")),
     }
-    let (content, existing) = (kv_version(mount), &holdfast[path]);
+    let content = kv_version(mount);
+    let existing = &holdfast[path];
     match existing {
         Value::Null if path == "secret/" => {
             Err("it maps to no environment: name one with -e, or create `production` (holdfast env create)".to_owned())

@@ -55,7 +55,8 @@ impl KvImporter<'_> {
         let unchanged = Preview { outcome: Outcome::Unchanged, omission: None };
         let Some(source) = self.metadata(self.source, &name.path).await? else { return Ok(unchanged) };
         let found = if name.in_target { self.metadata(self.target, &name.path).await? } else { None };
-        let (is_new, target) = (found.is_none(), found.unwrap_or_else(KvMetadata::empty));
+        let is_new = found.is_none();
+        let target = found.unwrap_or_else(KvMetadata::empty);
         if let Some(why) = source.version_conflict(&target).filter(|_| !self.overwrite) {
             return Ok(Preview { outcome: Outcome::Skipped(why), omission: None });
         }
@@ -83,7 +84,8 @@ impl KvImporter<'_> {
 
     /// Imports a KV v2 secret, and retries on check-and-set conflicts.
     pub(super) async fn import(&self, name: &ListedItem) -> Result<Outcome, ApiError> {
-        let (mut name, mut attempts) = (name.clone(), 1);
+        let mut name = name.clone();
+        let mut attempts = 1;
         loop {
             match self.try_import(&name).await {
                 Err(ApiError::Refused(why)) if attempts < ATTEMPTS_MAX && why.contains("check-and-set") => {
@@ -99,7 +101,8 @@ impl KvImporter<'_> {
         let path = name.path.as_str();
         let Some(source) = self.metadata(self.source, path).await? else { return Ok(Outcome::Unchanged) };
         let found = if name.in_target { self.metadata(self.target, path).await? } else { None };
-        let (is_new, mut target) = (found.is_none(), found.unwrap_or_else(KvMetadata::empty));
+        let is_new = found.is_none();
+        let mut target = found.unwrap_or_else(KvMetadata::empty);
         let mut refused = Vec::new();
         match self.compare(path, &source, &target).await? {
             Comparison::Same => {}

@@ -78,7 +78,8 @@ impl VaultApi for Target {
     }
 
     async fn send(&self, uri: &str, body: Option<Bytes>) -> Result<RawResponse, String> {
-        let (index, is_write) = (self.next.get(), body.is_some());
+        let index = self.next.get();
+        let is_write = body.is_some();
         let request = self.send_to_node(&self.nodes[index % self.nodes.len()], uri, body);
         let result = tokio::time::timeout(self.timeout, request).await;
         let result = result.unwrap_or_else(|_| Err(format!("no answer within {:?}", self.timeout)));

@@ -67,9 +67,11 @@ impl Detector for IndexDetector {
         }
         // Only windows of printable non-space characters can match. Searching each window backwards for another byte skips most
         // text without hashing it.
-        let (mut at, mut checked) = (0, 0);
+        let mut at = 0;
+        let mut checked = 0;
         while let Some(unchecked) = text.get(checked..at + WINDOW_BYTES) {
-            let (gap, end) = (unchecked.iter().rposition(|byte| !byte.is_ascii_graphic()), at + WINDOW_BYTES);
+            let gap = unchecked.iter().rposition(|byte| !byte.is_ascii_graphic());
+            let end = at + WINDOW_BYTES;
             match gap {
                 Some(gap) => at = checked + gap + 1,
                 None => {
@@ -93,7 +95,8 @@ mod tests {
         let offset = VALUE.len() - WINDOW_BYTES;
         let tag = KEY.window_tag(VALUE.as_bytes().last_chunk().unwrap()).to_vec().into();
         let entry = v1::ScanIndexEntry { tag, offset: offset as u32, length: VALUE.len() as u32, ..Default::default() };
-        let (detector, mut hits) = (IndexDetector::new(&KEY.0, vec![entry]).unwrap(), Vec::new());
+        let detector = IndexDetector::new(&KEY.0, vec![entry]).unwrap();
+        let mut hits = Vec::new();
         detector.detect(text.as_bytes(), &mut hits);
         hits.iter().map(|hit| (hit.range.start, hit.range.end)).collect()
     }

@@ -72,7 +72,8 @@ pub(super) async fn counterpart(client: &Client, environment: Location, other: &
     if !same.list(client, false).await?.is_empty() {
         return Ok(same);
     }
-    let (wanted, top_level) = (other.list(client, false).await?, environment.list(client, false).await?);
+    let wanted = other.list(client, false).await?;
+    let top_level = environment.list(client, false).await?;
     let is_at_top_level = environment.path.is_empty() && wanted.keys().any(|name| top_level.contains_key(name));
     Ok(if wanted.is_empty() || is_at_top_level { environment } else { same })
 }

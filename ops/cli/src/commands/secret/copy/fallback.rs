@@ -34,7 +34,9 @@ pub(super) async fn transfer(
         response.awaiting_approval = promote(session, client, request, &items).await?;
     } else if !is_dry_run {
         let calls: Vec<_> = items.iter().map(|(_, item)| send(client, request, item)).collect();
-        let (mut results, mut done, mut failed) = (stream::iter(calls).buffered(IN_FLIGHT), 0, Vec::new());
+        let mut results = stream::iter(calls).buffered(IN_FLIGHT);
+        let mut done = 0;
+        let mut failed = Vec::new();
         while !failed.last().is_some_and(bulk::is_fatal)
             && let Some(result) = results.next().await
         {
@@ -56,14 +58,16 @@ pub(super) async fn transfer(
 async fn select(session: &Session, client: &Client, request: &v1::TransferRequest) -> Result<(Vec<Item>, u64), Failure> {
     let from = Location { environment: request.environment.clone(), path: request.from.clone() };
     let to = Location { environment: request.to_environment.clone(), path: request.to.clone() };
-    let (sources, targets) = (from.list(client, request.is_move).await?, to.list(client, true).await?);
+    let sources = from.list(client, request.is_move).await?;
+    let targets = to.list(client, true).await?;
     let refusal = |exit: Exit, why: String| Failure::new(exit, "nothing was changed", why);
     if sources.is_empty() {
         return Err(
             refusal(Exit::NotFound, format!("there is no secret at {from}")).caused_by(Cause::Missing("secret".to_owned()))
         );
     }
-    let (mut items, mut conflicts) = (Vec::<Item>::new(), Vec::<Item>::new());
+    let mut items = Vec::<Item>::new();
+    let mut conflicts = Vec::<Item>::new();
     for (name, source) in &sources {
         let to_version = targets.get(name).map_or(0, |target| target.newest_version);
         let item = v1::TransferItem { from: source.path.clone(), to: to.join(name), to_version };
@@ -95,9 +99,11 @@ async fn select(session: &Session, client: &Client, request: &v1::TransferReques
 
 /// Checks all permissions in advance, so that one denied secret does not leave a folder half moved.
 async fn check_permissions(client: &Client, request: &v1::TransferRequest, items: &[Item]) -> Result<(), Failure> {
-    let (mut at_source, mut at_target) = (Vec::new(), Vec::new());
+    let mut at_source = Vec::new();
+    let mut at_target = Vec::new();
     for (_, item) in items {
-        let (from, to) = (item.from.as_str(), item.to.as_str());
+        let from = item.from.as_str();
+        let to = item.to.as_str();
         at_source.push((from, "read"));
         if request.is_promotion() {
             at_source.push((from, "promote"));
@@ -133,10 +139,12 @@ async fn send(client: &Client, request: &v1::TransferRequest, item: &v1::Transfe
 
 /// Returns the promotions that still need approval.
 async fn promote(session: &Session, client: &Client, request: &v1::TransferRequest, items: &[Item]) -> Result<Vec<u64>, Failure> {
-    let (from, to) = (&request.environment, &request.to_environment);
+    let from = &request.environment;
+    let to = &request.to_environment;
     let action = || format!("copy from {from} to {to}");
     let open = client.promotions().list(v1::ListPromotionsRequest { open_only: true }).await.context(action)?.promotions;
-    let (mut approved, mut waiting) = (Vec::new(), Vec::new());
+    let mut approved = Vec::new();
+    let mut waiting = Vec::new();
     for batch in items.chunks(PROMOTION_ITEMS_MAX) {
         let promotion = match open.iter().find(|open| (&open.from, &open.to) == (from, to) && covers(open, batch)) {
             Some(open) => open.clone(),

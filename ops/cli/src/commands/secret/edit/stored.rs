@@ -39,7 +39,9 @@ pub(super) async fn load(
             result => found.push((String::new(), result)),
         }
     }
-    let (mut versions, mut values, mut failed) = (Versions::new(), BTreeMap::new(), Vec::new());
+    let mut versions = Versions::new();
+    let mut values = BTreeMap::new();
+    let mut failed = Vec::new();
     for (name, result) in found {
         match result {
             Ok((version, value)) => {

@@ -70,7 +70,8 @@ struct World {
 impl Log {
     fn run(&self) -> Option<Run> {
         let (phase, is_given_up, version) = self.run?;
-        let (account, candidate) = (Some(account(false)), self.candidate.as_ref().map(|_| sealed()));
+        let account = Some(account(false));
+        let candidate = self.candidate.as_ref().map(|_| sealed());
         let beginning = RunStart { from: 1, due: Stamp(0), asked: None, grace_ms: (0, 1), account, candidate };
         Some(Run { phase, is_given_up, version, ..testing::start_run(1, SecretId(1), beginning, Stamp(0)) })
     }
@@ -114,8 +115,10 @@ impl World {
     fn new(is_iam: bool, (faults, leaders, people): (u8, u8, u8)) -> World {
         let ledger = KeyLedger::new(account(false), "address".into(), "tag".into());
         let log = Log { run: Some((Phase::Waiting, false, 0)), ledger, candidate: None, current: (FIRST.into(), 1) };
-        let (leader, keys) = (Leader::new(&log, true), BTreeMap::from([(FIRST.to_owned(), String::new())]));
-        let (in_flight, named) = (Vec::new(), BTreeSet::new());
+        let leader = Leader::new(&log, true);
+        let keys = BTreeMap::from([(FIRST.to_owned(), String::new())]);
+        let in_flight = Vec::new();
+        let named = BTreeSet::new();
         World { log, leader, rival: None, keys, is_iam, slow: None, in_flight, named, faults, leaders, people }
     }
 
@@ -164,7 +167,10 @@ impl World {
             }
             KeyAction::Issue if is_done => leader.received = Some(format!("new{}", leader.known.ledger.attempt)),
             KeyAction::Issue => leader.seen.failure = Some(("no room".into(), true)),
-            KeyAction::Revoke(id) => (leader.seen.keys.revoked, leader.seen.keys.listing) = (Some(id.clone()), None),
+            KeyAction::Revoke(id) => {
+                leader.seen.keys.revoked = Some(id.clone());
+                leader.seen.keys.listing = None;
+            }
         }
         leader.seen.keys.may_issue = false;
         leader
@@ -178,7 +184,8 @@ impl World {
             return vec![done];
         }
         let mut refused = World { faults: self.faults - 1, ..self.clone() };
-        (refused.leader.seen.failure, refused.leader.seen.keys.may_issue) = (Some(("trouble".into(), true)), false);
+        refused.leader.seen.failure = Some(("trouble".into(), true));
+        refused.leader.seen.keys.may_issue = false;
         let lost = self.leader.effect(action).map(|effect| {
             let mut lost = refused.clone();
             lost.in_flight.push(effect);
@@ -254,7 +261,8 @@ impl World {
         if self.log.run.is_none() || self.leaders == 0 || self.rival.is_some() {
             return Vec::new();
         }
-        let (leader, rival) = (Leader::new(&self.log, false), Some(self.leader.clone()));
+        let leader = Leader::new(&self.log, false);
+        let rival = Some(self.leader.clone());
         vec![World { leader, rival, leaders: self.leaders - 1, ..self.clone() }]
     }
 
@@ -262,7 +270,8 @@ impl World {
         let Some(rival) = &self.rival else { return Vec::new() };
         let gone = World { rival: None, ..self.clone() };
         let Some(Action::Key(action)) = rival.next() else { return vec![gone] };
-        let (mut late, mut on) = (gone.clone(), self.clone());
+        let mut late = gone.clone();
+        let mut on = self.clone();
         late.in_flight.extend(rival.effect(&action));
         on.rival = Some(on.answer(rival.clone(), &action));
         vec![gone, late, on]
@@ -320,7 +329,8 @@ fn whatever_goes_wrong_readers_have_a_working_key_and_none_is_left_over() {
     for is_iam in [false, true] {
         // Faults, changes of leader, and people.
         for budget in [(2, 1, 0), (1, 1, 1), (0, 2, 0)] {
-            let (rivals, lost) = (Cell::new(0), Cell::new(0));
+            let rivals = Cell::new(0);
+            let lost = Cell::new(0);
             let ways = |world: &World| {
                 let is_lost = |id: &String| id.starts_with("new") && !world.log.ledger.owned.contains(id);
                 let is_undoing = world.log.run.is_some_and(|(phase, ..)| phase == Phase::Undoing);

@@ -144,7 +144,8 @@ pub(super) async fn read(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     // An unconfigured mount returns the defaults. The read above has already recorded the caller.
     let empty = ldap.call.with_body(Map::new());
     let config = config.map_or_else(|| merge_config(&empty, &Map::new()), Ok)?;
-    let (params, warnings) = (ldap.call.with_body(config.clone()), filter_warning(&config).into_iter().collect());
+    let params = ldap.call.with_body(config.clone());
+    let warnings = filter_warning(&config).into_iter().collect();
     let mut data = token_fields(&params)?;
     let limits = ldap.vault.entry(ROLES, &format!("{}/{ALL_USERS_ROLE}", ldap.mount.path));
     token_settings::add_limits(&mut data, &limits.unwrap_or_default());
@@ -180,7 +181,8 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     ensure_policies(vault, call, &mut wanted.policies).await?;
     let filter = filter_warning(&config);
     let [no_default, case_sensitive] = ["token_no_default_policy", CASE_SENSITIVE].map(|name| settings.is_on(name));
-    let (uses, url) = (settings.number("token_num_uses")?.unwrap_or(0), settings.text("url")?.unwrap_or_default());
+    let uses = settings.number("token_num_uses")?.unwrap_or(0);
+    let url = settings.text("url")?.unwrap_or_default();
     let (IssuerKeys::Inline(keys) | IssuerKeys::Url(keys)) = ldap.keys();
     let mut mount_entry = entry([
         (Issuer::SOURCE, Issuer::source_of(&url, &keys)),

@@ -147,7 +147,8 @@ async fn query(client: &Client, operation: &'static str, filter: v1::QueryReques
     };
     let mut records = Vec::new();
     loop {
-        let (mut page, before) = (client.audit().query(request.clone()).await.context(error_context)?, records.len());
+        let mut page = client.audit().query(request.clone()).await.context(error_context)?;
+        let before = records.len();
         while let Some(found) = page.next().await.transpose().context(error_context)? {
             request.from_seq = found.seq + 1;
             records.push(Record {
