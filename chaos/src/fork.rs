@@ -44,7 +44,7 @@ mod tests {
 
     const SECOND: u64 = 1_000_000_000;
 
-    fn answered((second, record): (u64, Option<u64>)) -> Operation {
+    fn answered(second: u64, record: Option<u64>) -> Operation {
         let request = uuid::Uuid::from_u128(1);
         let call = chaos_history::Call::Get;
         let outcome = Outcome::Refused { found: None };
@@ -57,9 +57,10 @@ mod tests {
     #[test]
     fn only_recent_responses_of_the_old_timeline_after_the_fork_are_excused() {
         let fork = Fork { record: 7, lost_ns: 10 * SECOND, promoted_ns: 12 * SECOND };
-        let mut history = [(6, None), (7, Some(7)), (8, None), (9, Some(9)), (13, Some(9))].map(answered);
+        let mut history =
+            [(6, None), (7, Some(7)), (8, None), (9, Some(9)), (13, Some(9))].map(|(second, record)| answered(second, record));
         assert_eq!(fork.excuse(&mut history), Ok(()));
         assert_eq!(history.map(|one| one.is_answered()), [true, true, false, false, true]);
-        assert!(fork.excuse(&mut [answered((4, Some(8)))]).is_err());
+        assert!(fork.excuse(&mut [answered(4, Some(8))]).is_err());
     }
 }

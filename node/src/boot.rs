@@ -9,6 +9,7 @@ mod self_repair;
 mod tasks;
 
 use crate::serve::{self, ClientApi};
+use components::BootContext;
 use member::{Member, PeerPort};
 use node_core::backups::BackupManager;
 use node_core::certificates::Certificates;
@@ -177,37 +178,33 @@ impl Node {
         let stop_peers = CancellationToken::new();
         let mut jobs = JoinSet::new();
         let mut clients = JoinSet::new();
-        let Member { replica, gate, ctx, greetings, standbys, awaited, promoter, backups, rotation } = member::start(
-            (&config, &platform),
-            (&local, &opened),
-            peer,
-            (&certificates, &clock, &seal_mgr),
-            &mut jobs,
-            &stop_peers,
-        )
-        .await?;
+        let boot = BootContext {
+            config: &config,
+            platform: &platform,
+            local: &local,
+            opened: &opened,
+            certificates: &certificates,
+            clock: &clock,
+            seal: &seal_mgr,
+        };
+        let Member { replica, gate, ctx, greetings, standbys, awaited, promoter, backups, rotation } =
+            member::start(&boot, peer, &mut jobs, &stop_peers).await?;
         let key_tasks = KeyTaskContext::new(&ctx.engine, &replica, &rotation, &config);
         node_services::tasks::start_key_tasks(key_tasks, &mut jobs, &stop_clients);
         tasks::start_peer_sync(&config, &platform, greetings.clone(), &clock, &mut jobs, &stop_peers);
-        let features = tasks::start_features(&config, (&platform, &local), &replica, &ctx, &mut jobs, &stop_peers)?;
+        let features = tasks::start_features(&config, &platform, &local, &replica, &ctx, &mut jobs, &stop_peers)?;
         let backup = components::backup_manager(&config, &local, backups, &ctx);
-        let health = components::health_checks(
-            (&config, &clock),
-            &opened,
-            (&ctx, &features),
-            (&greetings, &standbys, &backup),
-            &certificates,
-        );
+        let health = components::health_checks(&boot, &ctx, &features, &greetings, &standbys, &backup);
         tasks::watch_standbys(&standbys, awaited, &ctx.engine, &mut jobs, &stop_peers);
-        tasks::start_maintenance(&platform, &replica, &ctx, (&health, &outages), &mut jobs, &stop_peers);
+        tasks::start_maintenance(&platform, &replica, &ctx, &health, &outages, &mut jobs, &stop_peers);
         tasks::watch_certificates(&certificates, &platform, &ctx, &mut jobs, &stop_peers);
-        self_repair::start(&config, &platform, (&opened, &ctx), &replica, &mut jobs, &stop_peers);
-        tasks::start_backups(&config, &platform, &backup, &replica, &mut jobs, (&stop_clients, &stop_peers));
-        tasks::watch_health((&health, &backup), &replica, &mut jobs, &stop_peers);
+        self_repair::start(&config, &platform, &opened, &ctx, &replica, &mut jobs, &stop_peers);
+        tasks::start_backups(&config, &platform, &backup, &replica, &mut jobs, &stop_clients, &stop_peers);
+        tasks::watch_health(&health, &backup, &replica, &mut jobs, &stop_peers);
         features.attach(&components::for_features(&config, &health, &backup, &seal_mgr));
         let client_address = client_listener.local_addr().map_err(boot_error("listen.client"))?;
         seal_mgr.finish_unseal(local.seal_store.clone(), local.barrier.clone());
-        let seal = components::seal_service((&config, &platform), &seal_mgr, &ctx, &replica);
+        let seal = components::seal_service(&config, &platform, &seal_mgr, &ctx, &replica);
         let to_flush = Arc::downgrade(&backup);
         let services =
             Services { context: ctx, replica: replica.clone(), seal, rotation, backup, health: health.clone(), outages };

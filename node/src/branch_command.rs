@@ -38,7 +38,7 @@ impl ExportBranch {
         let succession = succession.map_err(|error| usage(format!("--succession {}: {error}", self.succession.display())))?;
         let (config, shares) = prepare_offline(&self.config, self.unseal_stdin)?;
         let platform = Platform::real();
-        let exported = export_branch(&config, &platform, shares, (&succession, &self.forks, !self.or_fence), &self.out);
+        let exported = export_branch(&config, &platform, shares, &succession, &self.forks, !self.or_fence, &self.out);
         let branch = runtime()?.block_on(exported).map_err(failed)?;
         print_line(
             &serde_json::json!({ "node": branch.node, "epoch": branch.epoch, "last": branch.head.revision.0 }).to_string(),

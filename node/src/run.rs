@@ -6,7 +6,7 @@
 use crate::boot::Node;
 use crate::disk_full::{self, DiskSpace};
 use crate::read_node::ReadNode;
-use crate::serve;
+use crate::serve::{self, SealedApi};
 use futures::FutureExt;
 use futures::future::join_all;
 use node_core::certificates::Certificates;
@@ -73,9 +73,9 @@ pub async fn serve(
     // Ignore the fence marker on a read node: it has no data to preserve, so it exits instead of staying fenced.
     let marker = || Marker::read(&data).ok().flatten().filter(|_| read_node.is_none());
     if let Some(marker) = marker() {
-        return serve_fenced((&config, &platform), marker.reason, stop, notify).await;
+        return serve_fenced(&config, &platform, marker.reason, stop, notify).await;
     }
-    let outcome = serve_phases((config, platform), read_node.as_ref(), &mut stop, notify).await;
+    let outcome = serve_phases(config, platform, read_node.as_ref(), &mut stop, notify).await;
     if outcome.is_err() && marker().is_some() {
         return stop.now_or_never().ok_or(ServerError::FenceChanged);
     }
@@ -87,7 +87,8 @@ pub async fn serve(
 
 /// Refuses all requests with `reason`, until the fence is undone.
 async fn serve_fenced(
-    (config, platform): (&Config, &Platform),
+    config: &Config,
+    platform: &Platform,
     reason: String,
     stop: impl Future<Output = ()>,
     notify: impl Fn(&str),
@@ -108,7 +109,8 @@ async fn serve_fenced(
 }
 
 async fn serve_phases(
-    (config, platform): (Config, Platform),
+    config: Config,
+    platform: Platform,
     read_node: Option<&ReadNode>,
     stop: impl Future<Output = ()>,
     notify: impl Fn(&str),
@@ -132,7 +134,8 @@ async fn serve_phases(
                 Some(unsealed) => unsealed,
                 None => unseal(&config, &seal, auto_unseal, &mut keys_rx, &notify).await?,
             };
-            boot((&config, &platform), unsealed, (&listener, &seal), (&mut disk, &health.state), &notify).await
+            let inputs = BootInputs { config: &config, platform: &platform, listener: &listener, seal: &seal };
+            boot(inputs, unsealed, &mut disk, &health.state, &notify).await
         };
         let mut node = tokio::select! {
             () = &mut stop => { sealed.close().await; return Ok(()) }
@@ -150,7 +153,7 @@ async fn serve_phases(
             }
             RunOutcome::Stopped(Err(reason)) if node.ran_out_of_space(&reason) => {
                 restart_keys = Some(node.unsealed());
-                announce_pause(&config, &reason, (&disk, &health.state), &notify);
+                announce_pause(&config, &reason, &disk, &health.state, &notify);
                 sealed = sealed_port(members)?;
                 if !pause(node.archiver(&config, &platform), vec![node], &mut disk, &mut stop).await? {
                     sealed.close().await;
@@ -241,14 +244,23 @@ fn open_seal(config: &Config, platform: &Platform) -> Result<(Arc<SealManager>, 
     Ok((Arc::new(seal), keys_rx))
 }
 
+/// What every attempt to start the node uses.
+struct BootInputs<'a> {
+    config: &'a Config,
+    platform: &'a Platform,
+    listener: &'a std::net::TcpListener,
+    seal: &'a Arc<SealManager>,
+}
+
 /// Starts the node. While its disk is full, it waits.
 async fn boot(
-    (config, platform): (&Config, &Platform),
+    inputs: BootInputs<'_>,
     unsealed: Unsealed,
-    (listener, seal): (&std::net::TcpListener, &Arc<SealManager>),
-    (disk, health_state): (&mut DiskSpace, &HealthState),
+    disk: &mut DiskSpace,
+    health_state: &HealthState,
     notify: &impl Fn(&str),
 ) -> Result<Node, ServerError> {
+    let BootInputs { config, platform, listener, seal } = inputs;
     let keys =
         move || Unsealed { file: unsealed.file.clone(), key: unsealed.key.duplicate(), keyring: unsealed.keyring.duplicate() };
     loop {
@@ -264,7 +276,7 @@ async fn boot(
                 booted => return Ok(booted?),
             }
         };
-        announce_pause(config, &reason, (disk, health_state), notify);
+        announce_pause(config, &reason, disk, health_state, notify);
         let archiver = open_archiver(config.clone(), platform.clone(), keys()).await;
         disk.wait_for_space(archiver).await;
         if storage::materialized::is_stuck() {
@@ -278,7 +290,7 @@ async fn open_archiver(config: Config, platform: Platform, keys: Unsealed) -> Op
     opened.inspect_err(|error| tracing::error!(%error, "this paused node cannot archive audit records")).ok()?
 }
 
-fn announce_pause(config: &Config, reason: &str, (disk, health_state): (&DiskSpace, &HealthState), notify: &impl Fn(&str)) {
+fn announce_pause(config: &Config, reason: &str, disk: &DiskSpace, health_state: &HealthState, notify: &impl Fn(&str)) {
     let message = format!("node {} is {}. {}", config.node.id, disk.pause_message(), disk_full::advice(config));
     health_state.set_paused(true);
     tracing::error!(reason, "{message}");
@@ -424,13 +436,9 @@ impl SealedPort {
             let status = tonic::Status::from(Refused::TryOtherNode(message.to_owned()));
             std::future::ready(status.into_http::<tonic::body::Body>())
         });
-        let task = serve::sealed(
-            socket,
-            tls,
-            (routes.into(), health_state, clock, members),
-            (config.ui, config.http.clone()),
-            stop.clone(),
-        );
+        let api =
+            SealedApi { routes: routes.into(), health_state, clock, members, ui: config.ui, http_config: config.http.clone() };
+        let task = serve::sealed(socket, tls, api, stop.clone());
         let task = tokio::spawn(async move {
             // A node may stay sealed for longer than its certificate lasts.
             let result = tokio::select! {

@@ -128,14 +128,24 @@ pub(crate) async fn clients(
     result.map_err(|error| format!("cannot serve clients: {error:?}"))
 }
 
+/// What a node offers its clients before it is unsealed.
+pub(crate) struct SealedApi {
+    pub(crate) routes: Routes,
+    pub(crate) health_state: HealthState,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) members: Arc<MemberList>,
+    pub(crate) ui: UiConfig,
+    pub(crate) http_config: HttpConfig,
+}
+
 /// Serves a node that is not unsealed, until `stop`: health, reflection and `routes`.
 pub(crate) async fn sealed(
     listener: TcpListener,
     tls: Arc<ClientTls>,
-    (routes, health_state, clock, members): (Routes, HealthState, Arc<dyn Clock>, Arc<MemberList>),
-    (ui, http_config): (UiConfig, HttpConfig),
+    api: SealedApi,
     stop: CancellationToken,
 ) -> Result<(), String> {
+    let SealedApi { routes, health_state, clock, members, ui, http_config } = api;
     let local = InProcess::new(routes.clone(), None);
     let http_routes = service::sealed_service(
         local.clone(),

@@ -46,15 +46,27 @@ pub fn encode_block(block: &Block) -> Vec<u8> {
     block.encode()
 }
 
+/// The stream that a segment belongs to, and its key.
+#[derive(Clone, Copy)]
+pub struct SegmentStream<'a> {
+    /// The log, or otherwise the journal.
+    pub is_log: bool,
+    /// Encrypts the frames.
+    pub key: &'a Key,
+    /// The cluster and node that the frames are bound to.
+    pub owner: Owner,
+}
+
 /// Builds segment `id` of the log or the journal: a start frame numbered `number` that contains `carried`, followed by `frames`.
 pub fn segment(
-    is_log: bool,
-    (key, owner): (&Key, Owner),
-    (id, number): (u64, u64),
+    stream: SegmentStream<'_>,
+    id: u64,
+    number: u64,
     carried: &[u8],
     frames: &[SealedFrame<'_>],
     entropy: &dyn Entropy,
 ) -> Vec<u8> {
+    let SegmentStream { is_log, key, owner } = stream;
     let codec = FrameCodec::new(key.duplicate(), owner, if is_log { Stream::Log } else { Stream::Journal });
     let start = |capacity: usize| SegmentStart { capacity: capacity as u64, carryover: carried }.encode();
     let first = frame_bytes(start(0).len());

@@ -36,7 +36,7 @@ impl Request {
     /// Sends one attempt. An answer that says nothing about the secret leaves the other attempt open.
     async fn send(&self, scene: &Scene, client: &Client) -> Operation {
         let client = client.with_request_id(self.id);
-        let (record, outcome, words) = match change::send(&client, (&scene.secrets.environment, &self.key), &self.call, 0).await {
+        let (record, outcome, words) = match change::send(&client, &scene.secrets.environment, &self.key, &self.call, 0).await {
             Ok((record, outcome)) => (Some(record), outcome, String::new()),
             Err(error) => (None, outcome::failed(&error, &self.key), error.to_string()),
         };

@@ -8,7 +8,8 @@ use super::outcome;
 /// Returns the record and the outcome. A put's value is padded to `value_bytes`; every other call is a delete.
 pub(crate) async fn send(
     client: &Client,
-    (environment, key): (&str, &str),
+    environment: &str,
+    key: &str,
     call: &Call,
     value_bytes: usize,
 ) -> Result<(u64, Outcome), ClientError> {

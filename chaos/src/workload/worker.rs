@@ -149,7 +149,7 @@ impl Worker {
     async fn change(&mut self, key: &str, call: Call, value_bytes: usize) {
         let asked = self.ask();
         let client = self.client.with_request_id(asked.request);
-        match change::send(&client, (&self.keys.environment, key), &call, value_bytes).await {
+        match change::send(&client, &self.keys.environment, key, &call, value_bytes).await {
             Ok((record, outcome)) => self.tell(&asked, key, call, Told::at(record, outcome)),
             Err(error) => self.tell_failure(&asked, key, call, &error),
         }

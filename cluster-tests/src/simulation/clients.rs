@@ -130,7 +130,7 @@ impl Callers {
 
     /// Asks, at one node after the other where there is no answer, so often at most, and keeps what it is told.
     pub(super) async fn ask(&self, client: u32, key: String, call: Call, first: u64, attempts: u64) -> Operation {
-        self.finish(Begun { doubt: false, ..self.begin_in_doubt() }, client, key, call, (first, attempts)).await
+        self.finish(Begun { doubt: false, ..self.begin_in_doubt() }, client, key, call, first, attempts).await
     }
 
     /// Begins a request whose first attempt is delayed.
@@ -150,7 +150,8 @@ impl Callers {
         client: u32,
         key: String,
         call: Call,
-        (mut node, attempts): (u64, u64),
+        mut node: u64,
+        attempts: u64,
     ) -> Operation {
         let Begun { request, called_ns, mut doubt } = begun;
         let mut told = Told { outcome: Outcome::NotDone, record: None, words: String::new() };

@@ -68,10 +68,10 @@ impl LateAttempt {
 
     /// The retry, and then the other client's write. Returns whether both were answered.
     async fn overtake(&self, request: Begun) -> bool {
-        let route = (self.leader, *ATTEMPTS.end());
+        let attempts = *ATTEMPTS.end();
         let key = || self.key.clone();
-        let retry = self.callers.finish(request, self.clients[0], key(), self.held.clone(), route).await;
-        let write = self.callers.ask(self.clients[1], key(), self.overtaking.clone(), route.0, route.1).await;
+        let retry = self.callers.finish(request, self.clients[0], key(), self.held.clone(), self.leader, attempts).await;
+        let write = self.callers.ask(self.clients[1], key(), self.overtaking.clone(), self.leader, attempts).await;
         retry.is_answered() && write.is_answered()
     }
 }

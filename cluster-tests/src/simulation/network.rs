@@ -179,9 +179,8 @@ impl Dial for Dialer {
             door.send(Box::new(there)).map_err(|_| gone())?;
             let (from_here, to_here) = tokio::io::split(here_wire);
             let (from_there, to_there) = tokio::io::split(there_wire);
-            let lives = (life, other);
-            tokio::spawn(carry(net.clone(), (from, target), lives.clone(), from_here, to_there));
-            tokio::spawn(carry(net, (target, from), lives, from_there, to_here));
+            tokio::spawn(carry(net.clone(), from, target, life.clone(), other.clone(), from_here, to_there));
+            tokio::spawn(carry(net, target, from, life, other, from_there, to_here));
             Ok(PeerStream::Simulated(Box::new(here)))
         })
     }
@@ -190,8 +189,10 @@ impl Dial for Dialer {
 /// Carries bytes one way, until an end closes or a life ends.
 async fn carry(
     net: Net,
-    (from, to): (u64, u64),
-    (one, other): (Life, Life),
+    from: u64,
+    to: u64,
+    one: Life,
+    other: Life,
     mut source: ReadHalf<DuplexStream>,
     mut sink: WriteHalf<DuplexStream>,
 ) {

@@ -24,7 +24,8 @@ use uuid::Uuid;
 /// The feature level that credentials for a while need.
 pub(super) const LEVEL: u32 = 4;
 const DATABASE: &str = "twin";
-const ADMINISTRATOR: (&str, &str) = ("holdfast", "of the administrator");
+const ADMINISTRATOR: &str = "holdfast";
+const ADMINISTRATOR_PASSWORD: &str = "of the administrator";
 const BY_HAND: &str = "set by hand";
 /// The database role whose rights temporary users get.
 const RIGHTS: &str = "readers";
@@ -50,10 +51,11 @@ impl Outsiders {
     /// Makes the users, and says how they change.
     pub(super) async fn settle(walk: &mut Walk) -> Result<Outsiders, String> {
         let database = walk.world.outside.clone();
-        let (administrator, password) = ADMINISTRATOR;
+        let administrator = ADMINISTRATOR;
+        let password = ADMINISTRATOR_PASSWORD;
         database.add_user(administrator, password);
         database.grant(RIGHTS, "orders");
-        put(walk, "outside/admin", ADMINISTRATOR).await?;
+        put(walk, "outside/admin", ADMINISTRATOR, ADMINISTRATOR_PASSWORD).await?;
         let connection = v1::Connection {
             environment: ENVIRONMENT.into(),
             name: DATABASE.into(),
@@ -66,7 +68,7 @@ impl Outsiders {
         insist(walk, async |routes, asked| ConnectionsClient::new(routes).put(asked).await, connection).await?;
         for (user, takes_turns) in USERS {
             database.add_user(user, BY_HAND);
-            put(walk, &path(user), (user, BY_HAND)).await?;
+            put(walk, &path(user), user, BY_HAND).await?;
             let schedule = v1::Schedule {
                 environment: ENVIRONMENT.into(),
                 path: path(user),
@@ -214,7 +216,7 @@ fn path(user: &str) -> String {
     format!("outside/{user}")
 }
 
-async fn put(walk: &mut Walk, path: &str, (user, password): (&str, &str)) -> Result<(), String> {
+async fn put(walk: &mut Walk, path: &str, user: &str, password: &str) -> Result<(), String> {
     let json = [("username", user), ("password", password)].map(|(name, text)| (name.to_owned(), format!("\"{text}\"")));
     let value = v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json: json.into() })) };
     let put = v1::PutRequest { environment: ENVIRONMENT.into(), path: path.into(), value: Some(value), ..Default::default() };

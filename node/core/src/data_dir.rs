@@ -37,7 +37,7 @@ pub mod startup_repair;
 use crate::config::Config;
 use crate::engine::applied_state::AppliedState;
 use crate::engine::digests::Digests;
-use crate::engine::fold::Fold;
+use crate::engine::fold::{Fold, FoldStores};
 use crate::engine::materializer::Materializer;
 use crate::engine::snapshots::{RestoreOutcome, Snapshots};
 use crate::engine::stores::Stores;
@@ -187,7 +187,8 @@ fn lost_log_error(path: &Path, node: u64) -> BootError {
 fn load_state(
     startup: &StartupRepair,
     snapshots: &Snapshots,
-    (wal, purged): (&Wal, Option<u64>),
+    wal: &Wal,
+    purged: Option<u64>,
     materializer: &Materializer,
     values: &Values,
 ) -> Result<Option<AppliedState>, BootError> {
@@ -245,7 +246,7 @@ pub fn open_stores(
         return Err(lost_log_error(&data.join("wal"), local.owner.node));
     }
     let purged = recovered.purged.as_ref().map(|(index, _)| *index);
-    let applied = load_state(startup, &snapshots, (&wal, purged), &materializer, &values)?;
+    let applied = load_state(startup, &snapshots, &wal, purged, &materializer, &values)?;
     let AppliedState { state, chain } = applied.unwrap_or_else(|| AppliedState::genesis(State::empty(local.owner.cluster)));
     let head = journal.head();
     if head.next_seq == 0 || head.next_seq <= state.revision().0 {
@@ -267,9 +268,14 @@ pub fn open_stores(
         Epoch::new(if view.state.revision().0 == 0 && wal.last().is_none() { pinned_epoch(data) } else { view.state.epoch() });
     let published = Arc::new(PublishedView::new(view.clone()));
     let barrier = local.barrier.clone();
-    let parts = (journal.clone(), values.clone(), materializer.clone(), snapshots.clone());
+    let parts = FoldStores {
+        journal: journal.clone(),
+        values: values.clone(),
+        materializer: materializer.clone(),
+        snapshots: snapshots.clone(),
+    };
     let digests = Arc::new(Digests::new(platform.disk.clone(), data.clone()));
-    let fold = Fold::new(view, published.clone(), parts, barrier, digests.clone(), (epoch.clone(), platform.build.clone()));
+    let fold = Fold::new(view, published.clone(), parts, barrier, digests.clone(), epoch.clone(), platform.build.clone());
     let stores = Arc::downgrade(&stores);
     let fold = Arc::new(fold);
     let repairs = startup.repairs.clone();

@@ -75,10 +75,9 @@ pub enum QueryError {
 /// If this node lacks the records or cannot read them.
 pub async fn readers(engine: &Engine, secret: SecretId, since: Stamp, last: Revision) -> Result<Vec<Reader>, QueryError> {
     let filter = RecordFilter { secret: Some(secret.0), ..reads() };
-    let period = (since, Some(last));
-    let mut all = disclosures(engine, filter, period, |entry| (entry.actor.to_owned(), entry.version)).await?;
+    let mut all = disclosures(engine, filter, since, Some(last), |entry| (entry.actor.to_owned(), entry.version)).await?;
     let viewed = RecordFilter { secret: Some(secret.0), ..approver_views() };
-    for (key, tally) in count_by(engine, viewed, period, |entry| (entry.subject.to_owned(), entry.version)).await? {
+    for (key, tally) in count_by(engine, viewed, since, Some(last), |entry| (entry.subject.to_owned(), entry.version)).await? {
         all.entry(key).or_default().merge(tally);
     }
     let reader = |((principal, version), Occurrences { count, last_us }): ((String, u64), Occurrences)| {
@@ -109,7 +108,7 @@ pub async fn reads_by_token(
     let index = engine.index.clone();
     let from = raft::offload(move || index.first_since(since.0)).await??;
     check_available(engine, first, from, since)?;
-    let counts = count_by(engine, filter, (since, None), key_of).await?;
+    let counts = count_by(engine, filter, since, None, key_of).await?;
     counts.into_keys().map(|(principal, version, token)| Ok((PrincipalName::parse(&principal)?, version, token))).collect()
 }
 
@@ -120,9 +119,9 @@ pub async fn reads_by_token(
 pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<ReadVersion>, QueryError> {
     let filter = RecordFilter { actor: Some(principal.to_string()), ..reads() };
     let key_of = |entry: &Activity<&str>| (entry.environment.to_owned(), entry.secret, entry.version, entry.subject.to_owned());
-    let mut all = disclosures(engine, filter, (since, None), key_of).await?;
+    let mut all = disclosures(engine, filter, since, None, key_of).await?;
     let viewed = RecordFilter { subject: Some(Subject::Exact(principal.to_string())), ..approver_views() };
-    for ((environment, secret, version, _), tally) in count_by(engine, viewed, (since, None), key_of).await? {
+    for ((environment, secret, version, _), tally) in count_by(engine, viewed, since, None, key_of).await? {
         let view = engine.view();
         let name = EnvironmentName::parse(&environment)?;
         let Some(found) = view.state.environment(&name).ok().and_then(|env| env.secret_by_id(SecretId(secret))) else {
@@ -168,7 +167,7 @@ pub async fn accessed_by(
         Access::from_operation(entry.operation)
             .map(|access| (VersionId { secret: SecretId(entry.secret), number: entry.version }, access))
     };
-    Ok(count_by(engine, filter, (since, None), key_of).await?.into_keys().flatten().collect())
+    Ok(count_by(engine, filter, since, None, key_of).await?.into_keys().flatten().collect())
 }
 
 /// Returns the names of the tokens that a principal has created since `since`.
@@ -179,7 +178,7 @@ pub async fn token_names(engine: &Engine, creator: &PrincipalName, since: Stamp)
     let actor = Some(creator.to_string());
     let operation = Some(Operation::TokenCreate as u16);
     let filter = RecordFilter { actor, operation, outcome: Some(Outcome::Done), ..RecordFilter::default() };
-    let names = count_by(engine, filter, (since, None), |entry| PrincipalName::parse(entry.subject).ok()).await?;
+    let names = count_by(engine, filter, since, None, |entry| PrincipalName::parse(entry.subject).ok()).await?;
     Ok(names.into_keys().flatten().collect())
 }
 
@@ -197,13 +196,13 @@ pub fn check_fetched(engine: &Engine) -> Result<(), QueryError> {
 /// If this node lacks the records or cannot read them.
 pub async fn refusals_at(
     engine: &Engine,
-    (environment, path): (&EnvironmentName, &SecretPath),
+    environment: &EnvironmentName,
+    path: &SecretPath,
     since: Stamp,
 ) -> Result<BTreeMap<String, Occurrences>, QueryError> {
     let subject = Some(Subject::Exact(path.to_string()));
     let filter = RecordFilter { subject, environment: Some(environment.to_string()), ..RecordFilter::default() };
-    let counts =
-        count_by(engine, filter, (since, None), |entry| (entry.actor.to_owned(), entry.operation, entry.outcome)).await?;
+    let counts = count_by(engine, filter, since, None, |entry| (entry.actor.to_owned(), entry.operation, entry.outcome)).await?;
     let mut refused = BTreeMap::<String, Occurrences>::new();
     for ((principal, operation, outcome), tally) in counts {
         // A refused query for the secret's readers is not an attempt to access the secret.
@@ -228,7 +227,7 @@ pub async fn totals(
     let filter = RecordFilter { subject, environment: Some(environment.to_string()), ..RecordFilter::default() };
     let key_of = |entry: &Activity<&str>| (entry.subject.to_owned(), entry.operation, entry.outcome, entry.secret > 0);
     let mut totals = BTreeMap::<String, Totals>::new();
-    for ((path, operation, outcome, is_secret), tally) in count_by(engine, filter, (since, None), key_of).await? {
+    for ((path, operation, outcome, is_secret), tally) in count_by(engine, filter, since, None, key_of).await? {
         let total = match outcome {
             Outcome::Done => match Operation::from_number(operation).filter(|_| is_secret).map(Operation::effect) {
                 Some(Effect::Disclosure) => &mut totals.entry(path).or_default().read,
@@ -294,12 +293,13 @@ fn approver_views() -> RecordFilter {
 async fn disclosures<K: Ord + Send + 'static>(
     engine: &Engine,
     reads: RecordFilter,
-    period: (Stamp, Option<Revision>),
+    since: Stamp,
+    last: Option<Revision>,
     key_of: impl Fn(&Activity<&str>) -> K + Copy + Send + 'static,
 ) -> Result<BTreeMap<K, Occurrences>, QueryError> {
     let forwarded = RecordFilter { operation: Some(Operation::SecretForward as u16), ..reads.clone() };
-    let mut all = count_by(engine, reads, period, key_of).await?;
-    for (key, tally) in count_by(engine, forwarded, period, key_of).await? {
+    let mut all = count_by(engine, reads, since, last, key_of).await?;
+    for (key, tally) in count_by(engine, forwarded, since, last, key_of).await? {
         all.entry(key).or_default().merge(tally);
     }
     Ok(all)
@@ -310,7 +310,8 @@ async fn disclosures<K: Ord + Send + 'static>(
 async fn count_by<K: Ord + Send + 'static>(
     engine: &Engine,
     filter: RecordFilter,
-    (since, last): (Stamp, Option<Revision>),
+    since: Stamp,
+    last: Option<Revision>,
     key_of: impl Fn(&Activity<&str>) -> K + Send + 'static,
 ) -> Result<BTreeMap<K, Occurrences>, QueryError> {
     let check = |first, from| match check_available(engine, first, from, since) {

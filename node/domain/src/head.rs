@@ -143,7 +143,8 @@ impl Head {
         let token = authenticate(&self.state, &context, &command).ok().cloned();
         // The record of a refusal describes the command, so keep a copy. Cloning only increments the payloads' reference counts.
         let original = command.clone();
-        let decided = decide_as(&self.state, &context, token.as_ref(), command).and_then(check_size);
+        let decided =
+            decide_as(&self.state, &context, token.as_ref(), command).and_then(|(events, reply)| check_size(events, reply));
         let decided = decided.and_then(|decided| self.last_writes.check(read, &original, &decided.0).map(|()| decided));
         let (mut events, reply) = match decided.map_err(Rejection::sanitize) {
             Ok((events, reply)) => (events, Ok(reply)),

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 /// # Errors
 /// If they are too large. The error states the limit.
 pub fn check_size(events: Vec<Event>) -> Result<(), Rejection> {
-    decide::check_size((events, CommandReply::Done)).map(drop)
+    decide::check_size(events, CommandReply::Done).map(drop)
 }
 
 /// The extra permission needed to use `capability` on a Vault API setting: any of the returned capabilities on the returned

@@ -85,8 +85,10 @@ impl Traces {
         &self,
         active: ActiveTrace,
         request: [u8; 16],
-        (operation, outcome): (&'static str, Outcome),
-        (submitted, ended): (Instant, ClockTime),
+        operation: &'static str,
+        outcome: Outcome,
+        submitted: Instant,
+        ended: ClockTime,
     ) {
         let trace = Trace {
             parent: active.parent,
@@ -178,7 +180,7 @@ mod tests {
         let traces = traces("http://127.0.0.1:1");
         for _ in 0..2 * PENDING_MAX {
             let traced = traces.begin(&HeaderMap::new()).unwrap();
-            traces.end(traced, [1; 16], ("secret.read", Outcome::Done), (Instant::now(), ClockTime(1)));
+            traces.end(traced, [1; 16], "secret.read", Outcome::Done, Instant::now(), ClockTime(1));
         }
         assert_eq!(traces.pending.lock().len(), PENDING_MAX);
     }

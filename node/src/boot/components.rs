@@ -2,7 +2,7 @@
 
 use node_areas::{Features, NodeParts};
 use node_core::archive::Archive;
-use node_core::backups::{BackupLocation, BackupManager, BackupTracker, Backups, SettingsBackup, backup_service};
+use node_core::backups::{BackupLocation, BackupManager, BackupSources, BackupTracker, Backups, SettingsBackup, backup_service};
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::config::Config;
@@ -12,7 +12,7 @@ use node_core::engine::forward_stream::{LeaderClient, forward_service};
 use node_core::engine::proposer::Submission;
 use node_core::engine::rules::RuleChecker;
 use node_core::engine::{Engine, Forwarder, PublishedView};
-use node_core::failover::{Promoter, failover_service};
+use node_core::failover::{Promoter, PromoterStorage, failover_service};
 use node_core::fencing::{Announcer, Fence, revoked_epochs, timelines_service};
 use node_core::gate::Gate;
 use node_core::members::AdmittedPeers;
@@ -23,7 +23,6 @@ use node_core::repair::peers::RepairPeers;
 use node_core::repair::service::repair_service;
 use node_core::repair::values::ValueRepair;
 use node_core::seal::SealManager;
-use node_core::seal::kms::SealKms;
 use node_core::seal::peers::{NodeKeys, keys_service};
 use node_core::unauthenticated::threads;
 use node_services::api::seal::SealService;
@@ -47,6 +46,17 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tonic::service::interceptor::InterceptedService;
 
+/// What a node has opened before its components start.
+pub(super) struct BootContext<'a> {
+    pub(super) config: &'a Config,
+    pub(super) platform: &'a Platform,
+    pub(super) local: &'a LocalNode,
+    pub(super) opened: &'a NodeStores,
+    pub(super) certificates: &'a Arc<Certificates>,
+    pub(super) clock: &'a Arc<AgreedClock>,
+    pub(super) seal: &'a Arc<SealManager>,
+}
+
 /// The state that serves peers' requests for this node's seal file and keys.
 pub(super) fn node_keys(local: &LocalNode, opened: &NodeStores) -> NodeKeys {
     NodeKeys {
@@ -66,10 +76,15 @@ pub(super) fn open_backups(
     replica: &Replica,
     channels: &PeerChannels,
 ) -> Result<Arc<Backups>, BootError> {
-    let sources = (opened.published.clone(), local.barrier.clone(), LogPayloads::new(opened.wal.clone()));
+    let sources = BackupSources {
+        snapshots: opened.snapshots.clone(),
+        published: opened.published.clone(),
+        barrier: local.barrier.clone(),
+        log: LogPayloads::new(opened.wal.clone()),
+    };
     let location = config.node.data.join("backups");
     let tracker = BackupTracker::new(config.backup.clone(), replica.clone(), channels.clone(), opened.published.clone());
-    let backups = Backups::new(platform, location, replica.clone(), opened.snapshots.clone(), sources, Arc::new(tracker));
+    let backups = Backups::new(platform, location, replica.clone(), sources, Arc::new(tracker));
     backups.map(Arc::new).map_err(boot_error("open the directory of backups"))
 }
 
@@ -104,14 +119,13 @@ pub(super) fn forwarder(
 
 /// Builds the context that all client services share.
 pub(super) fn service_context(
-    config: &Config,
-    platform: &Platform,
-    local: &LocalNode,
-    opened: &NodeStores,
-    (forwarder, peers): (Forwarder, RepairPeers),
+    boot: &BootContext<'_>,
+    forwarder: Forwarder,
+    peers: RepairPeers,
     gate: &Gate,
     backups: &Backups,
 ) -> Arc<ServiceContext> {
+    let BootContext { config, platform, local, opened, .. } = *boot;
     let engine = Arc::new(Engine {
         node_id: local.owner.node,
         forwarder,
@@ -124,8 +138,8 @@ pub(super) fn service_context(
         backup: backups.tracker.clone(),
     });
     let location = Arc::new(BackupLocation::for_node(config, platform.clock.clone()));
-    let files = (platform.disk.clone(), config.node.data.clone());
-    let archive = Archive::new(engine.clone(), location, files, local.identity_key.duplicate(), config);
+    let data = config.node.data.clone();
+    let archive = Archive::new(engine.clone(), location, platform.disk.clone(), data, local.identity_key.duplicate(), config);
     Arc::new(ServiceContext {
         archive: Arc::new(archive),
         value_repair: Arc::new(ValueRepair {
@@ -160,22 +174,25 @@ pub(super) fn promoter(
     channels: &PeerChannels,
     gate: &Gate,
 ) -> Arc<Promoter> {
-    let files = (platform.disk.clone(), config.node.data.clone());
-    Arc::new(Promoter::new(
-        (replica.clone(), channels.clone(), gate.clone()),
-        opened.published.clone(),
-        (opened.wal.clone(), opened.journal.clone()),
-        files,
-    ))
+    let storage = PromoterStorage {
+        wal: opened.wal.clone(),
+        journal: opened.journal.clone(),
+        disk: platform.disk.clone(),
+        data: config.node.data.clone(),
+    };
+    Arc::new(Promoter::new(replica.clone(), channels.clone(), gate.clone(), opened.published.clone(), storage))
 }
 
 /// Fails if this node is superseded, and otherwise watches for that from now on.
 pub(super) async fn start_fencing(
-    (config, platform): (&Config, &Platform),
-    (opened, services): (&NodeStores, &ServiceContext),
-    (replica, channels, promoter): (&Replica, &PeerChannels, &Arc<Promoter>),
+    boot: &BootContext<'_>,
+    services: &ServiceContext,
+    replica: &Replica,
+    channels: &PeerChannels,
+    promoter: &Arc<Promoter>,
     tasks: &mut JoinSet<Result<(), String>>,
 ) -> Result<(), BootError> {
+    let BootContext { config, platform, opened, .. } = *boot;
     let started_at = platform.clock.log_time(&opened.published.view().state);
     let fence = Fence {
         promoter: promoter.clone(),
@@ -203,12 +220,14 @@ pub(super) async fn start_fencing(
 
 /// The health checks of this node.
 pub(super) fn health_checks(
-    (config, clock): (&Config, &Arc<AgreedClock>),
-    opened: &NodeStores,
-    (services, features): (&ServiceContext, &Arc<Features>),
-    (greetings, standbys, backup): (&Greetings, &Arc<Standbys>, &BackupManager),
-    certificates: &Arc<Certificates>,
+    boot: &BootContext<'_>,
+    services: &ServiceContext,
+    features: &Arc<Features>,
+    greetings: &Greetings,
+    standbys: &Arc<Standbys>,
+    backup: &BackupManager,
 ) -> Arc<Health> {
+    let BootContext { config, opened, certificates, clock, .. } = *boot;
     let sources = HealthSources {
         engine: services.engine.clone(),
         replica: greetings.replica().clone(),
@@ -229,7 +248,8 @@ pub(super) fn health_checks(
 
 /// The seal's service of an unsealed node.
 pub(super) fn seal_service(
-    (config, platform): (&Config, &Platform),
+    config: &Config,
+    platform: &Platform,
     seal: &Arc<SealManager>,
     services: &Arc<ServiceContext>,
     replica: &Replica,
@@ -261,13 +281,15 @@ pub(super) fn for_features(
 
 /// The peer services, including replication, command forwarding, seal files, repair and fencing.
 pub(super) fn peer_routes(
-    (greetings, standbys): (&Greetings, &Arc<Standbys>),
+    boot: &BootContext<'_>,
+    greetings: &Greetings,
+    standbys: &Arc<Standbys>,
     queue: &mpsc::Sender<Submission>,
-    (keys, kms): (&NodeKeys, &SealKms),
-    opened: &NodeStores,
+    keys: &NodeKeys,
     backups: &Backups,
     promoter: &Arc<Promoter>,
 ) -> tonic::service::Routes {
+    let BootContext { opened, seal, .. } = *boot;
     let NodeStores { journal, values, snapshots, epoch, digests, published, .. } = opened;
     let replica = greetings.replica();
     let all = AdmittedPeers::for_replication(published);
@@ -277,7 +299,7 @@ pub(super) fn peer_routes(
     let repair = repair_service(journal.clone(), backfill, values.clone(), snapshots.clone(), replica.clone(), digests.clone());
     tonic::service::Routes::new(InterceptedService::new(raft_service(replica.inbox(), epoch.clone()), all))
         .add_service(InterceptedService::new(forward, members.clone()))
-        .add_service(InterceptedService::new(keys_service(keys.clone(), kms.clone()), members.clone()))
+        .add_service(InterceptedService::new(keys_service(keys.clone(), seal.kms().clone()), members.clone()))
         .add_service(InterceptedService::new(lag_service(standbys.clone()), members.clone()))
         .add_service(InterceptedService::new(backup_service(backups.tracker.clone()), members.clone()))
         .add_service(InterceptedService::new(repair, members.clone()))

@@ -1,21 +1,18 @@
 //! Starts the components with which a node takes part in its cluster: Raft replication, the gRPC services for other nodes, and
 //! the engine that processes commands.
 
-use super::{bootstrap, components, tasks};
+use super::components::{self, BootContext};
+use super::{bootstrap, tasks};
 use node_core::backups::Backups;
-use node_core::certificates::Certificates;
-use node_core::clock::agreed::AgreedClock;
-use node_core::config::Config;
-use node_core::data_dir::{LocalNode, NodeStores};
 use node_core::engine::proposer::{self, Proposer, Submission};
 use node_core::failover::Promoter;
 use node_core::gate::Gate;
-use node_core::members::greetings::Greetings;
+use node_core::members::greetings::{Greetings, LocalMember};
 use node_core::members::standby::Standbys;
-use node_core::platform::{BootError, Platform, boot_error};
+use node_core::platform::{BootError, boot_error};
 use node_core::repair::peers::RepairPeers;
+use node_core::seal::Rotation;
 use node_core::seal::peers::Peers;
-use node_core::seal::{Rotation, SealManager};
 use node_services::request::ServiceContext;
 use raft::Replica;
 use raft::transport::AwaitedCommits;
@@ -49,13 +46,13 @@ pub(super) struct Member {
 ///
 /// Fails if a component cannot start, or if a restore or standby promotion has replaced this node's cluster.
 pub(super) async fn start(
-    (config, platform): (&Config, &Platform),
-    (local, opened): (&LocalNode, &NodeStores),
-    PeerPort { listener, trust, channels }: PeerPort,
-    (certificates, clock, seal): (&Arc<Certificates>, &Arc<AgreedClock>, &Arc<SealManager>),
+    boot: &BootContext<'_>,
+    port: PeerPort,
     jobs: &mut JoinSet<Result<(), String>>,
     stop_peers: &CancellationToken,
 ) -> Result<Member, BootError> {
+    let BootContext { config, platform, local, opened, certificates, clock, seal } = *boot;
+    let PeerPort { listener, trust, channels } = port;
     let id = local.owner.node;
     let published = opened.published.clone();
     let replica_config = config.replication.replica(&storage_crypto::hex::encode(&local.owner.cluster));
@@ -70,22 +67,22 @@ pub(super) async fn start(
     tasks::start_proposer(proposer, submissions, jobs);
     tasks::watch_storage(jobs, &opened.materializer, &opened.stores);
     let backups = components::open_backups(config, platform, local, opened, &replica, &channels)?;
-    let greetings =
-        Greetings::new((config, &platform.disk, &published), &local.barrier, clock, &replica, &channels, certificates);
+    let member = LocalMember { config, disk: &platform.disk, barrier: &local.barrier, certificates };
+    let greetings = Greetings::new(member, &published, clock, &replica, &channels);
     let keys = components::node_keys(local, opened);
     let standbys = Standbys::new(&replica, &published, &channels);
     let promoter = components::promoter(config, platform, opened, &replica, &channels, &gate);
-    let routes = components::peer_routes((&greetings, &standbys), &queue, (&keys, seal.kms()), opened, &backups, &promoter);
+    let routes = components::peer_routes(boot, &greetings, &standbys, &queue, &keys, &backups, &promoter);
     components::serve_peers(jobs, listener, trust, routes, stop_peers.clone());
     let forwarder = components::forwarder(&replica, &channels, &published, queue, tasks::track_contact(&replica, jobs));
     let repairers = RepairPeers::new(channels.clone(), replica.clone());
-    let ctx = components::service_context(config, platform, local, opened, (forwarder, repairers), &gate, &backups);
+    let ctx = components::service_context(boot, forwarder, repairers, &gate, &backups);
     ctx.authn.set_client_tls(certificates.client());
-    components::start_fencing((config, platform), (opened, &ctx), (&replica, &channels, &promoter), jobs).await?;
+    components::start_fencing(boot, &ctx, &replica, &channels, &promoter, jobs).await?;
     bootstrap::init_if_new(config, platform, local, &replica, &ctx, jobs, stop_peers)?;
     let peers = Peers::new(replica.clone(), channels);
     let engine = ctx.engine.clone();
     let rotation = Arc::new(Rotation::new(keys, peers, replica.clone(), engine.clone(), seal.kms().clone()));
-    tasks::watch_logs(config, platform, &replica, (ack_tracker, engine), jobs);
+    tasks::watch_logs(config, platform, &replica, ack_tracker, engine, jobs);
     Ok(Member { replica, gate, ctx, greetings, standbys, awaited, promoter, backups, rotation })
 }

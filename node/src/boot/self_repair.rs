@@ -20,7 +20,8 @@ use tokio_util::sync::CancellationToken;
 pub(super) fn start(
     config: &Config,
     platform: &Platform,
-    (opened, services): (&NodeStores, &ServiceContext),
+    opened: &NodeStores,
+    services: &ServiceContext,
     replica: &Replica,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,

@@ -46,7 +46,8 @@ pub(super) fn watch_logs(
     config: &Config,
     platform: &Platform,
     replica: &Replica,
-    (ack_tracker, engine): (AckTracker, Arc<Engine>),
+    ack_tracker: AckTracker,
+    engine: Arc<Engine>,
     tasks: &mut JoinSet<Result<(), String>>,
 ) {
     tasks.spawn(lost_log::watch_own(replica.clone(), platform.disk.clone(), config.node.data.clone()));
@@ -86,7 +87,8 @@ pub(super) fn start_backups(
     backup: &Arc<BackupManager>,
     replica: &Replica,
     tasks: &mut JoinSet<Result<(), String>>,
-    (stop, stop_last): (&CancellationToken, &CancellationToken),
+    stop: &CancellationToken,
+    stop_last: &CancellationToken,
 ) {
     // Continuous backup keeps running while the last requests drain.
     spawn_until(stop_last, tasks, backup.clone().back_up_continuously());
@@ -134,7 +136,8 @@ pub(super) fn watch_standbys(
 
 /// Raises early alerts about health and backup problems.
 pub(super) fn watch_health(
-    (health, backup): (&Arc<Health>, &Arc<BackupManager>),
+    health: &Arc<Health>,
+    backup: &Arc<BackupManager>,
     replica: &Replica,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
@@ -148,7 +151,8 @@ pub(super) fn start_maintenance(
     platform: &Platform,
     replica: &Replica,
     services: &Arc<ServiceContext>,
-    (health, outages): (&Arc<Health>, &Arc<Outages>),
+    health: &Arc<Health>,
+    outages: &Arc<Outages>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
@@ -184,7 +188,8 @@ pub(super) fn start_maintenance(
 /// Creates the features of `node-areas`, and starts their background tasks.
 pub(super) fn start_features(
     config: &Config,
-    (platform, local): (&Platform, &LocalNode),
+    platform: &Platform,
+    local: &LocalNode,
     replica: &Replica,
     services: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,

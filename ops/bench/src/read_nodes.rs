@@ -95,7 +95,7 @@ pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Resu
         wait_until_ready(&config, processes).await?;
         let nodes = Nodes::of_cluster(&config, CONNECTIONS / cluster::NODES * config.endpoints.len()).await?;
         for leader_serves in [true, false] {
-            rows.push(measure_row(plan, &nodes, &processes.servers(), (count, leader_serves)).await?);
+            rows.push(measure_row(plan, &nodes, &processes.servers(), count, leader_serves).await?);
         }
         processes.all_run()?;
         std::mem::take(processes).clear().await;
@@ -137,7 +137,8 @@ async fn measure_row(
     plan: &ReadNodesPlan,
     nodes: &Nodes,
     process_ids: &[u32],
-    (read_nodes, leader_serves): (u8, bool),
+    read_nodes: u8,
+    leader_serves: bool,
 ) -> Result<Row, Fault> {
     let machine_cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
     let mut rates = Vec::new();

@@ -112,7 +112,7 @@ impl Worker {
         if place.depth == 0 {
             self.lfs_object = lfs::object_id(head);
         }
-        let name = (place.path, place.job.matcher.file_type(place.path));
+        let file_type = place.job.matcher.file_type(place.path);
         let scanned = if is_zip || is_gzip || is_tar {
             if place.depth >= ARCHIVE_DEPTH {
                 return Err(io::Error::other(format!("archives are nested more than {ARCHIVE_DEPTH} deep")));
@@ -128,12 +128,18 @@ impl Worker {
         } else if let Some(order) = utf16::detect(head) {
             let first = self.report.findings.len();
             let whole = Cursor::new(mem::take(&mut self.buffer)).chain(source);
-            let scanned =
-                text::scan(place.job, name, &mut self.buffer, &mut utf16::Transcoder::new(whole, order), &mut self.report);
+            let scanned = text::scan(
+                place.job,
+                place.path,
+                file_type,
+                &mut self.buffer,
+                &mut utf16::Transcoder::new(whole, order),
+                &mut self.report,
+            );
             self.report.findings[first..].iter_mut().for_each(|finding| finding.encodings.insert(0, "utf-16"));
             scanned
         } else {
-            text::scan(place.job, name, &mut self.buffer, source, &mut self.report)
+            text::scan(place.job, place.path, file_type, &mut self.buffer, source, &mut self.report)
         };
         filled.and(scanned)
     }

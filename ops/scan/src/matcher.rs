@@ -53,7 +53,7 @@ enum Rank {
 }
 
 impl Match {
-    fn new((rule, description): (&str, &str), rank: Rank, confidence: Confidence, span: Range<usize>, value: &[u8]) -> Match {
+    fn new(rule: &str, description: &str, rank: Rank, confidence: Confidence, span: Range<usize>, value: &[u8]) -> Match {
         let hash = blake3::Hasher::new().update(rule.as_bytes()).update(&[0]).update(value).finalize();
         let rule = rule.to_owned();
         let description = description.to_owned();
@@ -109,13 +109,15 @@ impl Matcher {
         found.extend(documents::find(text).into_iter().map(|secret| {
             let confidence = if origin.is_test_value(&secret.value) { Confidence::Low } else { secret.confidence };
             let encodings = Vec::from_iter(secret.is_base64.then_some("base64"));
-            Match { encodings, ..Match::new(secret.rule, Rank::Fallback, confidence, secret.span, &secret.value) }
+            let (rule, description) = secret.rule;
+            Match { encodings, ..Match::new(rule, description, Rank::Fallback, confidence, secret.span, &secret.value) }
         }));
         found.extend(layout::named_values(text, origin).into_iter().filter_map(|(kind, span)| {
             let value = &text[span.clone()];
             let confidence =
                 credential::judge(kind, value)?.min(if origin.is_test { Confidence::Low } else { Confidence::Medium });
-            Some(Match::new(generic_rule(kind), Rank::Assignment, confidence, span, value))
+            let (rule, description) = generic_rule(kind);
+            Some(Match::new(rule, description, Rank::Assignment, confidence, span, value))
         }));
         without_overlaps(found)
     }
@@ -126,7 +128,7 @@ impl Matcher {
         self.detectors.iter().for_each(|detector| detector.detect(text, &mut hits));
         found.extend(hits.iter().filter_map(|hit| {
             let value = text.get(hit.range.clone())?;
-            Some(Match::new((&hit.rule, &hit.description), Rank::Detector, Confidence::High, hit.range.clone(), value))
+            Some(Match::new(&hit.rule, &hit.description, Rank::Detector, Confidence::High, hit.range.clone(), value))
         }));
         if depth < DECODE_DEPTH {
             decode::each_decoded(text, &mut |decoded| {
@@ -187,10 +189,11 @@ impl Matcher {
             return None;
         }
         if let Some(rule) = self.provider(text, assignment).filter(|_| confidence > Confidence::Low && kind != Kind::Password) {
-            return Some(Match::new((&rule.id, &rule.name), Rank::Context, Confidence::Medium, span, value));
+            return Some(Match::new(&rule.id, &rule.name, Rank::Context, Confidence::Medium, span, value));
         }
         let confidence = if context::is_doubtful(text, assignment, kind, origin) { Confidence::Low } else { confidence };
-        Some(Match::new(generic_rule(kind), Rank::Assignment, confidence, span, value))
+        let (rule, description) = generic_rule(kind);
+        Some(Match::new(rule, description, Rank::Assignment, confidence, span, value))
     }
 
     /// The rule whose word is nearest before the value, and whose format the value has.
@@ -282,7 +285,7 @@ fn after_word(rule: &Rule, text: &[u8], at: usize, found: &mut Vec<Match>) -> us
         let is_secret =
             if rule.is_custom { rule.check.judge(value).is_some() } else { credential::judge(Kind::Token, value).is_some() };
         if (is_labelled || is_argument || is_own_value || rule.is_custom) && !is_identifier && is_secret {
-            found.push(Match::new((&rule.id, &rule.name), Rank::Context, Confidence::Medium, span, value));
+            found.push(Match::new(&rule.id, &rule.name, Rank::Context, Confidence::Medium, span, value));
         }
     }
     at + line.len().min(NEARBY_BYTES / 4)
@@ -311,10 +314,16 @@ fn in_whole_file(rule: &Rule, text: &[u8], origin: Origin) -> Vec<Match> {
 
 /// Applies the rule's check to a match of its expression. The value is the first group that took part, or else the whole match.
 fn validated(rule: &Rule, text: &[u8], whole: Range<usize>) -> Option<Match> {
-    let id = (rule.id.as_str(), rule.name.as_str());
     if rule.check == Check::PrivateKey {
         let body = private_key::read(&text[whole.end..])?;
-        return Some(Match::new(id, Rank::Format, body.confidence, whole.start..whole.end + body.end, &body.characters));
+        return Some(Match::new(
+            &rule.id,
+            &rule.name,
+            Rank::Format,
+            body.confidence,
+            whole.start..whole.end + body.end,
+            &body.characters,
+        ));
     }
     let mut span = whole.clone();
     if rule.regex().captures_len() > 1 {
@@ -329,7 +338,7 @@ fn validated(rule: &Rule, text: &[u8], whole: Range<usize>) -> Option<Match> {
     let rank = if rule.check.is_generic() { Rank::Generic } else { Rank::Format };
     let specificity =
         if rule.is_custom { usize::MAX } else { rule.prefixes.iter().map(Vec::len).min().unwrap_or(CONTAINS_SPECIFICITY) };
-    Some(Match { specificity, ..Match::new(id, rank, rule.check.judge(value)?, span, value) })
+    Some(Match { specificity, ..Match::new(&rule.id, &rule.name, rank, rule.check.judge(value)?, span, value) })
 }
 
 fn without_overlaps(mut matches: Vec<Match>) -> Vec<Match> {

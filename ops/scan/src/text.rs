@@ -49,7 +49,8 @@ pub(crate) fn fill(buffer: &mut Vec<u8>, source: &mut dyn Read) -> io::Result<bo
 /// Scans what is in the buffer and then the rest of the source. What was read before an error is scanned too.
 pub(crate) fn scan(
     job: &Job<'_>,
-    (path, mut file_type): (&str, FileType),
+    path: &str,
+    mut file_type: FileType,
     buffer: &mut Vec<u8>,
     source: &mut dyn Read,
     report: &mut Report,

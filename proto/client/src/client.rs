@@ -220,7 +220,7 @@ impl Client {
         // One late ping must not abort a long call and repeat it on another node.
         let is_bulk = bytes >= BULK_BYTES || !self.attempt_timeout.is_zero();
         let mut call = TypedCall { message: || message.clone(), send, response: None };
-        self.send_with_failover((TimeoutScope::WholeCall, is_bulk, bytes), &mut call).await?;
+        self.send_with_failover(TimeoutScope::WholeCall, is_bulk, bytes, &mut call).await?;
         Ok(call.into_response())
     }
 
@@ -234,7 +234,7 @@ impl Client {
         let mut call = TypedCall { message, send, response: None };
         let timelines = self.credentials.timelines.clone();
         let generation = timelines.generation();
-        let (request_id, address, own) = self.send_with_failover((TimeoutScope::StreamOpen, false, 0), &mut call).await?;
+        let (request_id, address, own) = self.send_with_failover(TimeoutScope::StreamOpen, false, 0, &mut call).await?;
         Ok(OpenStream {
             response: call.into_response(),
             request_id,
@@ -246,7 +246,9 @@ impl Client {
     /// Tries the nodes in turn. Returns the request id, and the address and timeline of the node that answered.
     async fn send_with_failover(
         &self,
-        (scope, is_bulk, bytes): (TimeoutScope, bool, usize),
+        scope: TimeoutScope,
+        is_bulk: bool,
+        bytes: usize,
         call: &mut dyn Call,
     ) -> Result<(Uuid, String, Option<Timeline>), ClientError> {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);

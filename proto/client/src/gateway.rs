@@ -71,7 +71,7 @@ fn map_page(response: Response<Body>) -> Response<Body> {
     };
     if !code.is_client_error() {
         // The node may have failed after it received the call.
-        status.metadata_mut().insert(OUTCOME_UNKNOWN.0, MetadataValue::from_static(OUTCOME_UNKNOWN.1));
+        status.metadata_mut().insert(OUTCOME_UNKNOWN.name, MetadataValue::from_static(OUTCOME_UNKNOWN.value));
     }
     status.into_http()
 }

@@ -9,12 +9,19 @@ use proto_time::Backoff;
 use tonic::{Code, Status, TimeoutExpired};
 use uuid::Uuid;
 
+/// A metadata entry with which a server marks a status.
+#[derive(Clone, Copy)]
+pub(crate) struct MetadataFlag {
+    pub(crate) name: &'static str,
+    pub(crate) value: &'static str,
+}
+
 /// Response metadata: the call may be retried unchanged.
-const RETRY_SAME_ID: (&str, &str) = ("holdfast-retry", "same-request-id");
+const RETRY_SAME_ID: MetadataFlag = MetadataFlag { name: "holdfast-retry", value: "same-request-id" };
 /// Response metadata: an immediate retry would fail again.
-const RETRY_LATER: (&str, &str) = (RETRY_SAME_ID.0, "later");
+const RETRY_LATER: MetadataFlag = MetadataFlag { name: RETRY_SAME_ID.name, value: "later" };
 /// Response metadata: the cluster does not know whether the call took effect.
-pub(crate) const OUTCOME_UNKNOWN: (&str, &str) = ("holdfast-outcome", "unknown");
+pub(crate) const OUTCOME_UNKNOWN: MetadataFlag = MetadataFlag { name: "holdfast-outcome", value: "unknown" };
 /// Response metadata: this node accepts no calls, but another one does.
 const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
 const RETRY_AFTER: &str = "retry-after-ms";
@@ -121,7 +128,8 @@ fn was_never_sent(status: &Status) -> bool {
     false
 }
 
-fn has_metadata(status: &Status, (name, expected): (&str, &str)) -> bool {
+fn has_metadata(status: &Status, flag: MetadataFlag) -> bool {
+    let MetadataFlag { name, value: expected } = flag;
     status.metadata().get(name).is_some_and(|value| value == expected)
 }
 

@@ -113,7 +113,8 @@ fn descend(index: u64, size: u64, stop: impl Fn(&Range<u64>) -> bool) -> (Range<
 
 /// Whether `path` leads from the leaf at `index` to the root of a tree of `size` leaves.
 #[must_use]
-pub fn is_included(leaf: Hash, index: u64, (size, root): (u64, &Hash), path: &[Hash]) -> bool {
+pub fn is_included(leaf: Hash, index: u64, tree: (u64, &Hash), path: &[Hash]) -> bool {
+    let (size, root) = tree;
     if index >= size {
         return false;
     }
@@ -126,7 +127,9 @@ pub fn is_included(leaf: Hash, index: u64, (size, root): (u64, &Hash), path: &[H
 
 /// Whether `path` shows that the new tree begins with all leaves of the old one. Each tree is its size and root.
 #[must_use]
-pub fn is_consistent((old, old_root): (u64, &Hash), (new, new_root): (u64, &Hash), path: &[Hash]) -> bool {
+pub fn is_consistent(old_tree: (u64, &Hash), new_tree: (u64, &Hash), path: &[Hash]) -> bool {
+    let (old, old_root) = old_tree;
+    let (new, new_root) = new_tree;
     if old == 0 || old > new {
         return false;
     }

@@ -37,7 +37,13 @@ impl SettingsRecord {
     ///
     /// # Panics
     /// If the settings do not serialize as JSON.
-    pub fn new((file, key, keyring): &SealParts, settings: &impl Serialize, entropy: &dyn Entropy) -> SettingsRecord {
+    pub fn new(
+        file: &SealFile,
+        key: &SealKey,
+        keyring: &Keyring,
+        settings: &impl Serialize,
+        entropy: &dyn Entropy,
+    ) -> SettingsRecord {
         let encrypt = |key: &Key, version: u32, plaintext: &[u8]| {
             let key = key.derive(KEY_CONTEXT, &file.cluster());
             hex::encode(&storage_crypto::seal(&key, version, &Binding::new(Purpose::Bootstrap), plaintext, entropy))
@@ -152,7 +158,7 @@ mod tests {
         let saved = serde_json::json!({ "common": { "limits.burst": 3 } });
         let own = seal();
         let other = seal();
-        let record = SettingsRecord::new(&own, &saved, &OsEntropy);
+        let record = SettingsRecord::new(&own.0, &own.1, &own.2, &saved, &OsEntropy);
         assert_eq!((record.seal_file(own.1.key()), record.seal_file(other.1.key())), (Some(own.0), None));
         assert!(record.settings(&own.2) == Some(saved) && record.settings::<serde_json::Value>(&other.2).is_none());
     }

@@ -124,7 +124,7 @@ impl Store {
         let mut unreadable = Vec::new();
         for (epoch, name) in names.into_iter().rev().take(RECORDS_MAX) {
             let may_be_revoked = revoked.contains(&epoch);
-            match self.read_succession(&format!("{folder}/{name}"), (cluster, epoch), may_be_revoked).await {
+            match self.read_succession(&format!("{folder}/{name}"), cluster, epoch, may_be_revoked).await {
                 Ok(record) => records.extend(record),
                 Err(error @ StoreError::Unreadable { .. }) => unreadable.push(UnreadableRecord { epoch, may_be_revoked, error }),
                 Err(error) => return Err(error),
@@ -136,7 +136,8 @@ impl Store {
     async fn read_succession(
         &self,
         path: &str,
-        (cluster, epoch): (&str, u32),
+        cluster: &str,
+        epoch: u32,
         may_be_revoked: bool,
     ) -> Result<Option<Succession>, StoreError> {
         let record = Succession::parse(&self.read_object(path).await?);

@@ -141,7 +141,7 @@ mod tests {
     use super::*;
     use crate::{
         disk::memory::MemoryDisk,
-        fuzzing::{SealedFrame, segment},
+        fuzzing::{SealedFrame, SegmentStream, segment},
         journal::{Block, Journal},
     };
     use bytes::Bytes;
@@ -155,7 +155,7 @@ mod tests {
             let start = SegmentMeta { reset: false, restored: false, next_seq, chain: [1; 32] };
             let number = id - 1;
             let entropy = SeededEntropy::new(id);
-            let bytes = segment(false, (&key, owner), (id, number), &start.encode(), &[], &entropy);
+            let bytes = segment(SegmentStream { is_log: false, key: &key, owner }, id, number, &start.encode(), &[], &entropy);
             disk.create_new(&segment_path(dir, id)).unwrap().write_all_at(&bytes, 0).unwrap();
         }
         let (journal, head) = Journal::open(disk, dir, key, owner, JournalOptions::default())?;
@@ -176,7 +176,14 @@ mod tests {
             let segments = [(1, 0, 1, [1; 32], &frames[..]), (2, 2, 3, carried, &[])];
             for (id, number, next_seq, chain, frames) in segments {
                 let start = SegmentMeta { reset: false, restored: false, next_seq, chain }.encode();
-                let bytes = segment(false, (&key, owner), (id, number), &start, frames, &SeededEntropy::new(id));
+                let bytes = segment(
+                    SegmentStream { is_log: false, key: &key, owner },
+                    id,
+                    number,
+                    &start,
+                    frames,
+                    &SeededEntropy::new(id),
+                );
                 disk.create_new(&segment_path(dir, id)).unwrap().write_all_at(&bytes, 0).unwrap();
             }
             let (journal, head) = Journal::open(disk, dir, key, owner, JournalOptions::default()).unwrap();

@@ -186,8 +186,10 @@ pub(crate) fn read_valid_prefix(disk: &dyn Disk, segment: &Segment, visit: Frame
 pub(crate) fn verify_closed(
     disk: &dyn Disk,
     codec: &FrameCodec,
-    (id, path): (u64, &Path),
-    (next_id, next_path): (u64, &Path),
+    id: u64,
+    path: &Path,
+    next_id: u64,
+    next_path: &Path,
 ) -> Result<u64, SegmentError> {
     let open = |path: &Path| disk.open(path).map_err(SegmentError::io("opening", path));
     let unreadable = |path: &Path| SegmentError::corrupt(path, 0, "its first frame cannot be read");

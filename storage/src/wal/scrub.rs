@@ -33,7 +33,7 @@ impl Wal {
         let Some(next) = next.filter(|_| is_closed()) else { return Ok(0) };
         let path = segment_path(&shared.dir, segment);
         let next_path = segment_path(&shared.dir, next);
-        let result = recovery::verify_closed(disk, &shared.codec, (segment, &path), (next, &next_path));
+        let result = recovery::verify_closed(disk, &shared.codec, segment, &path, next, &next_path);
         match result {
             // The segment was purged during the check, so it is no longer needed.
             Err(WalError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound && !is_closed() => Ok(0),

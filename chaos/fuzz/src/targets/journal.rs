@@ -5,7 +5,7 @@ use crate::input::{Input, part};
 use bytes::Bytes;
 use std::path::Path;
 use std::sync::Arc;
-use storage::fuzzing::{decode_block, encode_block, segment};
+use storage::fuzzing::{SegmentStream, decode_block, encode_block, segment};
 use storage::{Block, Journal, JournalOptions};
 use storage_crypto::SeededEntropy;
 
@@ -63,6 +63,13 @@ pub(super) fn segments() -> Vec<Vec<u8>> {
         [head, frame(&blocks[0]), frame(&blocks[1])].concat()
     };
     let two = [&[0, 2, 3][..], &part(&start(0, blocks[1].next_seq(), &blocks[1].chain_after)), &[0]].concat();
-    let raw = segment(false, (&key(), OWNER), (1, 0), &start(0, 1, &[1; 32]), &[], &SeededEntropy::new(1));
+    let raw = segment(
+        SegmentStream { is_log: false, key: &key(), owner: OWNER },
+        1,
+        0,
+        &start(0, 1, &[1; 32]),
+        &[],
+        &SeededEntropy::new(1),
+    );
     vec![one(0), one(1), [one(0), two].concat(), [&[1, 1][..], &part(&raw)].concat()]
 }

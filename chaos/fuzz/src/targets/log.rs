@@ -4,7 +4,7 @@ use crate::input::{Input, part, stable};
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
-use storage::fuzzing::{SealedFrame, segment};
+use storage::fuzzing::{SealedFrame, SegmentStream, segment};
 use storage::workers::{Step, Wake};
 use storage::{Disk, MemoryDisk, Owner, Wal, WalOptions};
 use storage_crypto::{Key, SeededEntropy};
@@ -74,7 +74,14 @@ fn sealed(input: &mut Input<'_>, id: u64, is_log: bool) -> Vec<u8> {
         let watermark = input.number();
         frames.push(SealedFrame { count: count as u32, first, watermark, body: input.part() });
     }
-    segment(is_log, (&key(), OWNER), (id, number.min(1 << 40)), carried, &frames, &SeededEntropy::new(id))
+    segment(
+        SegmentStream { is_log, key: &key(), owner: OWNER },
+        id,
+        number.min(1 << 40),
+        carried,
+        &frames,
+        &SeededEntropy::new(id),
+    )
 }
 
 /// Whole directories: what is refused is refused, and what opens can be read to its end.
@@ -101,7 +108,7 @@ pub(super) fn segments() -> Vec<Vec<u8>> {
     let frame = |first: u8, watermark: u8, body: &[u8]| [&[1, first, watermark][..], &part(body)].concat();
     let one = [&[0, 1, 0][..], &part(&[]), &[2], &frame(1, 1, &bodies[0]), &frame(0, 2, &bodies[1])].concat();
     let two = [&[0, 2, 3][..], &part(&bodies[1]), &[1], &frame(2, 3, &bodies[4])].concat();
-    let raw = segment(true, (&key(), OWNER), (1, 0), &[], &[], &SeededEntropy::new(1));
+    let raw = segment(SegmentStream { is_log: true, key: &key(), owner: OWNER }, 1, 0, &[], &[], &SeededEntropy::new(1));
     let raw = [&[1, 1][..], &part(&raw)].concat();
     vec![one.clone(), [one, two].concat(), raw]
 }

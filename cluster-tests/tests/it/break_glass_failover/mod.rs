@@ -35,7 +35,7 @@ async fn with_the_leader_killed_at_each_step_a_grant_starts_once_ends_on_time_an
     let id = api.ok_while_killing_the_leader(&call(&team.ana, "POST", "break-glass/requests", asked)).await["id"].clone();
     check_bad_signatures(&api, &team, &id, keys).await;
     for (name, token) in [("ben", &team.ben), ("cat", &team.cat)] {
-        let approval = signed_approval(&api, (name, token), &id, keys).await;
+        let approval = signed_approval(&api, name, token, &id, keys).await;
         api.ok_while_killing_the_leader(&approval).await;
     }
     let activation = step(&team.ana, &id, "activate", json!({}));
@@ -158,8 +158,8 @@ async fn check_that_every_api_ends(api: &mut Api, team: &Team, id: &Value, grant
 async fn check_expiry_without_a_leader(api: &mut Api, team: &Team, keys: &Path) {
     let asked = json!({ "profile": "db", "reason": "it is down again", "ttl_ms": 2000 });
     let id = api.ok(&call(&team.ana, "POST", "break-glass/requests", asked)).await["id"].clone();
-    for approver in [("ben", &team.ben), ("cat", &team.cat)] {
-        api.ok(&signed_approval(api, approver, &id, keys).await).await;
+    for (approver, token) in [("ben", &team.ben), ("cat", &team.cat)] {
+        api.ok(&signed_approval(api, approver, token, &id, keys).await).await;
     }
     let leader = api.cluster.ready().await;
     let activated = api.ok(&step(&team.ana, &id, "activate", json!({}))).await;
@@ -211,7 +211,7 @@ fn check_report(report: &Value, keys: &Path) {
     }
 }
 
-async fn signed_approval(api: &Api, (name, token): (&str, &String), id: &Value, keys: &Path) -> Call {
+async fn signed_approval(api: &Api, name: &str, token: &str, id: &Value, keys: &Path) -> Call {
     let to_sign = text(&api.ok(&show(token, id, "")).await["text_to_sign"]);
     // As an editor on Windows would save it.
     let signature = sign(keys, name, "approval@holdfast", &to_sign).replace('\n', "\r\n");

@@ -21,7 +21,9 @@ async fn rest(client: &Client<'_>, method: &str, path: &str, body: &str) -> Answ
 async fn holder<'a>(
     root: &Client<'a>,
     name: &str,
-    (environment, path, capabilities): (&str, &str, &[&str]),
+    environment: &str,
+    path: &str,
+    capabilities: &[&str],
     mut terms: Value,
 ) -> Client<'a> {
     let rules = json!({ "rules": [{ "environment": environment, "path": path, "capabilities": capabilities }] });
@@ -62,7 +64,7 @@ async fn limits_and_permissions_are_checked_before_work() {
 }
 
 async fn a_large_write_is_denied_as_a_small_one_is(root: &Client<'_>) {
-    let creator = holder(root, "creator", ("production", "new/*", &["create"]), json!({})).await;
+    let creator = holder(root, "creator", "production", "new/*", &["create"], json!({})).await;
     let put = async |path: &str, bytes: usize| {
         let answer =
             rest(&creator, "PUT", &format!("environments/{path}"), &json!({ "value": "a".repeat(bytes) }).to_string()).await;
@@ -99,7 +101,7 @@ async fn oversized_logins_and_key_requests_are_recorded(root: &Client<'_>) {
 }
 
 async fn a_large_body_is_not_parsed_for_a_caller_who_may_not_write(root: &Client<'_>) {
-    let reader = holder(root, "reader", ("production", "*", &["read"]), json!({})).await;
+    let reader = holder(root, "reader", "production", "*", &["read"], json!({})).await;
     // Not even JSON: the permission is checked first.
     let broken = format!(r#"{{"data": {{"a": [{}"#, r#"{"":0},"#.repeat(5000));
     let token = format!("x-vault-token: {}", reader.token);
@@ -224,7 +226,7 @@ async fn no_record_and_no_listing_has_a_role_id(root: &Client<'_>) {
         ids.push(chosen.to_owned());
     }
     root.gets("POST", "auth/approle/login", json!({ "role_id": ids[0] }), &[]).await;
-    let lister = holder(root, "lister", ("*", "*", &["list", "read", "audit"]), json!({})).await;
+    let lister = holder(root, "lister", "*", "*", &["list", "read", "audit"], json!({})).await;
     let mut shown = Vec::new();
     for path in ["secrets?recursive=true", "search", "history/approles/chosen", "secrets/approles/chosen"] {
         shown.extend(rest(&lister, "GET", &format!("environments/vault/{path}"), "").await.body.into_bytes());
@@ -253,7 +255,7 @@ async fn a_query_shows_the_address_and_the_detail(root: &Client<'_>) {
     root.gets("POST", "staging/pki/roles/web", role, &[]).await;
     let names = json!({ "common_name": "pay.example.org", "alt_names": "shop.example.org" });
     let issued = root.gets("POST", "staging/pki/issue/web", names, &[]).await;
-    holder(root, "payroll", ("production", "salaries/*", &["read"]), json!({})).await;
+    holder(root, "payroll", "production", "salaries/*", &["read"], json!({})).await;
     let detail = async |operation: &str| {
         let printed = holdfast(root.cluster, &["audit", "query", "--operation", operation, "--detail", "-o", "json"]).await;
         serde_json::from_str::<Value>(&printed).unwrap()["records"][0]["detail"].clone()
@@ -300,7 +302,7 @@ async fn refusals_of_the_vault_api_name_what_was_asked(root: &Client<'_>) {
 
 async fn an_answer_names_the_record_of_the_request(root: &Client<'_>) {
     // Its first request also records the address and a use of the token.
-    let writer = holder(root, "writer", ("staging", "*", &["create"]), json!({ "uses_max": 5 })).await;
+    let writer = holder(root, "writer", "staging", "*", &["create"], json!({ "uses_max": 5 })).await;
     let written = rest(&writer, "PUT", "environments/staging/secrets/first", r#"{"value": "a"}"#).await.json();
     assert_eq!(written["index"], records(root.cluster, "secret.put").await[0].seq);
 }
@@ -309,7 +311,7 @@ async fn a_reason_cannot_drive_the_terminal_of_the_approver(root: &Client<'_>) {
     rest(root, "PUT", "environments/staging/secrets/db", r#"{"value": "0123456789abcdef"}"#).await;
     holdfast(root.cluster, &["rotate", "schedule", "db", "--never", "-e", "staging"]).await;
     holdfast(root.cluster, &["env", "set", "staging", "--emergency-approvals", "1"]).await;
-    let asker = holder(root, "asker", ("staging", "db", &["update"]), json!({})).await;
+    let asker = holder(root, "asker", "staging", "db", &["update"], json!({})).await;
     let emergency = json!({ "paths": ["db"], "emergency": true, "reason": "x\u{1b}]0;title\u{7}\r\nFORGED" });
     assert_eq!(rest(&asker, "POST", "environments/staging/rotations", &emergency.to_string()).await.code, 200);
     let alerts = rest(root, "GET", "alerts", "").await.json()["alerts"].clone();
@@ -333,7 +335,7 @@ async fn a_bound_token_sees_only_the_mounts_of_its_environments(root: &Client<'_
     }
     root.gets("POST", "staging/sys/mounts/own", json!({ "type": "kv" }), &[]).await;
     root.gets("POST", "sys/quotas/rate-limit/confidential", json!({ "rate": 100_000 }), &[]).await;
-    let bound = holder(root, "bound", ("staging", "app", &["read"]), json!({ "environments": ["staging"] })).await;
+    let bound = holder(root, "bound", "staging", "app", &["read"], json!({ "environments": ["staging"] })).await;
     for path in [
         "production/sys/mounts",
         "production/sys/mounts/merger/tune",

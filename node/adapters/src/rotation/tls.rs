@@ -40,7 +40,8 @@ pub fn issue_certificate(
     authority: &Authority,
     names: &[String],
     days: u32,
-    (from_unix, now_unix): (u64, u64),
+    from_unix: u64,
+    now_unix: u64,
 ) -> Result<IssuedCertificate, String> {
     let (Some(first), true) = (names.first(), days > 0) else {
         return Err("a certificate needs at least one name and a validity of at least one day".to_owned());
@@ -129,8 +130,7 @@ mod tests {
     #[test]
     fn a_certificate_is_signed_for_its_names_and_its_time() {
         let authority = authority(IsCa::Ca(BasicConstraints::Constrained(0)));
-        let issued =
-            issue_certificate(&authority, &["db.example.com".to_owned(), "10.0.0.1".to_owned()], 30, (NOW, NOW)).unwrap();
+        let issued = issue_certificate(&authority, &["db.example.com".to_owned(), "10.0.0.1".to_owned()], 30, NOW, NOW).unwrap();
         let (_, pem) = parse_x509_pem(issued.certificate.as_bytes()).unwrap();
         let (_, ca) = parse_x509_pem(issued.ca.as_bytes()).unwrap();
         let read = pem.parse_x509().unwrap();
@@ -152,7 +152,7 @@ mod tests {
             assert!(openssl.arg("-keyout").arg(&key).arg("-out").arg(&pem).output().unwrap().status.success());
             let read = |path| std::fs::read_to_string(path).unwrap();
             let authority = Authority { certificate_pem: read(&pem), key_pem: read(&key).into() };
-            let refusal = issue_certificate(&authority, &["db".to_owned()], 1, (0, 0)).err();
+            let refusal = issue_certificate(&authority, &["db".to_owned()], 1, 0, 0).err();
             assert_eq!(
                 refusal.as_ref().map(|why| why.contains("repeats an attribute")),
                 (!is_issued).then_some(true),
@@ -166,14 +166,14 @@ mod tests {
         let apart = authority(IsCa::Ca(BasicConstraints::Unconstrained));
         let certificate_pem = format!("{}{}", apart.certificate_pem, String::from_utf8_lossy(apart.key_pem.expose()));
         let together = Authority { certificate_pem, key_pem: apart.key_pem };
-        assert_eq!(issue_certificate(&together, &["db".to_owned()], 1, (NOW, NOW)).unwrap().ca, apart.certificate_pem);
+        assert_eq!(issue_certificate(&together, &["db".to_owned()], 1, NOW, NOW).unwrap().ca, apart.certificate_pem);
     }
 
     #[test]
     fn an_authority_that_cannot_sign_this_is_refused() {
         let name = ["db".to_owned()];
         let good = authority(IsCa::Ca(BasicConstraints::Unconstrained));
-        let why = |authority: &Authority, days| issue_certificate(authority, &name, days, (NOW, NOW)).err().unwrap_or_default();
+        let why = |authority: &Authority, days| issue_certificate(authority, &name, days, NOW, NOW).err().unwrap_or_default();
         assert!(why(&good, 400).contains("renew it first"));
         assert!(why(&authority(IsCa::NoCa), 1).contains("cannot sign"));
         let other = authority(IsCa::Ca(BasicConstraints::Unconstrained));

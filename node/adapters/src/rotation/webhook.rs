@@ -85,7 +85,7 @@ impl Webhook {
     }
 
     async fn call(&self, step: &str, user: &str, request: Value) -> Result<WebhookReply, TargetError> {
-        let (status, bytes) = self.post((SCHEMA, step, user), request).await?;
+        let (status, bytes) = self.post(SCHEMA, step, user, request).await?;
         let reply: Option<WebhookReply> =
             if bytes.is_empty() { Some(WebhookReply::default()) } else { serde_json::from_slice(&bytes).ok() };
         self.check_reply(step, status, reply)
@@ -94,7 +94,9 @@ impl Webhook {
     /// Sends a signed request, and reads a bounded reply.
     async fn post(
         &self,
-        (schema, step, user): (&str, &str, &str),
+        schema: &str,
+        step: &str,
+        user: &str,
         mut request: Value,
     ) -> Result<(StatusCode, Zeroizing<Vec<u8>>), TargetError> {
         request["schema"] = schema.into();

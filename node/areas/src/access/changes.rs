@@ -66,7 +66,7 @@ pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
     for (policy, holders) in denied_before {
         report.risks.push(format!("a deny rule of the policy {policy} no longer applies to {}", names(transition, &holders)));
     }
-    remaining_admins::report(transition, (&before, &after), &all_lost, report);
+    remaining_admins::report(transition, &before, &after, &all_lost, report);
 }
 
 /// Returns the holders that are not blocked: all login identities, and the valid tokens that were not issued by a login. Without

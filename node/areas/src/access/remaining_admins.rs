@@ -39,7 +39,8 @@ impl<'a> ApprovalState<'a> {
 
 pub(super) fn report(
     transition: &Transition,
-    (before, after): (&Holders<'_>, &Holders<'_>),
+    before: &Holders<'_>,
+    after: &Holders<'_>,
     lost: &BTreeSet<Permission>,
     report: &mut v1::EditReport,
 ) {

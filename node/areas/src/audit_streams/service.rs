@@ -56,7 +56,7 @@ impl StreamsService {
     async fn parse(&self, caller: &Caller, message: &v1::PutAuditStreamRequest) -> Result<Command, Rejection> {
         let name = IdentityName::parse(&message.name)?;
         // Authorize first: validating the target loads certificates, and its errors reveal details of this node.
-        self.0.authorize(caller, Capability::Cluster, (None, &stream_path(name.as_str()))).await?;
+        self.0.authorize(caller, Capability::Cluster, None, &stream_path(name.as_str())).await?;
         let destination = Target::seal(&self.0, &name, message)?;
         let from = (message.from_seq > 0).then_some(Revision(message.from_seq));
         let first = self.0.archive.first_seq();

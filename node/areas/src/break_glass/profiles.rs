@@ -18,9 +18,7 @@ impl BreakGlassService {
     pub(super) async fn put_profile(&self, call: Call<v1::PutBreakGlassProfileRequest>) -> Reply<v1::BreakGlassProfile> {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassProfilePut);
         let profile = match people::resolve(&self.0, &caller, |state| parse(state, &message)).await {
-            Err(why) => {
-                self.0.authorize(&caller, Capability::Governance, (None, &profile_path(&message.name))).await.and(Err(why))
-            }
+            Err(why) => self.0.authorize(&caller, Capability::Governance, None, &profile_path(&message.name)).await.and(Err(why)),
             parsed => parsed,
         };
         let command = profile.map(|profile| break_glass(BreakGlassCommand::PutProfile { profile: Box::new(profile) }));

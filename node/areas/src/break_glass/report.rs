@@ -44,8 +44,7 @@ impl BreakGlassService {
 
 fn exposure_to_proto(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exposure) -> v1::BreakGlassExposure {
     let secret = state.environment(&key.environment).ok().and_then(|env| env.secret_by_id(key.secret));
-    let (detail, command) =
-        secret.map(|secret| explain_state(state, incident, (key, exposure.state), secret)).unwrap_or_default();
+    let (detail, command) = secret.map(|secret| explain_state(state, incident, key, exposure.state, secret)).unwrap_or_default();
     v1::BreakGlassExposure {
         environment: key.environment.to_string(),
         path: exposure.path.to_string(),
@@ -64,7 +63,8 @@ fn exposure_to_proto(state: &State, incident: &Incident, key: &ExposureKey, expo
 fn explain_state(
     state: &State,
     incident: &Incident,
-    (key, stage): (&ExposureKey, ExposureState),
+    key: &ExposureKey,
+    stage: ExposureState,
     secret: &Secret,
 ) -> (String, String) {
     let rotation = state.rotation().environment(&key.environment);

@@ -82,7 +82,7 @@ impl EntitiesService {
         let name = name.unwrap_or_default();
         let before = self.0.view();
         let committed = submit(&self.0, &caller, &message, &name, action).await?;
-        warn_of_enabled_logins(&caller, (&before.state, &committed.view.state), &name);
+        warn_of_enabled_logins(&caller, &before.state, &committed.view.state, &name);
         Ok(v1::DeleteEntityResponse { index: committed.index })
     }
 
@@ -109,7 +109,7 @@ impl EntitiesService {
         let parsed = parse.await;
         let before = self.0.view();
         let entity = self.submit_and_respond(&caller, &message, parsed).await?;
-        warn_of_enabled_logins(&caller, (&before.state, &self.0.view().state), &entity.name);
+        warn_of_enabled_logins(&caller, &before.state, &self.0.view().state, &entity.name);
         Ok(entity)
     }
 
@@ -184,7 +184,7 @@ fn entity_response(committed: &Committed, name: &str) -> Reply<v1::Entity> {
 
 /// Warns about logins that this change has re-enabled. If a person still exists at their identity provider, only their disabled
 /// entity was blocking them.
-fn warn_of_enabled_logins(caller: &Caller, (before, after): (&State, &State), entity: &str) {
+fn warn_of_enabled_logins(caller: &Caller, before: &State, after: &State, entity: &str) {
     let entities = &before.areas().entities;
     let aliases = entities.find(false, entity).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
     for login in aliases.flat_map(|(_, alias)| &alias.principals) {

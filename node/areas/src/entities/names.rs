@@ -47,12 +47,12 @@ impl NameResolver<'_> {
 
     /// The entities that become members of a group.
     pub(super) async fn members(&self, group: &str, names: &[String]) -> Result<Vec<String>, Rejection> {
-        self.entities((GROUPS_FOLDER, group), names).await
+        self.entities(GROUPS_FOLDER, group, names).await
     }
 
     /// The entities that are merged into `target`.
     pub(super) async fn sources(&self, target: &str, names: &[String]) -> Result<Vec<String>, Rejection> {
-        self.entities((ENTITIES_FOLDER, target), names).await
+        self.entities(ENTITIES_FOLDER, target, names).await
     }
 
     /// The login that is linked to an entity, or unlinked from it.
@@ -70,7 +70,7 @@ impl NameResolver<'_> {
         }
     }
 
-    async fn entities(&self, (folder, target): (&str, &str), names: &[String]) -> Result<Vec<String>, Rejection> {
+    async fn entities(&self, folder: &str, target: &str, names: &[String]) -> Result<Vec<String>, Rejection> {
         let mut found = names.to_vec();
         if names.len() > limits::GROUP_MEMBERS_MAX {
             return Ok(found);
@@ -129,7 +129,7 @@ impl NameResolver<'_> {
 
     async fn authorize(&self, folder: &str, name: &str) -> Result<(), Rejection> {
         let subject = format!("{folder}{name}");
-        self.services.authorize(self.caller, Capability::Identities, (None, &subject)).await
+        self.services.authorize(self.caller, Capability::Identities, None, &subject).await
     }
 }
 

@@ -107,7 +107,7 @@ async fn facts_on_disk(services: &ServiceContext, records: Range<u64>, upgraded:
         let mut facts = BTreeSet::new();
         let earlier = records.start..records.end.min(upgraded.0);
         index.count_within(&successful(None), records, |record, _| {
-            facts.extend(fact(record.operation, (record.actor, record.subject), record.secret, record.version));
+            facts.extend(fact(record.operation, record.actor, record.subject, record.secret, record.version));
         })?;
         if !earlier.is_empty() {
             let mut search =
@@ -125,7 +125,7 @@ async fn facts_in_archive(services: &ServiceContext, segment: ArchivedSegment) -
     let view = services.view();
     let records = segment.first.0..segment.last.0 + 1;
     let mut facts = BTreeSet::new();
-    let mut search = ArchiveSearch::new(services.archive.clone(), vec![successful(None)], (records, 0..u64::MAX), true);
+    let mut search = ArchiveSearch::new(services.archive.clone(), vec![successful(None)], records, 0..u64::MAX, true);
     while let Some(found) = search.next(usize::MAX).await? {
         facts.extend(found.iter().filter_map(|(_, leaf)| fact_of_leaf(&view.state, leaf)));
     }
@@ -143,13 +143,13 @@ fn successful(operation: Option<Operation>) -> RecordFilter {
 fn fact_of_leaf(state: &State, leaf: &[u8]) -> Option<Fact> {
     let leaf = Leaf::decode(leaf).ok()?;
     if !COPY_OPERATIONS.iter().any(|operation| *operation as u16 == leaf.operation) {
-        return fact(leaf.operation, (leaf.actor, leaf.subject), leaf.secret, leaf.version);
+        return fact(leaf.operation, leaf.actor, leaf.subject, leaf.secret, leaf.version);
     }
     let event: Event = codec::decode(Kind::Event, leaf.detail).ok()?;
     state.copy_in(&event).map(|(from, to)| Fact::Copied { from, to })
 }
 
-fn fact(operation: u16, (actor, subject): (&str, &str), secret: u64, number: u64) -> Option<Fact> {
+fn fact(operation: u16, actor: &str, subject: &str, secret: u64, number: u64) -> Option<Fact> {
     if operation == Operation::TokenCreate as u16 && actor != subject {
         return Some(Fact::TokenCreated {
             creator: PrincipalName::parse(actor).ok()?,

@@ -110,7 +110,7 @@ impl OffboardingService {
     }
 
     async fn authorize(&self, caller: &Caller, name: &str) -> Result<(), Rejection> {
-        self.0.authorize(caller, Capability::Identities, (None, name)).await
+        self.0.authorize(caller, Capability::Identities, None, name).await
     }
 
     /// Whether a principal without a current login still has an inventory item or appears in the audit log.

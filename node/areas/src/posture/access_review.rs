@@ -94,7 +94,7 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
             current_rules: policy.rules.iter().map(rule_to_proto).collect(),
             proposed_rules: rules.iter().map(rule_to_proto).collect(),
             holders,
-            warnings: warnings(state, policy, holders, (since, counted_from), review.unattributed()),
+            warnings: warnings(state, policy, holders, since, counted_from, review.unattributed()),
         })
     };
     let mut proposals: Vec<_> = policies.filter_map(proposal).collect();
@@ -139,13 +139,7 @@ fn count_requests(services: &ServiceContext, since: Stamp, review: &mut AccessRe
     Ok(oldest.first().and_then(|record| Leaf::decode(&record.leaf).ok()).map_or(since, |leaf| Stamp(leaf.stamp_us)))
 }
 
-fn warnings(
-    state: &State,
-    policy: &Policy,
-    holders: u64,
-    (since, counted_from): (Stamp, Stamp),
-    unattributed: u64,
-) -> Vec<String> {
+fn warnings(state: &State, policy: &Policy, holders: u64, since: Stamp, counted_from: Stamp, unattributed: u64) -> Vec<String> {
     let warnings = [
         state.areas().acl.get(policy.name.as_str()).map(|_| {
             "this is a Vault policy: the proposal would replace its text by native rules, so change the text instead".to_owned()

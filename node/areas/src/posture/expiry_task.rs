@@ -74,13 +74,14 @@ fn steps(viewer: &Viewer, env: &Environment) -> Vec<PostureSystemCommand> {
     }
     let rotate = (!rotations.is_empty())
         .then(|| PostureSystemCommand::RotateExpiring { environment: environment.clone(), secrets: rotations });
-    let notify = notices.into_iter().filter(|(group, _)| !state.is_notice_too_soon(environment, *group, now)).map(
-        |((owner, stage), secrets)| PostureSystemCommand::Notify {
+    let notify = notices
+        .into_iter()
+        .filter(|((owner, stage), _)| !state.is_notice_too_soon(environment, owner, *stage, now))
+        .map(|((owner, stage), secrets)| PostureSystemCommand::Notify {
             environment: environment.clone(),
             owner: owner.to_owned(),
             stage,
             secrets,
-        },
-    );
+        });
     rotate.into_iter().chain(notify).collect()
 }

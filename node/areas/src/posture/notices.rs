@@ -56,11 +56,14 @@ impl Notices {
         }
         self.open = Some(open);
         self.scanned = state.stamp();
-        missing.into_iter().flat_map(|(group, findings)| build_alerts(group, &findings)).collect()
+        missing
+            .into_iter()
+            .flat_map(|((alert, kind, severity), findings)| build_alerts(alert, kind, severity, &findings))
+            .collect()
     }
 }
 
-fn build_alerts((alert, kind, severity): (AlertKind, Kind, Severity), findings: &[&Finding]) -> Vec<NodeAlert> {
+fn build_alerts(alert: AlertKind, kind: Kind, severity: Severity, findings: &[&Finding]) -> Vec<NodeAlert> {
     let new_alert = |subject, text| NodeAlert { kind: alert, severity, subject, text, manual: MANUAL };
     if findings.len() <= SEPARATE_MAX {
         let text = |found: &Finding| {

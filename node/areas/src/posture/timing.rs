@@ -86,7 +86,7 @@ impl<'a> Timings<'a> {
             let due = calendar.earliest_start(calendar.next_due(rotation, expiry, secret)?);
             Some((due, now >= due && now >= calendar.late_from(due)))
         });
-        let stage = |date, start| expiry.stage_before(date, (secret.about.kind, start), now);
+        let stage = |date, start| expiry.stage_before(date, secret.about.kind, start, now);
         match (scheduled, secret.expires_at(version)) {
             (Some((due, is_late)), end) if end.is_none_or(|end| due <= end) => Timing::Scheduled(due, is_late),
             (_, Some(end)) => Timing::Expires(end, stage(end, version.created)),

@@ -139,7 +139,7 @@ impl ProofsService {
         self.checkpoints.check_complete()?;
         let _reader = self.readers.acquire().await;
         let token = caller.token_for_reply(&committed.view)?.clone();
-        summary::page(&self.services, (caller, token), &message, committed.index).await
+        summary::page(&self.services, caller, token, &message, committed.index).await
     }
 
     async fn record_report(&self, call: Call<v1::RecordReportRequest>) -> Reply<v1::RecordReportResponse> {

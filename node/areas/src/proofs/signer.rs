@@ -63,7 +63,7 @@ impl Tiles {
             let signed = proofs.tree(round.first).cloned();
             // Hashing can take minutes, and a view keeps old state alive.
             drop(view);
-            let system_command = self.sign(checkpoints, &mut records, (cluster, &round), signed).await?;
+            let system_command = self.sign(checkpoints, &mut records, cluster, &round, signed).await?;
             return checkpoints.submit(system_command).await.map(|()| Progress::More);
         }
         let unsigned = proofs.tree(round.first).map_or(round.first, |tree| tree.next_record());
@@ -92,7 +92,8 @@ impl Tiles {
         &mut self,
         checkpoints: &Checkpoints,
         records: &mut Records,
-        (cluster, round): ([u8; 16], &Round),
+        cluster: [u8; 16],
+        round: &Round,
         signed: Option<Tree>,
     ) -> Result<ProofsSystemCommand, Refused> {
         let start = |tile: u64| round.first + tile * TILE_RECORDS;

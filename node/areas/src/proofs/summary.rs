@@ -29,7 +29,8 @@ const DAY_US: u64 = 86_400_000_000;
 /// One page of the records up to `head`.
 pub(super) async fn page(
     services: &Arc<ServiceContext>,
-    (caller, token): (Caller, Token),
+    caller: Caller,
+    token: Token,
     request: &v1::SummarizeRequest,
     head: u64,
 ) -> Result<v1::SummarizeResponse, Refused> {

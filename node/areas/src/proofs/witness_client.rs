@@ -50,7 +50,8 @@ pub(super) enum WitnessReply {
 pub(super) async fn add_checkpoint(
     outgoing: &Outgoing,
     witness: &Witness,
-    (old_size, path): (u64, &[Hash]),
+    old_size: u64,
+    path: &[Hash],
     checkpoint: &Checkpoint,
 ) -> Result<WitnessReply, String> {
     let explain = |error: reqwest::Error| error_chain(&error.without_url());

@@ -148,7 +148,7 @@ impl Exchange<'_> {
                 .await
                 .map_err(|refused| refused.to_string())?;
         }
-        add_checkpoint(&services.outgoing, self.witness, (old_size, &path), &note).await
+        add_checkpoint(&services.outgoing, self.witness, old_size, &path, &note).await
     }
 
     /// Records a refusal once for each checkpoint, however often it is retried.

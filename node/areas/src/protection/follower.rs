@@ -89,7 +89,8 @@ async fn run_pass(engine: &Arc<Engine>, mut follower: JournalFollower, last: u64
 pub(super) fn observe_local(
     engine: &Engine,
     detector: &mut Detector,
-    (next, last): (&mut u64, u64),
+    next: &mut u64,
+    last: u64,
     findings: &mut Vec<Finding>,
 ) -> Result<Option<Stamp>, String> {
     let mut first = None;
@@ -125,7 +126,7 @@ impl JournalFollower {
     fn read(&mut self, engine: &Engine, last: u64) {
         let mut findings = Vec::new();
         let until = last.min(self.next + PASS_RECORDS);
-        match observe_local(engine, &mut self.detector, (&mut self.next, until), &mut findings) {
+        match observe_local(engine, &mut self.detector, &mut self.next, until, &mut findings) {
             Ok(first) => self.learning_until = self.learning_until.or(first.map(|first| first.plus_ms(LEARNING_MS))),
             Err(why) if self.next < engine.journal.first_seq() => {
                 tracing::warn!(why, from = self.next, "detection skips audit records that have left the disk");

@@ -106,7 +106,7 @@ impl Replay {
                     next = record.seq + 1;
                 }
                 if archived.is_empty() {
-                    first_at = observe_local(&engine, &mut detector, (&mut next, until), &mut findings)?;
+                    first_at = observe_local(&engine, &mut detector, &mut next, until, &mut findings)?;
                 }
                 Ok::<_, String>((detector, next, findings, first_at))
             });

@@ -52,8 +52,8 @@ impl ScanService {
             scan(ScanCommand::Export { environment: environment.clone(), prefix: folder.as_str().to_owned() })
         });
         let committed = self.services.submit(&caller, &message, command).await?;
-        let (location, cursor) = parsed?;
-        let values = self.values(&caller, &committed.view, location, cursor.export)?;
+        let ((environment, folder), cursor) = parsed?;
+        let values = self.values(&caller, &committed.view, environment, folder, cursor.export)?;
         let page = values.page(cursor.after).await?;
         Ok(v1::ScanIndex { index: committed.index, ..page })
     }
@@ -69,8 +69,8 @@ impl ScanService {
         let command =
             parsed.clone().map(|((environment, folder), _)| scan(ScanCommand::Report { environment, prefix: folder.into() }));
         let committed = self.services.submit(&caller, &message, command).await?;
-        let (location, export) = parsed?;
-        let values = self.values(&caller, &committed.view, location, export)?;
+        let ((environment, folder), export) = parsed?;
+        let values = self.values(&caller, &committed.view, environment, folder, export)?;
         let mut verdicts = Vec::with_capacity(message.matches.len());
         for reported in &message.matches {
             let leak = values.verify(reported).await?;
@@ -130,7 +130,8 @@ impl ScanService {
         &'a self,
         caller: &'a Caller,
         view: &'a View,
-        (environment, folder): (EnvironmentName, Folder),
+        environment: EnvironmentName,
+        folder: Folder,
         export: ExportId,
     ) -> Result<Values<'a>, Rejection> {
         let access = caller.access(view, caller.token_for_reply(view)?);

@@ -125,7 +125,7 @@ impl<'a> Values<'a> {
     }
 
     fn clearance<'v>(&self, secret: &Secret, version: &'v Version) -> Option<Clearance<'v>> {
-        self.view.state.scan_clearance(&self.access, &self.environment, (secret, version))
+        self.view.state.scan_clearance(&self.access, &self.environment, secret, version)
     }
 
     fn origin(&self, secret: &Secret, version: &Version) -> Origin<'a> {

@@ -49,8 +49,11 @@ pub(super) async fn update_gauges(context: FeatureContext) {
             raft::offload(move || measure(&view.state, now)).await.unwrap_or_default()
         };
         // A series cannot be removed, so that of a deleted store is set to 0.
-        reported.iter().filter(|labels| !current.contains_key(*labels)).for_each(|labels| report(labels, &Gauges::default()));
-        current.iter().for_each(|(labels, gauges)| report(labels, gauges));
+        reported
+            .iter()
+            .filter(|labels| !current.contains_key(*labels))
+            .for_each(|(environment, store)| report(environment, store, &Gauges::default()));
+        current.iter().for_each(|((environment, store), gauges)| report(environment, store, gauges));
         reported = current.into_keys().collect();
         tokio::time::sleep(UPDATE_PERIOD.max(began.elapsed() * PAUSE_FACTOR)).await;
     }
@@ -83,13 +86,13 @@ fn measure(state: &State, now: Stamp) -> BTreeMap<(String, String), Gauges> {
     measured
 }
 
-fn report((environment, store): &(String, String), gauges: &Gauges) {
-    let labels = [("environment", environment.clone()), ("store", store.clone())];
+fn report(environment: &str, store: &str, gauges: &Gauges) {
+    let labels = [("environment", environment.to_owned()), ("store", store.to_owned())];
     ::metrics::gauge!("holdfast_store_breaker_open", &labels).set(f64::from(u8::from(gauges.is_open)));
     ::metrics::gauge!("holdfast_store_lag_seconds", &labels).set(gauges.lag_ms as f64 / 1000.0);
     for state in CopyState::ALL {
         let count = gauges.secrets.get(state).copied().unwrap_or(0);
-        ::metrics::gauge!("holdfast_store_secrets", "environment" => environment.clone(), "store" => store.clone(), "state" => state.word())
+        ::metrics::gauge!("holdfast_store_secrets", "environment" => environment.to_owned(), "store" => store.to_owned(), "state" => state.word())
             .set(count as f64);
     }
 }

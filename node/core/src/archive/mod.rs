@@ -142,7 +142,8 @@ impl Archive {
     pub fn new(
         engine: Arc<Engine>,
         location: Arc<BackupLocation>,
-        (disk, data_dir): (Arc<dyn Disk>, PathBuf),
+        disk: Arc<dyn Disk>,
+        data_dir: PathBuf,
         identity_key: Key,
         config: &Config,
     ) -> Archive {

@@ -25,7 +25,8 @@ impl ArchiveSearch {
     pub fn new(
         archive: Arc<Archive>,
         filters: Vec<RecordFilter>,
-        (range, stamps_us): (Range<u64>, Range<u64>),
+        range: Range<u64>,
+        stamps_us: Range<u64>,
         oldest_first: bool,
     ) -> ArchiveSearch {
         let reader = Reader::new(archive.clone());

@@ -50,16 +50,24 @@ impl Drop for StagedSnapshot {
     }
 }
 
+/// The components whose data a snapshot contains, and the keys that encrypt it.
+pub struct BackupSources {
+    pub snapshots: Arc<Snapshots>,
+    pub published: Arc<PublishedView>,
+    pub barrier: Arc<Barrier>,
+    pub log: LogPayloads,
+}
+
 impl Backups {
     /// Uses `directory` for temporary files, and removes those that a crash left there.
     pub fn new(
         platform: &Platform,
         directory: PathBuf,
         replica: Replica,
-        snapshots: Arc<Snapshots>,
-        (published, barrier, log): (Arc<PublishedView>, Arc<Barrier>, LogPayloads),
+        sources: BackupSources,
         tracker: Arc<BackupTracker>,
     ) -> io::Result<Backups> {
+        let BackupSources { snapshots, published, barrier, log } = sources;
         platform.disk.create_dir_all(&directory)?;
         remove_temp_files(&*platform.disk, &directory)?;
         let platform = platform.clone();

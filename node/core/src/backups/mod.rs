@@ -24,7 +24,7 @@ mod takeover;
 mod verification;
 
 pub use crate::engine::backup_tracker::{BackupProgress, BackupTracker, backup_service};
-pub use create::{Backups, StagedSnapshot};
+pub use create::{BackupSources, Backups, StagedSnapshot};
 pub use increment::IncrementBase;
 pub use location::BackupLocation;
 pub use manager::{AuditBackup, BackupManager, TO_CALLER, describe_snapshot};

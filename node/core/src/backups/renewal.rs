@@ -131,7 +131,10 @@ impl LocationWriter<'_> {
         let warning = written.err().map(|error| {
             format!("the owner object cannot be renewed, so a restore may not notice that this cluster runs: {error}")
         });
-        self.engine.backup.progress.send_modify(|progress| (progress.renewed, progress.owner_warning) = (renewed, warning));
+        self.engine.backup.progress.send_modify(|progress| {
+            progress.renewed = renewed;
+            progress.owner_warning = warning;
+        });
     }
 }
 

@@ -45,11 +45,11 @@ impl SettingsBackup {
 
     /// A [`SettingsExport`] as JSON.
     pub fn export(&self, entropy: &dyn Entropy) -> String {
-        let seal = self.seal.parts();
+        let (file, key, keyring) = self.seal.parts();
         let (plain, withheld) = self.settings.common.without_credentials();
-        let record = SettingsRecord::new(&seal, &self.settings, entropy);
+        let record = SettingsRecord::new(&file, &key, &keyring, &self.settings, entropy);
         let export =
-            SettingsExport { record, plain, withheld, seal_kind: seal.0.kind(), root_versions: seal.2.versions().collect() };
+            SettingsExport { record, plain, withheld, seal_kind: file.kind(), root_versions: keyring.versions().collect() };
         serde_json::to_string(&export).expect("texts and numbers always serialize")
     }
 
@@ -106,7 +106,7 @@ impl SettingsBackup {
         {
             return Ok(newest.clone());
         }
-        let record = SettingsRecord::new(&seal, &settings, engine.barrier.entropy());
+        let record = SettingsRecord::new(file, key, keyring, &settings, engine.barrier.entropy());
         let (name, earlier) = record.append(store, epoch, file.generation()).await?;
         let former = engine.view().state.recovery().last_snapshot().map(|saved| saved.snapshot.to.clone());
         if let Some(former) = former.filter(|former| former != store.location()) {

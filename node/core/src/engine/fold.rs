@@ -47,15 +47,25 @@ pub struct Fold {
     idle: Mutex<IdleTrigger>,
 }
 
+/// The stores to which a [`Fold`] writes what it applies.
+pub struct FoldStores {
+    pub journal: Journal,
+    pub values: Arc<Values>,
+    pub materializer: Arc<Materializer>,
+    pub snapshots: Arc<Snapshots>,
+}
+
 impl Fold {
     pub fn new(
         view: View,
         published: Arc<PublishedView>,
-        (journal, values, materializer, snapshots): (Journal, Arc<Values>, Arc<Materializer>, Arc<Snapshots>),
+        stores: FoldStores,
         barrier: Arc<Barrier>,
         digests: Arc<Digests>,
-        (epoch, build): (Epoch, Build),
+        epoch: Epoch,
+        build: Build,
     ) -> Fold {
+        let FoldStores { journal, values, materializer, snapshots } = stores;
         let current = Mutex::new(view);
         Fold {
             current,
@@ -78,7 +88,8 @@ impl Fold {
         let current = self.current.lock();
         let state = &current.state;
         // Checked under the lock, so that a concurrently destroyed version is not restored.
-        if !can_restore(state, environment, key, &payload) {
+        let (secret, version) = key;
+        if !can_restore(state, environment, secret, version, &payload) {
             return;
         }
         self.values.replace(key, payload.clone());
@@ -170,7 +181,7 @@ impl Fold {
 
 /// Whether `payload` may be restored as a version's value. Not if the version was destroyed, or if the state names a newer key
 /// than the one that wraps the payload: the older key may be retired soon, which would make it undecryptable.
-fn can_restore(state: &State, environment: &EnvironmentName, (secret, version): ValueKey, payload: &Payload) -> bool {
+fn can_restore(state: &State, environment: &EnvironmentName, secret: SecretId, version: u64, payload: &Payload) -> bool {
     let stored = state.stored_version(environment, secret, version);
     stored
         .is_some_and(|version| key_version(&payload.wrapped_key).is_ok_and(|payload_key| payload_key >= version.seal.key_version))
@@ -357,15 +368,15 @@ mod tests {
         let key = values_in(&world.state).next().unwrap();
         world.rotate("production");
         let old_bytes = old.payload.as_ref().unwrap();
-        assert!(can_restore(&world.state, &environment, key, old_bytes));
+        assert!(can_restore(&world.state, &environment, key.0, key.1, old_bytes));
         let new = world.barrier.rewrap(&world.metadata("production"), &old.seal, old_bytes).unwrap().unwrap();
         let new_bytes = new.payload.clone().unwrap();
-        assert!(can_restore(&world.state, &environment, key, &new_bytes), "the record follows");
+        assert!(can_restore(&world.state, &environment, key.0, key.1, &new_bytes), "the record follows");
         let item = Rewrap { path: SecretPath::parse("db/password").unwrap(), secret: key.0, version: key.1, sealed: new };
         let upkeep = KeysSystemCommand::Rewrap { environment: environment.clone(), items: vec![item] };
         world.decide(Command::System(Box::new(SystemCommand::Keys(upkeep))));
-        assert!(!can_restore(&world.state, &environment, key, old_bytes));
-        assert!(can_restore(&world.state, &environment, key, &new_bytes));
-        assert!(!can_restore(&world.state, &environment, (key.0, 2), &new_bytes), "no such version");
+        assert!(!can_restore(&world.state, &environment, key.0, key.1, old_bytes));
+        assert!(can_restore(&world.state, &environment, key.0, key.1, &new_bytes));
+        assert!(!can_restore(&world.state, &environment, key.0, 2, &new_bytes), "no such version");
     }
 }

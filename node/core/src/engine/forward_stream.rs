@@ -230,14 +230,15 @@ impl Forward for ForwardService {
         let peer = request.extensions().get().copied();
         let PeerIdentity(peer) = peer.ok_or_else(|| Status::unauthenticated("a node must present a client certificate"))?;
         let (outcomes, receiver) = mpsc::unbounded_channel();
-        tokio::spawn(receive_commands((peer, self.published.clone()), request.into_inner(), self.proposer.clone(), outcomes));
+        tokio::spawn(receive_commands(peer, self.published.clone(), request.into_inner(), self.proposer.clone(), outcomes));
         let replica = self.replica.clone();
         Ok(Response::new(Box::pin(bundle_outcomes(receiver, move || replica.commit_notice()))))
     }
 }
 
 async fn receive_commands(
-    (peer, published): (u64, Arc<PublishedView>),
+    peer: u64,
+    published: Arc<PublishedView>,
     mut bundles: Streaming<CommandBundle>,
     proposer: mpsc::Sender<Submission>,
     outcomes: mpsc::UnboundedSender<(u64, Outcome)>,

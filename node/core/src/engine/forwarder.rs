@@ -85,7 +85,7 @@ impl Forwarder {
         deadline: Instant,
     ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
-            let decided = self.decide(request, command, (deadline, RETRY_TIMEOUT), None).await?;
+            let decided = self.decide(request, command, deadline, RETRY_TIMEOUT, None).await?;
             self.wait_applied(decided, deadline).await
         }
     }
@@ -96,14 +96,15 @@ impl Forwarder {
         &self,
         request: RequestMeta,
         command: Command,
-        (deadline, retry_timeout): (Instant, Duration),
+        deadline: Instant,
+        retry_timeout: Duration,
     ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
             // Failing fast would hide the planted bug from its test.
             if self.contact.is_lost() && !injected_bugs::is_active("lease-read") {
                 return Err(SubmitError::Unavailable(self.isolation_message()));
             }
-            let decided = self.decide(request, command, (deadline, retry_timeout), Some(&self.contact)).await?;
+            let decided = self.decide(request, command, deadline, retry_timeout, Some(&self.contact)).await?;
             self.wait_applied(decided, deadline).await
         }
     }
@@ -180,7 +181,8 @@ impl Forwarder {
         &self,
         mut request: RequestMeta,
         command: Command,
-        (deadline, retry_timeout): (Instant, Duration),
+        deadline: Instant,
+        retry_timeout: Duration,
         contact: Option<&Contact>,
     ) -> Result<Decided, SubmitError> {
         let is_isolated = || contact.is_some_and(Contact::is_lost);

@@ -75,13 +75,23 @@ pub struct Promoter {
     pub(crate) announced: watch::Sender<Option<Succession>>,
 }
 
+/// A node's log, journal and data directory, which a promotion reads and marks.
+pub struct PromoterStorage {
+    pub wal: Wal,
+    pub journal: Journal,
+    pub disk: Arc<dyn Disk>,
+    pub data: PathBuf,
+}
+
 impl Promoter {
     pub fn new(
-        (replica, channels, gate): (Replica, PeerChannels, Gate),
+        replica: Replica,
+        channels: PeerChannels,
+        gate: Gate,
         published: Arc<PublishedView>,
-        (wal, journal): (Wal, Journal),
-        (disk, data): (Arc<dyn Disk>, PathBuf),
+        storage: PromoterStorage,
     ) -> Promoter {
+        let PromoterStorage { wal, journal, disk, data } = storage;
         let order = watch::Sender::new(None);
         let announced = watch::Sender::new(None);
         Promoter { replica, published, channels, gate, wal, journal, disk, data, order, error: Mutex::default(), announced }

@@ -73,15 +73,24 @@ impl greetings_server::Greetings for Greetings {
     }
 }
 
+/// The sources of the addresses and settings that this node announces.
+#[derive(Clone, Copy)]
+pub struct LocalMember<'a> {
+    pub config: &'a Config,
+    pub disk: &'a Arc<dyn Disk>,
+    pub barrier: &'a Barrier,
+    pub certificates: &'a Arc<Certificates>,
+}
+
 impl Greetings {
     pub fn new(
-        (config, disk, published): (&Config, &Arc<dyn Disk>, &Arc<PublishedView>),
-        barrier: &Barrier,
+        local: LocalMember<'_>,
+        published: &Arc<PublishedView>,
         clock: &Arc<AgreedClock>,
         replica: &Replica,
         channels: &PeerChannels,
-        certificates: &Arc<Certificates>,
     ) -> Greetings {
+        let LocalMember { config, disk, barrier, certificates } = local;
         let clock = clock.clone();
         let replica = replica.clone();
         let channels = channels.clone();

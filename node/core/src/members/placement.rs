@@ -73,7 +73,8 @@ pub fn check_removal(members: &[MemberState], status: &ReplicaStatus, node: u64,
 pub fn check_replacement(
     members: &[MemberState],
     status: &ReplicaStatus,
-    (old, by): (u64, u64),
+    old: u64,
+    by: u64,
     within: Duration,
 ) -> Result<(), String> {
     let any = |id: u64, voter: bool| members.iter().any(|member| (member.id, member.voter) == (id, voter));
@@ -181,7 +182,7 @@ mod tests {
         members.push(member(4, "", false));
         let take_over = |old, answering: [bool; 3]| {
             let [two, three, four] = answering;
-            check_replacement(&members, &led_by_1(&[(2, 0, two), (3, 0, three), (4, 0, four)]), (old, 4), SILENCE_MAX)
+            check_replacement(&members, &led_by_1(&[(2, 0, two), (3, 0, three), (4, 0, four)]), old, 4, SILENCE_MAX)
         };
         assert_eq!(take_over(3, [true, false, true]), Ok(()), "the dead one is replaced");
         assert_eq!(take_over(2, [true, false, true]), Ok(()));
@@ -198,8 +199,8 @@ mod tests {
         assert_eq!(refused, "node 4 is not reachable, so it cannot become a voter");
         assert_eq!(take_over(9, [true, true, false]), Ok(()), "whether there is such a node is for others to say");
         let voters: Vec<_> = (1..=4).map(|id| member(id, "", true)).collect();
-        let refused = check_replacement(&voters, &led_by_1(&[(2, 0, true), (3, 0, false), (4, 0, false)]), (2, 4), SILENCE_MAX)
-            .unwrap_err();
+        let refused =
+            check_replacement(&voters, &led_by_1(&[(2, 0, true), (3, 0, false), (4, 0, false)]), 2, 4, SILENCE_MAX).unwrap_err();
         assert!(refused.starts_with("only 1 of the 3 remaining voters are reachable, so"), "{refused}");
     }
 

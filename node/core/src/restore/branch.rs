@@ -24,11 +24,13 @@ pub async fn export_branch(
     config: &Config,
     platform: &Platform,
     inputs: Vec<Zeroizing<String>>,
-    (succession, forks, needs_branch): (&[u8], &[(u32, u64)], bool),
+    succession: &[u8],
+    forks: &[(u32, u64)],
+    needs_branch: bool,
     out: &Path,
 ) -> Result<Branch, BootError> {
     let exported = load_survivor(config, platform, inputs).await.and_then(|survivor| {
-        let exported = export(config, platform, &survivor, (succession, forks, needs_branch), out);
+        let exported = export(config, platform, &survivor, succession, forks, needs_branch, out);
         survivor.wal.close();
         exported.map_err(boot_error("export this node's last audit records"))
     });
@@ -39,7 +41,9 @@ fn export(
     config: &Config,
     platform: &Platform,
     survivor: &Survivor,
-    (succession, forks, needs_branch): (&[u8], &[(u32, u64)], bool),
+    succession: &[u8],
+    forks: &[(u32, u64)],
+    needs_branch: bool,
     out: &Path,
 ) -> io::Result<Branch> {
     let summary = summarize(config, platform, survivor)?;
@@ -74,7 +78,7 @@ fn export(
     }
     catch_up_journal(config, platform, local, wal, folded, &[])?;
     let journal = open_journal(config, platform, local).map_err(io::Error::other)?;
-    let written = write_branch(&journal, &branch, (&local.identity_key, &local.barrier), out);
+    let written = write_branch(&journal, &branch, &local.identity_key, &local.barrier, out);
     journal.close();
     written.map(|()| branch)
 }

@@ -152,7 +152,7 @@ pub async fn restore(
         Intent::TestCopy => Vec::new(),
         Intent::LiveIfAlone | Intent::TakeOver => locations::compare_with_node(config, &unsealed, &backup.selection).await,
     };
-    let mut report = write_node(config, platform, (unsealed, backup), members, options, progress).await?;
+    let mut report = write_node(config, platform, unsealed, backup, members, options, progress).await?;
     report.warnings.extend(differences);
     Ok(report)
 }
@@ -190,7 +190,8 @@ async fn read_backup(
 async fn write_node(
     config: &Config,
     platform: &Platform,
-    (unsealed, Backup { selection, folded, at }): (Unsealed, Backup),
+    unsealed: Unsealed,
+    Backup { selection, folded, at }: Backup,
     members: BTreeMap<u64, raft::Member>,
     options: &RestoreOptions,
     progress: Progress<'_>,
@@ -232,7 +233,7 @@ async fn write_node(
     check_keys(&local, &folded.applied).map_err(boot_error("the seal file"))?;
     let position =
         next_position(&selection.position, config.node.id, members).map_err(boot_error("the position of the snapshot"))?;
-    let root_token = Some(start_attempt(config, platform, &local, options, (&plan, others))?);
+    let root_token = Some(start_attempt(config, platform, &local, options, &plan, others)?);
     let Plan { epoch, fork, carried_over, .. } = plan;
     let event = RecoveryEvent::Restored(Box::new(restore_record(&selection, &folded.applied, epoch)));
     let start = TimelineStart { config, platform, local: &local, position, epoch, event, root_token, fork, carried_over };
@@ -253,7 +254,8 @@ fn start_attempt(
     platform: &Platform,
     local: &LocalNode,
     options: &RestoreOptions,
-    (plan, others): (&Plan, Vec<u64>),
+    plan: &Plan,
+    others: Vec<u64>,
 ) -> Result<TokenHash, BootError> {
     let disk = &*platform.disk;
     let data = &config.node.data;

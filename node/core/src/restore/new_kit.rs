@@ -126,7 +126,7 @@ impl NewKit {
         let is_copied = saved.is_some() && config.journal.copy_every_ms > 0;
         let audit = ExpectedAudit::find(&backup.selection, &backup.folded.applied.state, is_copied).await;
         let audit = audit.map_err(boot_error("list the audit backup"))?;
-        let report = write_node(&config, platform, (seal, backup), members, &options, progress).await?;
+        let report = write_node(&config, platform, seal, backup, members, &options, progress).await?;
         if report.audit.is_none() && !options.dry_run {
             // Without this file, the node's health would not report the missing records.
             let marker = config.node.data.join(RESTORED_FROM);
@@ -138,8 +138,9 @@ impl NewKit {
             config.backup.to.as_deref() != Some(former) && options.intent == Intent::TakeOver && !options.dry_run
         });
         if let Some(Location { store, .. }) = locations.iter().find(|location| Some(location.url.as_str()) == former) {
-            let record = SettingsRecord::new(&parts, &SavedSettings::from_config(&config), &*platform.entropy);
-            let failure = record.append(store, report.epoch, parts.0.generation()).await.err();
+            let (file, key, keyring) = &parts;
+            let record = SettingsRecord::new(file, key, keyring, &SavedSettings::from_config(&config), &*platform.entropy);
+            let failure = record.append(store, report.epoch, file.generation()).await.err();
             notes.extend(failure.map(|error| format!("a restore from the former location will not find the new one: {error}")));
         }
         Ok(RestoredKit { report, notes, audit })

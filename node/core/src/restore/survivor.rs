@@ -273,7 +273,7 @@ pub(super) fn catch_up_journal(
     let journal = open_journal(config, platform, local).map_err(io::Error::other)?;
     let head = journal.head();
     if (1..=folded.applied.state.revision().0).contains(&head.next_seq) {
-        append_missing(&journal, (wal, increments), head.next_seq, head.chain, &folded.applied.state)?;
+        append_missing(&journal, wal, increments, head.next_seq, head.chain, &folded.applied.state)?;
     }
     journal.sync_blocking().map_err(io::Error::other)?;
     let reached = journal.head();
@@ -291,7 +291,8 @@ pub(super) fn catch_up_journal(
 
 fn append_missing(
     journal: &Journal,
-    (wal, increments): (&Wal, &[SnapshotReader]),
+    wal: &Wal,
+    increments: &[SnapshotReader],
     next_seq: u64,
     chain: [u8; 32],
     state: &State,

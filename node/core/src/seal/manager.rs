@@ -160,7 +160,10 @@ impl SealManager {
             Phase::Sealed { last_error, .. } => last_error.clear(),
             _ => {}
         }
-        self.auto_unseal.send_modify(|(enabled, counter)| (*enabled, *counter) = (true, *counter + 1));
+        self.auto_unseal.send_modify(|(enabled, counter)| {
+            *enabled = true;
+            *counter += 1;
+        });
         Ok(())
     }
 

@@ -45,7 +45,8 @@ impl RequestContext<'_> {
     /// `after` is the new metadata of its entry.
     pub(super) fn check_auth_mount(
         &self,
-        (environment, entry): (&EnvironmentName, &SecretPath),
+        environment: &EnvironmentName,
+        entry: &SecretPath,
         before: Option<&Secret>,
         after: &SecretMetadata,
     ) -> Result<(), Rejection> {

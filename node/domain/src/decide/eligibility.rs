@@ -58,12 +58,7 @@ impl State {
     }
 
     /// Whether an approval of these paths that `who` gave is still valid. Conditions were checked when it was given.
-    pub(super) fn could_approve(
-        &self,
-        who: &PrincipalName,
-        (environment, paths): (&EnvironmentName, &[&str]),
-        now: Stamp,
-    ) -> bool {
+    pub(super) fn could_approve(&self, who: &PrincipalName, environment: &EnvironmentName, paths: &[&str], now: Stamp) -> bool {
         let may = |token: &Token| paths.iter().all(|path| self.token_could(token, Capability::Approve, Some(environment), path));
         self.recorded_login(who, now).is_some_and(|token| may(&token))
             || self.tokens_of(who).any(|token| self.is_active_at(token, now) && may(token) && !self.has_outlived_approval(token))

@@ -15,7 +15,8 @@ impl RequestContext<'_> {
         name: EnvironmentName,
         id: EnvironmentId,
         description: String,
-        (key_version, wrapped_key): (u32, Bytes),
+        key_version: u32,
+        wrapped_key: Bytes,
     ) -> DecideResult {
         self.permit_system(Capability::Environments, name.as_str())?;
         if self.state.environments.contains_key(&name) {

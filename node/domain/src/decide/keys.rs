@@ -42,7 +42,7 @@ impl RequestContext<'_> {
             }
             KeysCommand::DeleteEnvironment { environment } => self.delete_environment(&environment),
             KeysCommand::RecreateEnvironment { environment, id, description, version, wrapped_key } => {
-                self.create_environment(environment, id, description, (version, wrapped_key))
+                self.create_environment(environment, id, description, version, wrapped_key)
             }
             KeysCommand::SealNode { node } => {
                 let subject = format!("node-{node}");
@@ -183,9 +183,9 @@ fn rotate_root(state: &State, version: u32, wrapped: &WrappedKeys) -> DecideResu
 trait ByVersions<'a>: Iterator<Item = (&'a EnvironmentName, &'a Vec<(u32, Bytes)>)> + Sized {
     /// Whether both name the same environments with the same versions of their keys.
     fn eq_by_versions(self, other: impl Iterator<Item = (&'a EnvironmentName, &'a Vec<(u32, Bytes)>)>) -> bool {
-        fn versions<'a>((name, keys): (&'a EnvironmentName, &'a Vec<(u32, Bytes)>)) -> (&'a EnvironmentName, Vec<u32>) {
-            (name, keys.iter().map(|(version, _)| *version).collect())
-        }
+        let versions = |(name, keys): (&'a EnvironmentName, &'a Vec<(u32, Bytes)>)| {
+            (name, keys.iter().map(|(version, _)| *version).collect::<Vec<_>>())
+        };
         self.map(versions).eq(other.map(versions))
     }
 }

@@ -243,7 +243,7 @@ fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
         Command::ListEnvironments => ctx.list_environments(),
         Command::CatchUp => ctx.catch_up(),
         Command::CreateEnvironment { name, id, description, wrapped_key } => {
-            ctx.create_environment(name, id, description, (1, wrapped_key))
+            ctx.create_environment(name, id, description, 1, wrapped_key)
         }
         Command::CreateToken(spec) => ctx.create_token(*spec, None),
         Command::LookupSelf => ctx.lookup_self(),
@@ -281,7 +281,7 @@ fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
 
 fn log_in(state: &State, context: &Context, login: &LoginCommand) -> Result<(Vec<Event>, CommandReply), Rejection> {
     match login {
-        LoginCommand::SshPassword { environment, folder, hash } => areas::redeem_otp(state, context, (environment, folder), hash),
+        LoginCommand::SshPassword { environment, folder, hash } => areas::redeem_otp(state, context, environment, folder, hash),
         LoginCommand::Pipeline(request) => areas::pipelines::begin(state, context, request),
         login => identity::login::log_in(state, context, login),
     }
@@ -413,7 +413,7 @@ impl RequestContext<'_> {
 }
 
 /// Rejects a decision that is too large for a batch, because it would fail all other decisions in that batch.
-pub(crate) fn check_size((events, reply): (Vec<Event>, CommandReply)) -> Result<(Vec<Event>, CommandReply), Rejection> {
+pub(crate) fn check_size(events: Vec<Event>, reply: CommandReply) -> Result<(Vec<Event>, CommandReply), Rejection> {
     let bytes = codec::encoded_bytes(&events);
     if bytes <= limits::DECISION_BYTES_MAX {
         return Ok((events, reply));

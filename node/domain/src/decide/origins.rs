@@ -20,7 +20,8 @@ impl RequestContext<'_> {
     /// The origin of a value that is about to be written over `existing`.
     pub(super) fn origin(
         &self,
-        (environment, existing): (&EnvironmentName, Option<&Secret>),
+        environment: &EnvironmentName,
+        existing: Option<&Secret>,
         new: &Fingerprints,
         cause: &Cause,
     ) -> Option<Origin> {
@@ -82,13 +83,13 @@ impl State {
     /// creation time.
     #[must_use]
     pub fn origin_from(&self, source: Source<'_>, new: &Fingerprints) -> Origin {
-        let (_, secret, version) = source;
+        let (environment, secret, version) = source;
         let unparsed = version.reuse.kind().is_none().then_some(version.created);
         let created: Vec<_> =
             new.primary().iter().map(|credential| version.credential_created(credential).or(unparsed)).collect();
         Origin {
             source: (secret.id, version.number),
-            generated: if created.contains(&None) { GeneratedFor::No } else { self.generated(source) },
+            generated: if created.contains(&None) { GeneratedFor::No } else { self.generated(environment, secret, version) },
             created: created.into_iter().map(|stamp| stamp.unwrap_or(Stamp(u64::MAX))).collect(),
             in_use_since: version.in_use_since(),
         }
@@ -100,7 +101,7 @@ impl State {
             && self.is_unsealed_for(access, environment, path)
     }
 
-    fn generated(&self, (environment, secret, version): Source<'_>) -> GeneratedFor {
+    fn generated(&self, environment: &EnvironmentName, secret: &Secret, version: &Version) -> GeneratedFor {
         let rotation = self.rotation.environment(environment);
         if rotation.in_target.contains_key(&secret.id) || rotation.target_of(secret).is_some() {
             return GeneratedFor::No;

@@ -130,7 +130,8 @@ impl RequestContext<'_> {
         &self,
         environment: &EnvironmentName,
         existing: Option<&Secret>,
-        (newest, kept): (u64, u64),
+        newest: u64,
+        kept: u64,
         now: Stamp,
     ) -> u64 {
         let oldest = (newest + 1).saturating_sub(kept);

@@ -85,7 +85,7 @@ impl RequestContext<'_> {
         let mut after = existing.map_or_else(SecretMetadata::default, |secret| SecretMetadata::clone(&secret.about));
         after.apply(&metadata);
         self.check_mount(&environment, &path, existing, &after)?;
-        self.check_auth_mount((&environment, &path), existing.map(|secret| &**secret), &after)?;
+        self.check_auth_mount(&environment, &path, existing.map(|secret| &**secret), &after)?;
         self.permit_mount_retention(&environment, path.as_str(), Some(&after))?;
         let metadata = match existing {
             Some(secret) => self.permit_metadata_change(&environment, secret, metadata, &after)?,
@@ -94,7 +94,7 @@ impl RequestContext<'_> {
                 metadata
             }
         };
-        let metadata = self.with_writers((&environment, &path), existing, &cause, metadata);
+        let metadata = self.with_writers(&environment, &path, existing, &cause, metadata);
         let expires = after.expiry(self.context.stamp);
         let checked = sealed.checked.take();
         let alert = self.state.check_value_rules(
@@ -111,9 +111,9 @@ impl RequestContext<'_> {
         )?;
         let secret = existing.map(|secret| &**secret);
         let own_stamp = Stamp(self.context.stamp.0 + event_index as u64);
-        let origin = self.origin((&environment, secret), &sealed.reuse, &cause);
+        let origin = self.origin(&environment, secret, &sealed.reuse, &cause);
         sealed.reuse = sealed.reuse.with_origin(origin);
-        let oldest_kept = self.oldest_kept(&environment, secret, (version, after.versions_kept()), own_stamp);
+        let oldest_kept = self.oldest_kept(&environment, secret, version, after.versions_kept(), own_stamp);
         let event = Event::SecretVersionAdded {
             secret: existing.map_or(SecretId(self.seq(event_index).0), |secret| secret.id),
             oldest_kept,
@@ -198,7 +198,7 @@ impl RequestContext<'_> {
         {
             return Err(expired);
         }
-        super::areas::stores::check_fresh(self.state, &environment, (&path, version.number), self.context.stamp)?;
+        super::areas::stores::check_fresh(self.state, &environment, &path, version.number, self.context.stamp)?;
         Ok(admitted.disclose(version, self.seq(event_index)))
     }
 
@@ -218,13 +218,13 @@ impl RequestContext<'_> {
         let mut after = SecretMetadata::clone(&secret.about);
         after.apply(&metadata);
         self.check_mount(&environment, &path, Some(secret), &after)?;
-        self.check_auth_mount((&environment, &path), Some(secret), &after)?;
+        self.check_auth_mount(&environment, &path, Some(secret), &after)?;
         let metadata = self.permit_setting_metadata(&environment, secret, metadata)?;
         self.permit_retention(&environment, secret, &after, 0)?;
         self.permit_mount_retention(&environment, path.as_str(), Some(&after))?;
         self.permit_rescheduling(&environment, secret, &after)?;
         let (read, alert) = match metadata.kind.filter(|kind| *kind != secret.about.kind) {
-            Some(kind) => self.check_stored_value(&environment, (&path, kind), secret, value_check)?,
+            Some(kind) => self.check_stored_value(&environment, &path, kind, secret, value_check)?,
             None => (None, None),
         };
         let event = Event::SecretMetadataChanged { environment, secret: secret.id, path, about: metadata };
@@ -314,7 +314,7 @@ impl RequestContext<'_> {
         self.permit_target_value(&environment, &to, None)?;
         self.check_movable(&environment, secret, &to)?;
         check_move_target(env, secret, &to)?;
-        let (read, alert) = self.check_stored_value(&environment, (&to, secret.about.kind), secret, value_check)?;
+        let (read, alert) = self.check_stored_value(&environment, &to, secret.about.kind, secret, value_check)?;
         let reply = CommandReply::Versions(vec![secret.newest]);
         let event = Event::SecretRenamed { environment, secret: secret.id, from, to };
         Ok((read.into_iter().chain([event]).chain(alert).collect(), reply))

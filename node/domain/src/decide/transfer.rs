@@ -48,7 +48,7 @@ impl State {
     pub fn simulate(&self, context: &Context, command: Command) -> Result<State, Rejection> {
         let context = Context { stamp: context.stamp.max(Stamp(self.stamp().0 + 1)), ..context.clone() };
         let token = authenticate(self, &context, &command)?;
-        let (mut events, _) = decide(self, &context, command).and_then(check_size)?;
+        let (mut events, _) = decide(self, &context, command).and_then(|(events, reply)| check_size(events, reply))?;
         let mut budget = ReadBudget::new(self, token, context.stamp);
         events.iter().try_for_each(|event| budget.charge(event))?;
         events.extend(budget.records());

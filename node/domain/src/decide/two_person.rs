@@ -54,7 +54,9 @@ impl RequestContext<'_> {
     pub(crate) fn why_not_independent(
         &self,
         what: &str,
-        (requested_by, chain, requested_at): (&PrincipalName, &[PrincipalName], Stamp),
+        requested_by: &PrincipalName,
+        chain: &[PrincipalName],
+        requested_at: Stamp,
         approved_by: &[PrincipalName],
     ) -> Option<String> {
         if self.state.has_outlived_approval(self.token) {

@@ -128,7 +128,8 @@ impl RequestContext<'_> {
     /// sends a whole text is its only writer. Any other change keeps some text by others, from this path or from its source.
     pub(super) fn with_writers(
         &self,
-        (environment, path): (&EnvironmentName, &SecretPath),
+        environment: &EnvironmentName,
+        path: &SecretPath,
         existing: Option<&Arc<Secret>>,
         cause: &Cause,
         mut change: MetadataPatch,

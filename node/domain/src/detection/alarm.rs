@@ -37,7 +37,8 @@ impl<'a> Evaluation<'a> {
     }
 
     pub(super) fn is_silenced(&self, kind: RuleKind) -> bool {
-        self.settings.is_silenced(kind, self.access.leaf.actor, self.access.target(), self.access.now)
+        let (environment, path) = self.access.target();
+        self.settings.is_silenced(kind, self.access.leaf.actor, environment, path, self.access.now)
     }
 
     /// Records that a rule matches this record, and returns the new finding. `None` if the rule is disabled or silenced, or the

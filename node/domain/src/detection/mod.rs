@@ -101,7 +101,8 @@ impl Detector {
         }
         if access.kind == AccessKind::Read && evaluation.is_on(RuleKind::Canary) && self.settings.is_canary(SecretId(leaf.secret))
         {
-            let text = |_: &Rule| Finding::canary_text(leaf.actor, access.target(), access.address());
+            let (environment, path) = access.target();
+            let text = |_: &Rule| Finding::canary_text(leaf.actor, environment, path, access.address());
             evaluation.raise(RuleKind::Canary, &mut Alarm::default(), text);
         }
         if evaluation.is_on(RuleKind::DistinctSecrets) && access.is_restrictable() && is_over_limit(&mut self.counts, &evaluation)

@@ -51,7 +51,8 @@ impl GrantsCache {
     pub(crate) fn grants(
         &self,
         accessor: Accessor,
-        (policies, roles): (&[PolicyName], &[RoleName]),
+        policies: &[PolicyName],
+        roles: &[RoleName],
         entity: Option<EntityVersion>,
         inherited: impl FnOnce() -> Vec<PolicyName>,
         compile: impl FnOnce(&[PolicyName]) -> Grants,

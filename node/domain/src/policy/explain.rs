@@ -36,7 +36,9 @@ impl Explanation {
         verdict: Verdict,
         policies: impl Iterator<Item = (Arc<Policy>, Vec<RoleName>)>,
         access: &AccessContext<'_>,
-        (capability, environment, subject): (Capability, Option<&EnvironmentName>, &str),
+        capability: Capability,
+        environment: Option<&EnvironmentName>,
+        subject: &str,
     ) -> Explanation {
         let context = access.condition_context();
         let mut explanation = Explanation { verdict, considered: Vec::new(), omitted: 0 };

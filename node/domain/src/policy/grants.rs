@@ -135,13 +135,15 @@ impl Grants {
         subject: &str,
         context: &ConditionContext,
     ) -> Verdict {
-        self.evaluate_with((capability, environment, subject), |deny, conditions| conditions.unmet(deny, context).is_none())
+        self.evaluate_with(capability, environment, subject, |deny, conditions| conditions.unmet(deny, context).is_none())
     }
 
     /// Like `evaluate`, but `applies` decides whether the conditions of a deny rule (`true`) or an allow rule hold.
     pub(crate) fn evaluate_with(
         &self,
-        (capability, environment, subject): (Capability, Option<&EnvironmentName>, &str),
+        capability: Capability,
+        environment: Option<&EnvironmentName>,
+        subject: &str,
         applies: impl Fn(bool, &Conditions) -> bool,
     ) -> Verdict {
         let mut found = Matches::default();
@@ -219,7 +221,8 @@ impl Grants {
         &self,
         capability: Capability,
         environment: &EnvironmentName,
-        (subject, is_prefix): (&str, bool),
+        subject: &str,
+        is_prefix: bool,
     ) -> bool {
         let covers = |rule: &Rule| {
             if is_prefix {
@@ -236,7 +239,7 @@ impl Grants {
 
     /// For each conditional rule on `read` in this environment, whether it applies now.
     pub(crate) fn read_conditions_met(&self, environment: &EnvironmentName, context: &ConditionContext) -> Vec<bool> {
-        let rules = self.rules.iter().map(|position| self.rule(*position));
+        let rules = self.rules.iter().map(|&(policy, rule)| self.rule(policy, rule));
         let conditional =
             rules.filter(|rule| !rule.conditions.is_empty() && rule.matches_scope(Capability::Read, Some(environment)));
         conditional.map(|rule| rule.conditions.unmet(rule.deny, context).is_none()).collect()
@@ -252,10 +255,10 @@ impl Grants {
     }
 
     fn find_rule(&self, predicate: impl Fn(&Rule) -> bool) -> Option<RuleNumber> {
-        (0..).zip(&self.rules).find(|(_, position)| predicate(self.rule(**position))).map(|(number, _)| number)
+        (0..).zip(&self.rules).find(|(_, (policy, rule))| predicate(self.rule(*policy, *rule))).map(|(number, _)| number)
     }
 
-    fn rule(&self, (policy, rule): (u32, u32)) -> &Rule {
+    fn rule(&self, policy: u32, rule: u32) -> &Rule {
         &self.policies[policy as usize].rules[rule as usize]
     }
 

@@ -105,12 +105,7 @@ struct Planner<'a> {
     now: Stamp,
 }
 
-pub(super) fn next_action(
-    run: &Run,
-    (facts, keys): (&SecretFacts, &KeyFacts),
-    observed: &TargetObservations,
-    now: Stamp,
-) -> Action {
+pub(super) fn next_action(run: &Run, facts: &SecretFacts, keys: &KeyFacts, observed: &TargetObservations, now: Stamp) -> Action {
     let planner = Planner { run, facts, ledger: &keys.ledger, observed: &observed.keys, now };
     if run.phase == Phase::Setting && planner.is_superseded() {
         return give_up(facts);

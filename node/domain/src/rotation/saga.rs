@@ -87,7 +87,7 @@ pub fn next_action(run: &Run, facts: &SecretFacts, observed: &TargetObservations
         return Action::Wait;
     }
     if let Some(keys) = &facts.keys {
-        return issued_keys::next_action(run, (facts, keys), observed, now);
+        return issued_keys::next_action(run, facts, keys, observed, now);
     }
     let is_superseded = facts.newest != if run.is_published() { run.version } else { run.beginning.from };
     let Some(account) = &run.beginning.account else {

@@ -135,7 +135,7 @@ impl RotationState {
                 if *step == RunStep::Ended && ctx.level >= CONTROLS_LEVEL {
                     self.confirm_in_target(environment, *secret, digest);
                 }
-                self.apply_step(environment, (*secret, *run), step, ctx.stamp, digest)
+                self.apply_step(environment, *secret, *run, step, ctx.stamp, digest)
             }
             RotationEvent::GeneratorSet { environment, secret, version, schedule, .. } => {
                 let schedule = Arc::new(Schedule::clone(schedule));
@@ -168,12 +168,13 @@ impl RotationState {
     pub(crate) fn publish(
         &mut self,
         environment: &EnvironmentName,
-        run: (SecretId, u64),
+        secret: SecretId,
+        run: u64,
         version: u64,
         now: Stamp,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
-        self.change_run(environment, run, digest, |run| {
+        self.change_run(environment, secret, run, digest, |run| {
             if !run.can_publish() {
                 return Err("its rotation has no new value for readers");
             }
@@ -181,26 +182,32 @@ impl RotationState {
             Ok(true)
         })?;
         let rotations = self.environment(environment);
-        let is_issued = rotations.runs.get(&run.0).is_some_and(|run| rotations.issuer_of(&run.beginning).is_some());
-        if let Some(ledger) = rotations.ledgers.get(&run.0).filter(|_| is_issued).map(|ledger| ledger.after_publish(version)) {
-            self.upsert(environment, digest, RotationRow::Ledger(environment.clone(), run.0, Arc::new(ledger)));
+        let is_issued = rotations.runs.get(&secret).is_some_and(|run| rotations.issuer_of(&run.beginning).is_some());
+        if let Some(ledger) = rotations.ledgers.get(&secret).filter(|_| is_issued).map(|ledger| ledger.after_publish(version)) {
+            self.upsert(environment, digest, RotationRow::Ledger(environment.clone(), secret, Arc::new(ledger)));
         }
-        let generated = self.environment(environment).generated.get(&run.0).filter(|(generated, _)| generated + 1 == version);
+        let generated = self.environment(environment).generated.get(&secret).filter(|(generated, _)| generated + 1 == version);
         if let Some((_, schedule)) = generated.cloned() {
-            self.upsert(environment, digest, RotationRow::Generated(environment.clone(), run.0, version, schedule));
+            self.upsert(environment, digest, RotationRow::Generated(environment.clone(), secret, version, schedule));
         }
         Ok(())
     }
 
-    /// Copies the generator of `source` to a new version that holds its generated value.
+    /// The schedule that generated the latest generated version of `secret`.
+    pub(crate) fn generator_of(&self, environment: &EnvironmentName, secret: SecretId) -> Option<Arc<Schedule>> {
+        self.environment(environment).generated.get(&secret).map(|(_, schedule)| schedule.clone())
+    }
+
+    /// Copies the generator `schedule` to a new version that holds its generated value.
     pub(crate) fn inherit_generator(
         &mut self,
-        (source_environment, source): (&EnvironmentName, SecretId),
-        (environment, path): (&EnvironmentName, &SecretPath),
-        (secret, version): (SecretId, u64),
+        schedule: &Schedule,
+        environment: &EnvironmentName,
+        path: &SecretPath,
+        secret: SecretId,
+        version: u64,
         digest: &mut Digest,
     ) {
-        let Some((_, schedule)) = self.environment(source_environment).generated.get(&source) else { return };
         let schedule = Arc::new(Schedule { target: Target::Secret(path.clone()), ..Schedule::clone(schedule) });
         self.upsert(environment, digest, RotationRow::Generated(environment.clone(), secret, version, schedule));
     }
@@ -266,13 +273,14 @@ impl RotationState {
     fn apply_step(
         &mut self,
         environment: &EnvironmentName,
-        (secret, id): (SecretId, u64),
+        secret: SecretId,
+        id: u64,
         step: &RunStep,
         now: Stamp,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
         let from = self.environment(environment).runs.get(&secret).map(|run| run.beginning.from);
-        self.change_run(environment, (secret, id), digest, |run| {
+        self.change_run(environment, secret, id, digest, |run| {
             if !run.allows(step) {
                 return Err("it is no step that its rotation can take");
             }
@@ -300,7 +308,8 @@ impl RotationState {
     fn change_run(
         &mut self,
         environment: &EnvironmentName,
-        (secret, id): (SecretId, u64),
+        secret: SecretId,
+        id: u64,
         digest: &mut Digest,
         change: impl FnOnce(&mut Run) -> Result<bool, &'static str>,
     ) -> Result<(), &'static str> {

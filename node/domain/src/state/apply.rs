@@ -122,7 +122,7 @@ impl State {
             Event::SecretVersionAdded { environment, secret, version, cause, .. } => {
                 self.fold_version(event, &ctx)?;
                 let Cause::Rotation { run } = cause else { return Ok(()) };
-                self.rotation.publish(environment, (*secret, *run), *version, stamp, &mut self.digest)
+                self.rotation.publish(environment, *secret, *run, *version, stamp, &mut self.digest)
             }
             Event::SecretMetadataChanged { environment, path, about: metadata, .. } => {
                 self.fold_metadata(environment, path, metadata, &ctx)

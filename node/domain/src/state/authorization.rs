@@ -124,7 +124,10 @@ impl State {
         applies: impl Fn(bool, &Conditions) -> bool,
     ) -> Verdict {
         self.evaluate_required(target, |target| {
-            self.evaluate_with(access, target, Extent::Possible, |grants| grants.evaluate_with(target, &applies))
+            let (capability, environment, subject) = target;
+            self.evaluate_with(access, target, Extent::Possible, |grants| {
+                grants.evaluate_with(capability, environment, subject, &applies)
+            })
         })
     }
 
@@ -200,7 +203,7 @@ impl State {
     ) -> Verdict {
         let grants = self.grants_of(access.token);
         if grants.has_acl() {
-            return self.evaluate_with_acl((access, &grants), target, extent, by_rules(&grants));
+            return self.evaluate_with_acl(access, &grants, target, extent, by_rules(&grants));
         }
         if access.is_out_of_scope(target.1) { Verdict::OutOfScope } else { by_rules(&grants) }
     }
@@ -259,7 +262,7 @@ impl State {
             let named = access.token.policies.contains(&policy.name);
             (policy.clone(), if named { Vec::new() } else { given.cloned().collect() })
         });
-        Explanation::new(verdict, with_roles, access, (capability, environment, subject))
+        Explanation::new(verdict, with_roles, access, capability, environment, subject)
     }
 
     /// Whether the role includes the policy.
@@ -286,7 +289,8 @@ impl State {
         };
         self.grants_cache.grants(
             token.accessor,
-            (&token.policies, &token.roles),
+            &token.policies,
+            &token.roles,
             entity,
             || self.policies_by_entity(token),
             compile,

@@ -31,7 +31,8 @@ impl State {
     /// As [`State::token_could`], for the token that a login of `principal` with these grants would get.
     pub(crate) fn login_could(
         &self,
-        (principal, grants): (&PrincipalName, &Grants),
+        principal: &PrincipalName,
+        grants: &Grants,
         capability: Capability,
         environment: Option<&EnvironmentName>,
         subject: &str,

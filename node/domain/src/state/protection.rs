@@ -70,7 +70,7 @@ impl State {
     fn administrators(&self, now: Stamp) -> impl Iterator<Item = PrincipalName> + '_ {
         let users = self.identity.users().filter(|user| !user.disabled).filter_map(|user| {
             let name = user_principal(&user.name);
-            self.login_could((&name, &user.grants), Capability::Governance, None, &measure_path(0)).then_some(name)
+            self.login_could(&name, &user.grants, Capability::Governance, None, &measure_path(0)).then_some(name)
         });
         let tokens = self.tokens().filter(move |token| self.token_can_lift(token) && self.is_active_at(token, now));
         users.chain(tokens.map(|token| token.principal.clone()))

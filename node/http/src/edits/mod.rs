@@ -31,7 +31,7 @@ mod schema;
 
 use crate::descriptors;
 use crate::in_process::{InProcess, Requester};
-use crate::rest::call::{Rpc, RpcResponse};
+use crate::rest::call::Rpc;
 use node_core::engine::View;
 use node_domain::Rejection;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
@@ -119,7 +119,8 @@ impl Edits for EditsService {
                 }
             };
             if !matches!(*edit.outcome.lock(), Some(EditOutcome::Conflict)) {
-                let warnings = all_warnings(response?);
+                let (response, warnings) = response?;
+                let warnings = all_warnings(&response, warnings);
                 return Ok(respond(take_report(&edit)?, warnings));
             }
         }
@@ -154,7 +155,7 @@ impl EditsService {
             options: options.unwrap_or_default(),
             merged_with,
             only_adds_grants: !updates.is_empty() && updates.iter().all(adds_grant),
-            describe: Box::new(move |transition| report::describe(&services, catalog, (object, &key), transition)),
+            describe: Box::new(move |transition| report::describe(&services, catalog, object, &key, transition)),
             outcome: Default::default(),
         })
     }
@@ -196,11 +197,11 @@ fn take_report(edit: &Edit) -> Result<v1::EditReport, Status> {
 
 /// Combines the warnings from the response's metadata with those in its fields, because an update does not return the response
 /// itself.
-fn all_warnings((response, mut warnings): RpcResponse) -> Vec<String> {
+fn all_warnings(response: &DynamicMessage, mut warnings: Vec<String>) -> Vec<String> {
     let listed = response.get_field_by_name("warnings");
     let listed = listed.as_deref().and_then(prost_reflect::Value::as_list).unwrap_or_default();
     warnings.extend(listed.iter().filter_map(|warning| warning.as_str().map(str::to_owned)));
-    warnings.extend(crate::rest::warnings::in_fields(&response, ""));
+    warnings.extend(crate::rest::warnings::in_fields(response, ""));
     warnings
 }
 

@@ -18,7 +18,8 @@ const VALUE_CHARS_MAX: usize = 200;
 pub(super) fn describe(
     services: &ServiceContext,
     catalog: ObjectCatalog,
-    (object, key): (&ObjectMethods, &ObjectKey),
+    object: &ObjectMethods,
+    key: &ObjectKey,
     transition: &Transition,
 ) -> v1::EditReport {
     let schema = Schema::for_kind(object.kind);
@@ -62,12 +63,13 @@ fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>,
     let after = new.map(fields::flatten).unwrap_or_default();
     let paths: BTreeSet<&str> = before.keys().chain(after.keys()).map(String::as_str).collect();
     for path in paths.into_iter().filter(|path| !schema.key.contains(path)) {
-        let values = (before.get(path).unwrap_or(&empty), after.get(path).unwrap_or(&empty));
-        let Some(change) = field_change(&schema, path, values) else { continue };
+        let old_field = before.get(path).unwrap_or(&empty);
+        let new_field = after.get(path).unwrap_or(&empty);
+        let Some(change) = field_change(&schema, path, old_field, new_field) else { continue };
         let covers_path = |name: &&str| path.strip_prefix(*name).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
         let mut restrictions = schema::restrictions(kind).iter().filter(|(_, names)| names.iter().any(covers_path));
-        if new.is_some() && restrictions.any(|(how, _)| is_weakened(*how, values)) {
-            let verb = if values.1.items.is_empty() { "dropped" } else { "relaxed" };
+        if new.is_some() && restrictions.any(|(how, _)| is_weakened(*how, old_field, new_field)) {
+            let verb = if new_field.items.is_empty() { "dropped" } else { "relaxed" };
             report.risks.push(format!("a restriction is {verb}: {}", change.text));
         }
         report.changes.push(change);
@@ -79,7 +81,7 @@ fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>,
     }
 }
 
-fn field_change(schema: &Schema, path: &str, (old, new): (&Field, &Field)) -> Option<v1::FieldChange> {
+fn field_change(schema: &Schema, path: &str, old: &Field, new: &Field) -> Option<v1::FieldChange> {
     let only_in = |field: &Field, other: &Field| -> Vec<String> {
         let others: BTreeSet<&String> = other.items.iter().collect();
         field.items.iter().filter(|item| !others.contains(item)).map(|item| display_value(schema, path, item)).collect()
@@ -113,7 +115,7 @@ fn display_value(schema: &Schema, path: &str, value: &str) -> String {
     if start.len() < value.len() { format!("{start}… ({} bytes)", value.len()) } else { start }
 }
 
-fn is_weakened(how: Weakened, (old, new): (&Field, &Field)) -> bool {
+fn is_weakened(how: Weakened, old: &Field, new: &Field) -> bool {
     match how {
         Weakened::Cleared => new.items.is_empty(),
         Weakened::Widened => allows_more(&new.items, &old.items),

@@ -97,7 +97,7 @@ impl Mount {
     }
 
     /// The built-in mount of an engine in an environment.
-    fn for_engine((kind, contents): (&str, &str), environment: &str) -> Mount {
+    fn for_engine(kind: &str, contents: &str, environment: &str) -> Mount {
         let description = format!("{contents} in the environment {environment}");
         let entry = [("type".to_owned(), kind.to_owned()), ("description".to_owned(), description)].into();
         let path = format!("{kind}/");
@@ -110,7 +110,7 @@ impl Mount {
     /// The built-in mounts of an environment, with its name as a namespace prefix on their paths.
     pub(super) fn for_namespace(environment: &str) -> Vec<Mount> {
         let mut all = vec![Mount::for_environment("secret/", environment)];
-        all.extend(BUILT_IN_ENGINES.map(|engine| Mount::for_engine(engine, environment)));
+        all.extend(BUILT_IN_ENGINES.map(|(kind, contents)| Mount::for_engine(kind, contents, environment)));
         all.push(Mount::for_databases(environment));
         for mount in &mut all {
             mount.path = format!("{environment}/{}", mount.path);
@@ -138,7 +138,7 @@ impl Mount {
 
     /// The built-in database mount of an environment.
     pub(super) fn for_databases(environment: &str) -> Mount {
-        Mount::for_engine((DATABASE, "databases"), environment)
+        Mount::for_engine(DATABASE, "databases", environment)
     }
 
     /// Whether a user created the mount. If so, its secrets are deleted with it.
@@ -266,8 +266,10 @@ impl Vault {
             .collect();
         let stored = |kind: &str| path.map_or_else(|| self.entries(kind), |path| self.entries_above(kind, path)).into_iter();
         if let Some(name) = &call.namespace {
-            let engines =
-                BUILT_IN_ENGINES.into_iter().filter(|(kind, _)| is_wanted(kind)).map(|engine| Mount::for_engine(engine, name));
+            let engines = BUILT_IN_ENGINES
+                .into_iter()
+                .filter(|(kind, _)| is_wanted(kind))
+                .map(|(kind, contents)| Mount::for_engine(kind, contents, name));
             mounts.extend(engines.map(|mount| (mount.path.clone(), self.with_settings(mount))));
             let own = stored(&format!("{MOUNT_KIND}/{name}"));
             mounts.extend(
@@ -347,7 +349,7 @@ impl Vault {
         let (kind, name) = entry_of(call, mount);
         for _ in 0..ATTEMPTS_MAX {
             let (before, version) = self.settings_of(call, mount);
-            match self.put_entry_if(call, (kind, &name), change(before)?, "", Some(version)).await {
+            match self.put_entry_if(call, kind, &name, change(before)?, "", Some(version)).await {
                 Err(refusal) if refusal.is_cas_mismatch => {}
                 result => return result.map(drop),
             }

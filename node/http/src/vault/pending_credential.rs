@@ -24,7 +24,8 @@ impl PendingCredential {
     pub(super) async fn store(
         vault: &Vault,
         call: &Call,
-        (environment, path): (&str, &str),
+        environment: &str,
+        path: &str,
         username: String,
         password: String,
     ) -> Result<PendingCredential, Refusal> {

@@ -117,7 +117,7 @@ impl Reply {
     }
 
     /// The response to a lease lookup. `expires_ms` is 0 if the lease never expires.
-    pub(super) fn lease(id: &str, (issued_ms, expires_ms): (u64, u64), is_renewable: bool, now: Stamp) -> Reply {
+    pub(super) fn lease(id: &str, issued_ms: u64, expires_ms: u64, is_renewable: bool, now: Stamp) -> Reply {
         Reply::data(json!({
             "id": id,
             "issue_time": rfc3339_ms(issued_ms),

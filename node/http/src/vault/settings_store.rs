@@ -151,7 +151,7 @@ impl Vault {
 
     /// Creates or replaces an entry. `text` is stored as the secret's value, so it may be long.
     pub(super) async fn put_entry(&self, call: &Call, kind: &str, name: &str, entry: Entry, text: &str) -> Result<(), Refusal> {
-        self.put_entry_if(call, (kind, name), entry, text, None).await.map(drop)
+        self.put_entry_if(call, kind, name, entry, text, None).await.map(drop)
     }
 
     /// Like `put_entry`, but if `expected` is set, it must be the current version. Returns the new version.
@@ -161,7 +161,8 @@ impl Vault {
     pub(super) fn put_entry_if(
         &self,
         call: &Call,
-        (kind, name): (&str, &str),
+        kind: &str,
+        name: &str,
         entry: Entry,
         text: &str,
         expected: Option<u64>,

@@ -85,7 +85,8 @@ impl<'a> VerbatimSettings<'a> {
     pub(super) async fn load(
         vault: &'a Vault,
         call: &'a Call,
-        (environment, path): (&str, &str),
+        environment: &str,
+        path: &str,
         settings: &'static [Setting],
     ) -> Result<VerbatimSettings<'a>, Refusal> {
         let name = format!("{environment}/{path}");
@@ -154,7 +155,7 @@ impl<'a> VerbatimSettings<'a> {
 }
 
 /// Removes what was written for an object that was deleted, and for those below its path.
-pub(super) async fn remove_all(vault: &Vault, call: &Call, (environment, path): (&str, &str)) -> Result<(), Refusal> {
+pub(super) async fn remove_all(vault: &Vault, call: &Call, environment: &str, path: &str) -> Result<(), Refusal> {
     let name = format!("{environment}/{}", path.trim_end_matches('/'));
     let below = vault.entries(&format!("{FOLDER}/{}", to_holdfast(&name))).into_iter().map(|(rest, _)| format!("{name}/{rest}"));
     for name in below.chain(vault.entry(FOLDER, &name).map(|_| name.clone())).collect::<Vec<_>>() {

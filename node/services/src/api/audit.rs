@@ -76,7 +76,7 @@ impl AuditService {
         check_retained(&self.0, message.from_seq, first)?;
         let last = committed.index.saturating_sub(u64::from(message.last)).max(first);
         let from = if message.from_seq == 0 { last } else { message.from_seq };
-        Ok(spawn_stream(|sender| tail(self.0.clone(), caller, from, (sender, permit))))
+        Ok(spawn_stream(|sender| tail(self.0.clone(), caller, from, sender, permit)))
     }
 
     async fn export(&self, call: Call<v1::ExportRequest>) -> Reply<Records<v1::ExportedRecord>> {
@@ -89,7 +89,7 @@ impl AuditService {
         check_retained(&self.0, message.from_seq, first)?;
         let from = message.from_seq.max(first);
         let to = if message.to_seq == 0 { committed.index } else { message.to_seq.min(committed.index) };
-        Ok(spawn_stream(|sender| export(self.0.clone(), caller, from..=to, (sender, permit))))
+        Ok(spawn_stream(|sender| export(self.0.clone(), caller, from..=to, sender, permit)))
     }
 
     async fn head(&self, call: Call<v1::HeadRequest>) -> Reply<v1::HeadResponse> {
@@ -165,7 +165,8 @@ async fn tail(
     services: Arc<ServiceContext>,
     caller: Caller,
     from: u64,
-    (sender, _permit): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
+    sender: mpsc::Sender<Reply<v1::AuditRecord>>,
+    _permit: OpenStream,
 ) -> Result<(), Refused> {
     let mut next = from;
     let mut reader = RecordReader::new(services.clone());
@@ -211,7 +212,8 @@ async fn export(
     services: Arc<ServiceContext>,
     caller: Caller,
     range: std::ops::RangeInclusive<u64>,
-    (sender, _permit): (mpsc::Sender<Reply<v1::ExportedRecord>>, OpenStream),
+    sender: mpsc::Sender<Reply<v1::ExportedRecord>>,
+    _permit: OpenStream,
 ) -> Result<(), Refused> {
     let (mut next, to) = range.into_inner();
     let mut reader = RecordReader::new(services.clone());

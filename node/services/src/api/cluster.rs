@@ -203,7 +203,7 @@ impl ClusterService {
             )));
         }
         if self.is_leader() {
-            self.check_responsive(|members, status, since| placement::check_replacement(members, status, (old, new), since))
+            self.check_responsive(|members, status, since| placement::check_replacement(members, status, old, new, since))
                 .await?;
             self.check_journal_copies(old).await?;
         }

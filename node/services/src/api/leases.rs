@@ -152,8 +152,13 @@ impl LeasesService {
         let found = done.view.state.areas().leases.lease(&environment, &name);
         let found = found.ok_or_else(|| Rejection::not_found("lease", &name))?;
         let mut lease = v1::Lease { index: done.index, ..to_proto::lease(found) };
-        let lifetime = (done.view.state.stamp().as_ms(), lease.expires_at_ms);
-        lease.warnings.extend(super::warnings::shorter_lifetime(message.increment_ms, lifetime, "the maximum TTL of its role"));
+        let now_ms = done.view.state.stamp().as_ms();
+        lease.warnings.extend(super::warnings::shorter_lifetime(
+            message.increment_ms,
+            now_ms,
+            lease.expires_at_ms,
+            "the maximum TTL of its role",
+        ));
         Ok(lease)
     }
 

@@ -130,9 +130,9 @@ pub fn credential_role(state: &State, key: &ObjectKey) -> Option<v1::CredentialR
 }
 
 pub fn pki_role(state: &State, key: &ObjectKey) -> Option<v1::PkiRole> {
-    let authority = (key.environment()?, PkiName::parse(key.get("authority")).ok()?);
-    let role = state.areas().pki.authority(&authority.0, &authority.1)?.roles.get(key.get("name"))?;
-    Some(pki::roles::to_proto(&authority, role, 0))
+    let ca_id = pki::CaId { environment: key.environment()?, authority: PkiName::parse(key.get("authority")).ok()? };
+    let role = state.areas().pki.authority(&ca_id.environment, &ca_id.authority)?.roles.get(key.get("name"))?;
+    Some(pki::roles::to_proto(&ca_id, role, 0))
 }
 
 pub fn pki_authority(state: &State, key: &ObjectKey) -> Option<v1::ConfigurePkiRequest> {

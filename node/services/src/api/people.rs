@@ -116,7 +116,7 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, dep
     let deadline = Instant::now() + ARCHIVE_SEARCH_MAX;
     let in_time = || (Instant::now() <= deadline).then_some(());
     let mut archived =
-        ArchiveSearch::new(archive.clone(), vec![filter.clone()], (archive.first_seq()..first_local, 0..u64::MAX), false);
+        ArchiveSearch::new(archive.clone(), vec![filter.clone()], archive.first_seq()..first_local, 0..u64::MAX, false);
     while let Some(found) = archived.next(1).await.ok()? {
         if !found.is_empty() {
             return Some(true);

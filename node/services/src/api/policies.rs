@@ -53,7 +53,7 @@ impl PoliciesService {
         if policy.vault_text.is_empty() {
             return Ok(Command::PutPolicy { name, rules });
         }
-        self.0.authorize(caller, Capability::Policies, (None, name.as_str())).await?;
+        self.0.authorize(caller, Capability::Policies, None, name.as_str()).await?;
         vault_policy::write_back(&self.0.view().state, name, rules, &policy.vault_text)
     }
 

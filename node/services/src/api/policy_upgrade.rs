@@ -56,7 +56,7 @@ impl PoliciesService {
     ) -> Reply<v1::ConfirmPolicyUpgradeResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyEnforce);
         let names = async {
-            self.0.authorize(&caller, Capability::Policies, (None, "")).await?;
+            self.0.authorize(&caller, Capability::Policies, None, "").await?;
             if message.policies.is_empty() {
                 return Err(Rejection::invalid("name at least one policy to confirm"));
             }

@@ -74,7 +74,7 @@ impl PromotionsService {
         let plans = state.guard().promotions.plans();
         let visible = plans.filter(|plan| state.may_see_promotion(&access, plan));
         let wanted = visible.filter(|plan| !message.open_only || plan.is_open(state.stamp()));
-        let promotions = wanted.map(|plan| to_proto::promotion((state, Some(&access)), plan, done.index)).collect();
+        let promotions = wanted.map(|plan| to_proto::promotion(state, Some(&access), plan, done.index)).collect();
         Ok(v1::ListPromotionsResponse { promotions, index: done.index })
     }
 
@@ -129,7 +129,7 @@ fn may_apply(view: &View, caller: &Caller, plan: &Promotion) -> bool {
     let now = view.state.stamp();
     plan.is_open(now)
         && view.state.approvals(plan, now).valid.len() >= view.state.approvals_needed(plan) as usize
-        && plan.items.iter().all(|item| authorize_promotion(view, caller, (&plan.from, &item.from), (&plan.to, &item.to)).is_ok())
+        && plan.items.iter().all(|item| authorize_promotion(view, caller, &plan.from, &item.from, &plan.to, &item.to).is_ok())
 }
 
 fn build_response(caller: &Caller, done: &Committed, id: u64) -> Reply<v1::Promotion> {
@@ -137,7 +137,7 @@ fn build_response(caller: &Caller, done: &Committed, id: u64) -> Reply<v1::Promo
     let plan = state.guard().promotions.plan(id).ok_or_else(|| Rejection::not_found("promotion", id))?;
     // The call has succeeded, even if its token has been revoked since.
     let access = caller.token_for_reply(&done.view).ok().map(|token| caller.access(&done.view, token));
-    Ok(to_proto::promotion((state, access.as_ref()), plan, done.index))
+    Ok(to_proto::promotion(state, access.as_ref(), plan, done.index))
 }
 
 impl ServiceContext {
@@ -156,7 +156,7 @@ impl ServiceContext {
             scanned.map_err(|_| Rejection::NodeFault("the secrets under the prefixes could not be listed".into()))??;
         let mut items = Vec::with_capacity(mapping.len());
         for (target, source) in mapping {
-            items.push(self.compare(&view, (&from, source), (&to, target)).await?);
+            items.push(self.compare(&view, &from, source, &to, target).await?);
         }
         Ok(guard_command(GuardCommand::PlanPromotion { from, to, items }))
     }
@@ -165,8 +165,10 @@ impl ServiceContext {
     pub(super) async fn compare(
         &self,
         view: &View,
-        (from, source): (&EnvironmentName, SecretPath),
-        (to, target): (&EnvironmentName, SecretPath),
+        from: &EnvironmentName,
+        source: SecretPath,
+        to: &EnvironmentName,
+        target: SecretPath,
     ) -> Result<PromotionItem, Rejection> {
         let (secret, version) = newest(view.state.environment(from)?, &source)?;
         let (_, value) = self.decrypt_version(view, from, secret, &version, Purpose::Comparison.clearance(&version.seal)).await?;
@@ -177,7 +179,7 @@ impl ServiceContext {
             Some((secret, old)) => {
                 let (_, old_value) =
                     self.decrypt_version(view, to, secret, &old, Purpose::Comparison.clearance(&old.seal)).await?;
-                difference((&version.seal, &value), (&old.seal, &old_value))
+                difference(&version.seal, &value, &old.seal, &old_value)
             }
         };
         let to_version = existing.map_or(0, |existing| existing.newest);
@@ -224,8 +226,10 @@ fn newest(env: &Environment, path: &SecretPath) -> Result<(node_domain::ids::Sec
 pub(super) fn authorize_promotion(
     view: &View,
     caller: &Caller,
-    (from, source): (&EnvironmentName, &SecretPath),
-    (to, target): (&EnvironmentName, &SecretPath),
+    from: &EnvironmentName,
+    source: &SecretPath,
+    to: &EnvironmentName,
+    target: &SecretPath,
 ) -> Result<(), Rejection> {
     let token = caller.token(view)?;
     let access = caller.access(view, token);
@@ -240,7 +244,8 @@ pub(super) fn authorize_promotion(
 fn authorize_folder(
     view: &View,
     caller: &Caller,
-    (from, to): (&EnvironmentName, &EnvironmentName),
+    from: &EnvironmentName,
+    to: &EnvironmentName,
     folder: &Folder,
 ) -> Result<(), Rejection> {
     let token = caller.token(view)?;
@@ -275,7 +280,7 @@ fn map_paths(
     for item in &message.items {
         let source = convert::path(&item.from)?;
         let target = convert::path(&item.to)?;
-        authorize_promotion(view, caller, (from, &source), (to, &target))?;
+        authorize_promotion(view, caller, from, &source, to, &target)?;
         check_unsealed(view, from, to)?;
         if mapping.insert(target, source).is_some() {
             return Err(Rejection::invalid(format!("{} is listed twice as a target", item.to)));
@@ -283,11 +288,11 @@ fn map_paths(
     }
     let env = view.state.environment(from)?;
     for folder in outermost_folders(&message.prefixes)? {
-        authorize_folder(view, caller, (from, to), &folder)?;
+        authorize_folder(view, caller, from, to, &folder)?;
         check_unsealed(view, from, to)?;
         for secret in env.under(&folder, "").filter(|secret| secret.live().is_some()) {
             // As in a listing, secrets that the caller may not promote are hidden.
-            if authorize_promotion(view, caller, (from, &secret.path), (to, &secret.path)).is_err() {
+            if authorize_promotion(view, caller, from, &secret.path, to, &secret.path).is_err() {
                 continue;
             }
             mapping.entry(secret.path.clone()).or_insert_with(|| secret.path.clone());

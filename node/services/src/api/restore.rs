@@ -68,7 +68,8 @@ pub(crate) async fn restore(
     services: &Arc<ServiceContext>,
     manager: &BackupManager,
     caller: &Caller,
-    (message, spec): (&v1::RestoreInPlaceRequest, &RestoreSpec),
+    message: &v1::RestoreInPlaceRequest,
+    spec: &RestoreSpec,
     events: &EventSender,
 ) -> Result<(), Refused> {
     let location =

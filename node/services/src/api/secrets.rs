@@ -98,11 +98,14 @@ impl SecretsService {
             .get(message.path.as_str())
             .is_some_and(|secret| secret.live().is_none());
         let warning = warnings::for_change(&done.view.state, &message.environment, &message.path).filter(|_| is_gone);
-        let location = (message.environment.as_str(), message.path.as_str());
         let versions = versions(&done);
         let is_destroy = operation == Operation::SecretDestroy;
         let has_backup = self.0.archive.has_location();
-        let copies = if is_destroy { copies::for_destroyed(&caller, &done, location, &versions, has_backup) } else { Vec::new() };
+        let copies = if is_destroy {
+            copies::for_destroyed(&caller, &done, &message.environment, &message.path, &versions, has_backup)
+        } else {
+            Vec::new()
+        };
         Ok(v1::VersionsResponse { versions, index: done.index, warning, copies })
     }
 
@@ -365,7 +368,7 @@ impl SecretsService {
         let done = self.0.submit(&caller, &message, command).await?;
         let (environment, folder) = target?;
         let scope = watch::Scope { environment, folder: Some(folder), paths: BTreeSet::new() };
-        watch::start(self.0.clone(), caller, scope, (message.after_index, done.index), open?)
+        watch::start(self.0.clone(), caller, scope, message.after_index, done.index, open?)
     }
 
     async fn watch_paths(&self, call: Call<v1::WatchPathsRequest>) -> Reply<watch::Events> {
@@ -386,7 +389,7 @@ impl SecretsService {
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let (scope, open) = opened?;
-        watch::start(self.0.clone(), caller, scope, (message.after_index, done.index), open)
+        watch::start(self.0.clone(), caller, scope, message.after_index, done.index, open)
     }
 }
 

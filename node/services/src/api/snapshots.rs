@@ -81,7 +81,7 @@ impl SnapshotsService {
         tokio::spawn(async move {
             // A restore that is interrupted between two transactions resumes when the request is repeated.
             let restored = tokio::select! {
-                restored = restore::restore(&services, &manager, &caller, (&message, &spec), &sender) => restored,
+                restored = restore::restore(&services, &manager, &caller, &message, &spec, &sender) => restored,
                 () = services.gate.clone().closed() => Err(services.gate.refusal()),
             };
             if let Err(refused) = restored {

@@ -155,7 +155,7 @@ pub async fn create_token(
     let description = format!("token of {}", message.principal);
     let contents = v1::unwrap_response::Contents::Token(response);
     let wrapped = services
-        .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, contents, (message.wrap_ttl_ms, None))
+        .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, contents, message.wrap_ttl_ms, None)
         .await?;
     Ok(v1::CreateTokenResponse { token: String::new(), details, wrapped: Some(wrapped), warnings })
 }

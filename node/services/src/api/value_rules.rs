@@ -29,7 +29,7 @@ impl ValueRulesService {
     /// Parses a rule and validates its regex and schema. That is expensive, so it runs after the permission check, on a blocking
     /// thread.
     async fn validate_rule(&self, caller: &Caller, requested: v1::ValueRule) -> Result<ValueRule, Rejection> {
-        self.0.authorize(caller, Capability::Governance, (None, &requested.name)).await?;
+        self.0.authorize(caller, Capability::Governance, None, &requested.name).await?;
         let parsed = tokio::task::spawn_blocking(move || parse(&requested)).await;
         parsed.map_err(|error| Rejection::NodeFault(Refused::fault("test a value rule", &error).to_string()))?
     }

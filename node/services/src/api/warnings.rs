@@ -11,7 +11,7 @@ const TOLERANCE_MS: u64 = 2_000;
 /// Returns a warning if the time from `from_ms` to `expires_at_ms` (0: never) is shorter than `requested_ms`. `limit` names what
 /// can shorten it.
 #[must_use]
-pub fn shorter_lifetime(requested_ms: u64, (from_ms, expires_at_ms): (u64, u64), limit: &str) -> Option<String> {
+pub fn shorter_lifetime(requested_ms: u64, from_ms: u64, expires_at_ms: u64, limit: &str) -> Option<String> {
     let granted_ms = expires_at_ms.saturating_sub(from_ms);
     (expires_at_ms > 0 && granted_ms.saturating_add(TOLERANCE_MS) < requested_ms).then(|| {
         let granted = duration::rounded(granted_ms);
@@ -23,17 +23,17 @@ pub fn shorter_lifetime(requested_ms: u64, (from_ms, expires_at_ms): (u64, u64),
 pub(super) fn for_new_token(request: &v1::CreateTokenRequest, token: &v1::Token) -> Vec<String> {
     let limit = "its maximum TTL, the expiry of the token that created it, and max_lease_ttl of auth/token";
     let requested_ms = if request.ttl_ms > 0 { request.ttl_ms } else { request.renewal_ms };
-    shorter_lifetime(requested_ms, (token.created_at_ms, token.expires_at_ms), limit).into_iter().collect()
+    shorter_lifetime(requested_ms, token.created_at_ms, token.expires_at_ms, limit).into_iter().collect()
 }
 
 pub(super) fn for_renewed_token(increment_ms: u64, now_ms: u64, token: &v1::Token) -> Vec<String> {
     let limit = "its renewal period, its maximum TTL, and the expiry of the token that created it";
-    shorter_lifetime(increment_ms, (now_ms, token.expires_at_ms), limit).into_iter().collect()
+    shorter_lifetime(increment_ms, now_ms, token.expires_at_ms, limit).into_iter().collect()
 }
 
 pub(super) fn for_secret_id(requested: &v1::IssueSecretIdRequest, secret: &v1::SecretId) -> Vec<String> {
-    let lifetime = (secret.created_at_ms, secret.expires_at_ms);
-    let shorter = shorter_lifetime(requested.ttl_ms, lifetime, "the machine's TTL for secret ids");
+    let shorter =
+        shorter_lifetime(requested.ttl_ms, secret.created_at_ms, secret.expires_at_ms, "the machine's TTL for secret ids");
     let requested = requested.uses;
     let granted = secret.uses_left;
     let fewer = (1..requested).contains(&granted);
@@ -50,8 +50,8 @@ pub(super) fn with_certificate(
 ) -> v1::IssuedCertificate {
     let requested_ms =
         requested.map_or(0, |spec| if spec.ends_at_ms > 0 { spec.ends_at_ms.saturating_sub(now_ms) } else { spec.ttl_ms });
-    let lifetime = (now_ms, issued.certificate.as_ref().map_or(0, |certificate| certificate.ends_at_ms));
-    issued.warnings.extend(shorter_lifetime(requested_ms, lifetime, "the maximum TTL of its role or mount"));
+    let expires_at_ms = issued.certificate.as_ref().map_or(0, |certificate| certificate.ends_at_ms);
+    issued.warnings.extend(shorter_lifetime(requested_ms, now_ms, expires_at_ms, "the maximum TTL of its role or mount"));
     issued
 }
 

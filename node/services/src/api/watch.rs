@@ -62,7 +62,8 @@ pub(crate) fn start(
     services: Arc<ServiceContext>,
     caller: Caller,
     scope: Scope,
-    (after_index, own_index): (u64, u64),
+    after_index: u64,
+    own_index: u64,
     open: OpenStream,
 ) -> Reply<Events> {
     let first = services.journal.first_seq();

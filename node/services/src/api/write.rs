@@ -73,8 +73,8 @@ impl ServiceContext {
             None => None,
         };
         let (environment, metadata) = self.environment(caller, &message.environment).await?;
-        let base = (Capability::Update, BaseVersion::Newest { expected });
-        let (version, _, decrypted) = self.load_base_version(caller, &environment, &path, base).await?;
+        let base = BaseVersion::Newest { expected };
+        let (version, _, decrypted) = self.load_base_version(caller, &environment, &path, Capability::Update, base).await?;
         if !version.seal.structured {
             return Err(Rejection::invalid(format!("{path} v{} has no fields: put the whole value", version.number)));
         }
@@ -95,8 +95,8 @@ impl ServiceContext {
         self.check_authenticated(caller).await?;
         let path = convert::path(&message.path)?;
         let (environment, _) = self.environment(caller, &message.environment).await?;
-        let base = (Capability::Update, BaseVersion::Version(message.to_version));
-        let (_, mut sealed, decrypted) = self.load_base_version(caller, &environment, &path, base).await?;
+        let base = BaseVersion::Version(message.to_version);
+        let (_, mut sealed, decrypted) = self.load_base_version(caller, &environment, &path, Capability::Update, base).await?;
         let view = self.view();
         let kind = secret_type(&view, &environment, &path);
         let target = WriteTarget { environment: &environment, path: &path, kind, structured: sealed.seal.structured };
@@ -110,8 +110,8 @@ impl ServiceContext {
         let from = convert::path(&message.from)?;
         let to = convert::path(&message.to)?;
         let (environment, _) = self.environment(caller, &message.environment).await?;
-        let base = (Capability::Read, BaseVersion::Newest { expected: None });
-        let (_, mut sealed, decrypted) = self.load_base_version(caller, &environment, &from, base).await?;
+        let base = BaseVersion::Newest { expected: None };
+        let (_, mut sealed, decrypted) = self.load_base_version(caller, &environment, &from, Capability::Read, base).await?;
         let view = self.view();
         let kind = secret_type(&view, &environment, &from);
         let target = WriteTarget { environment: &environment, path: &to, kind, structured: sealed.seal.structured };
@@ -195,7 +195,7 @@ impl ServiceContext {
         let environment = EnvironmentName::parse(&message.environment)?;
         let needed = [Capability::Delete, Capability::Read];
         let check =
-            self.check_stored_value(caller, &environment, (&from, &needed), |secret| (to.clone(), secret.about.kind)).await?;
+            self.check_stored_value(caller, &environment, &from, &needed, |secret| (to.clone(), secret.about.kind)).await?;
         Ok(Command::Move { environment, from, to, held: check })
     }
 
@@ -211,7 +211,7 @@ impl ServiceContext {
             Some(kind) => {
                 // A rule that inspects the value reveals something about it, so the caller also needs read permission.
                 let needed = [Capability::Metadata, Capability::Read];
-                self.check_stored_value(caller, &environment, (&path, &needed), |_| (path.clone(), kind)).await?
+                self.check_stored_value(caller, &environment, &path, &needed, |_| (path.clone(), kind)).await?
             }
             None => None,
         };
@@ -225,7 +225,8 @@ impl ServiceContext {
         &self,
         caller: &Caller,
         environment: &EnvironmentName,
-        (path, needed): (&SecretPath, &[Capability]),
+        path: &SecretPath,
+        needed: &[Capability],
         destination: impl Fn(&Secret) -> (SecretPath, SecretType),
     ) -> Result<Option<Box<StoredValueCheck>>, Rejection> {
         caller.check_admitted()?;
@@ -267,13 +268,14 @@ impl ServiceContext {
         caller: &Caller,
         environment: &EnvironmentName,
         path: &SecretPath,
-        base: (Capability, BaseVersion),
+        needed: Capability,
+        base: BaseVersion,
     ) -> Result<(Version, Sealed, SecretBytes), Rejection> {
         let mut view = self.view();
-        let mut found = find_version(&view, caller, environment, path, base);
+        let mut found = find_version(&view, caller, environment, path, needed, base);
         if found.is_err() {
             view = self.catch_up(caller).await;
-            found = find_version(&view, caller, environment, path, base);
+            found = find_version(&view, caller, environment, path, needed, base);
         }
         let (secret, version) = found?;
         let (sealed, decrypted) =
@@ -382,7 +384,8 @@ fn find_version(
     caller: &Caller,
     environment: &EnvironmentName,
     path: &SecretPath,
-    (needed, base): (Capability, BaseVersion),
+    needed: Capability,
+    base: BaseVersion,
 ) -> Result<(node_domain::ids::SecretId, Version), Rejection> {
     let state = &view.state;
     let token = caller.token(view)?;

@@ -71,7 +71,7 @@ impl Sts {
         let _slot = sets.providers.queues.wait(&url, waiter).await.map_err(Failure::Busy)?;
         let post = |http: &reqwest::Client| http.post(url.as_str()).headers(headers.clone()).body(form.clone());
         let response =
-            sets.providers.send_idempotent((url.as_str(), ""), waiter.finish_by, post).await.map_err(|why| match why {
+            sets.providers.send_idempotent(url.as_str(), "", waiter.finish_by, post).await.map_err(|why| match why {
                 RequestError::Failed(cause) => Failure::Unavailable(cause),
                 overload => Failure::Busy(Busy::report(&url, &overload.to_string())),
             })?;

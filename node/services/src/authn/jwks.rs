@@ -91,18 +91,25 @@ impl KeySets {
     /// Returns a set that contains the requested key, or else the latest set. While the issuer does not respond, a cached set
     /// stays valid until it is an hour old.
     ///
-    /// `server` is its URL, and the only CAs to trust as PEM. Without any, the node's own apply.
-    pub(crate) async fn fetch(&self, server: (&str, &str), key: Option<&str>, waiter: Waiter) -> Result<Arc<JwkSet>, FetchError> {
-        let fetched = self.fetch_at(server, key, Instant::now(), waiter.start_by).await;
+    /// `ca_pem` has the only CAs to trust. Without any, the node's own apply.
+    pub(crate) async fn fetch(
+        &self,
+        url: &str,
+        ca_pem: &str,
+        key: Option<&str>,
+        waiter: Waiter,
+    ) -> Result<Arc<JwkSet>, FetchError> {
+        let fetched = self.fetch_at(url, ca_pem, key, Instant::now(), waiter.start_by).await;
         if matches!(fetched, Err(FetchError::Busy)) {
-            Busy::report(server.0, "its key set could not be fetched");
+            Busy::report(url, "its key set could not be fetched");
         }
         fetched
     }
 
     async fn fetch_at(
         &self,
-        (url, ca_pem): (&str, &str),
+        url: &str,
+        ca_pem: &str,
         key: Option<&str>,
         now: Instant,
         deadline: Instant,
@@ -170,7 +177,7 @@ impl KeySets {
 
     async fn get(&self, url: &str, ca_pem: &str, deadline: Instant) -> Result<Vec<u8>, RequestError> {
         check_address(url).map_err(RequestError::Failed)?;
-        let response = self.providers.send_idempotent((url, ca_pem), deadline, |http| http.get(url)).await?;
+        let response = self.providers.send_idempotent(url, ca_pem, deadline, |http| http.get(url)).await?;
         Ok(response.success()?.to_vec())
     }
 
@@ -284,9 +291,8 @@ mod tests {
         let sets = KeySets::new(Outgoing::default());
         let start = Instant::now();
         let url = issuer(&[503, 200, 200]).await;
-        let fetch = async |key, seconds| {
-            sets.fetch_at((&url, ""), Some(key), start + Duration::from_secs(seconds), start).await.map(drop)
-        };
+        let fetch =
+            async |key, seconds| sets.fetch_at(&url, "", Some(key), start + Duration::from_secs(seconds), start).await.map(drop);
         assert_eq!(fetch("one", 0).await, Err(FetchError::Busy), "there is none yet");
         assert_eq!(fetch("one", 2).await, Err(FetchError::Busy), "asked a moment ago");
         assert_eq!(fetch("one", 4).await, Ok(()), "whoever waits for keys does not wait long");
@@ -303,7 +309,7 @@ mod tests {
         let sets = KeySets::new(Outgoing::default());
         let url = issuer(&[200, 200]).await;
         let now = Instant::now();
-        let first = sets.fetch_at((&url, ""), Some("one"), now, now).await.unwrap();
-        assert!(!Arc::ptr_eq(&first, &sets.fetch_at((&url, ""), Some("new"), now, now).await.unwrap()));
+        let first = sets.fetch_at(&url, "", Some("one"), now, now).await.unwrap();
+        assert!(!Arc::ptr_eq(&first, &sets.fetch_at(&url, "", Some("new"), now, now).await.unwrap()));
     }
 }

@@ -103,7 +103,7 @@ impl Cluster {
         let keys = match &issuer.keys {
             IssuerKeys::Inline(json) => Some(Arc::new(jwks::parse(json.as_bytes()).map_err(|why| (LoginFailure::Keys, why))?)),
             IssuerKeys::Url(_) if self.reviewer.is_some() => None,
-            IssuerKeys::Url(url) => sets.fetch((url, &self.ca_pem), key.as_deref(), waiter).await.ok(),
+            IssuerKeys::Url(url) => sets.fetch(url, &self.ca_pem, key.as_deref(), waiter).await.ok(),
         };
         let signed = keys.map(|keys| self.verify_signature(issuer, jwt, &keys, now)).transpose()?;
         let is_for_api = audiences(&claims).any(|audience| is_api_audience(audience, &claims));
@@ -127,7 +127,7 @@ impl Cluster {
             signed => (signed, waiter.finish_by),
         };
         let credential = self.reviewer.as_ref().map_or(jwt, |reviewer| reviewer.as_str());
-        match (review(sets, (&self.host, &self.ca_pem), credential, (jwt, self.audience.as_deref()), deadline).await, signed) {
+        match (review(sets, &self.host, &self.ca_pem, credential, jwt, self.audience.as_deref(), deadline).await, signed) {
             (Ok(status), Some(signed)) => Ok(check_authenticated(&status).map(|()| signed)?),
             (Ok(status), None) => Ok(kubernetes_reviews::verify_review(issuer, self.audience.as_deref(), &status, now)?),
             (Err(ReviewError::Forbidden), Some(signed)) if is_optional => unreviewed(signed),

@@ -40,9 +40,11 @@ pub(crate) fn host_of(keys: &str) -> Option<&str> {
 /// review's `status`.
 pub(super) async fn review(
     keys: &KeySets,
-    (host, ca_pem): (&str, &str),
+    host: &str,
+    ca_pem: &str,
     credential: &str,
-    (jwt, audience): (&str, Option<&str>),
+    jwt: &str,
+    audience: Option<&str>,
     deadline: Instant,
 ) -> Result<Value, ReviewError> {
     let mut spec = json!({ "token": jwt });
@@ -55,7 +57,7 @@ pub(super) async fn review(
     let post = |http: &reqwest::Client| {
         http.post(url.as_str()).bearer_auth(credential).header("content-type", "application/json").body(request.to_string())
     };
-    let response = keys.providers.send_idempotent((url.as_str(), ca_pem), deadline, post).await?;
+    let response = keys.providers.send_idempotent(url.as_str(), ca_pem, deadline, post).await?;
     let body = match response.status.as_u16() {
         401 => return Err(ReviewError::Unauthorized),
         403 => return Err(ReviewError::Forbidden),

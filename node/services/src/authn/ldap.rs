@@ -35,8 +35,10 @@ impl LdapAuth {
     /// If the rate limit is reached, or on overload. The inner error means that the directory could not be queried.
     pub(crate) async fn authenticate(
         &self,
-        (mount, directory): (&str, Directory),
-        (name, password): (&str, &str),
+        mount: &str,
+        directory: Directory,
+        name: &str,
+        password: &str,
         waiter: Waiter,
     ) -> Result<Result<Option<LdapUser>, TargetError>, AttemptError> {
         let attempt = self.0.acquire(mount, waiter, Some((name, password))).await?;
@@ -158,7 +160,7 @@ mod tests {
         let from = waiter_at(Some("192.0.2.1".parse().unwrap()));
         let tried = async |name: &str| {
             let mut tries = 0;
-            while directories.authenticate(("ldap.", of_nobody()), (name, ""), from).await.is_ok() {
+            while directories.authenticate("ldap.", of_nobody(), name, "", from).await.is_ok() {
                 tries += 1;
             }
             tries
@@ -166,7 +168,7 @@ mod tests {
         assert_eq!([tried("ana").await, tried("bo").await, tried("eve").await], [25, 25, 0]);
         assert!(
             directories
-                .authenticate(("ldap.", of_nobody()), ("ana", ""), waiter_at(Some("192.0.2.2".parse().unwrap())))
+                .authenticate("ldap.", of_nobody(), "ana", "", waiter_at(Some("192.0.2.2".parse().unwrap())))
                 .await
                 .is_ok()
         );
@@ -179,7 +181,7 @@ mod tests {
         while let Ok(turn) = directories.0.acquire("away.", waiter_at(None), None).await {
             all.push(turn);
         }
-        assert!(directories.authenticate(("away.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_err());
-        assert!(directories.authenticate(("ldap.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_ok());
+        assert!(directories.authenticate("away.", of_nobody(), "ana", "", waiter_at(None)).await.is_err());
+        assert!(directories.authenticate("ldap.", of_nobody(), "ana", "", waiter_at(None)).await.is_ok());
     }
 }

@@ -31,7 +31,7 @@ impl Authn {
         check_iss_and_aud(pipeline, text).map_err(Refusal::Invalid)?;
         let keys = match &pipeline.keys {
             IssuerKeys::Inline(json) => Arc::new(jwks::parse(json.as_bytes()).map_err(Refusal::Invalid)?),
-            IssuerKeys::Url(url) => self.key_sets.fetch((url, ""), key.as_deref(), waiter).await.map_err(|why| match why {
+            IssuerKeys::Url(url) => self.key_sets.fetch(url, "", key.as_deref(), waiter).await.map_err(|why| match why {
                 FetchError::Busy => Refusal::Busy,
                 FetchError::Unreachable => Refusal::KeysUnavailable,
             })?,

@@ -86,7 +86,8 @@ impl Providers {
     /// If `ca_pem` has certificates, no other CA is trusted: neither the system's nor those of the setting `outgoing.ca`.
     pub(super) fn send(
         &self,
-        (url, ca_pem): (&str, &str),
+        url: &str,
+        ca_pem: &str,
         deadline: Instant,
         build: impl Fn(&Client) -> RequestBuilder + Send + Sync,
     ) -> impl Future<Output = Result<HttpReply, RequestError>> + Send {
@@ -125,7 +126,8 @@ impl Providers {
     /// also sent on a new connection (hedging). The first one continues, because the server may only be slow.
     pub(super) fn send_idempotent(
         &self,
-        (url, ca_pem): (&str, &str),
+        url: &str,
+        ca_pem: &str,
         deadline: Instant,
         build: impl Fn(&Client) -> RequestBuilder + Send + Sync,
     ) -> impl Future<Output = Result<HttpReply, RequestError>> + Send {
@@ -133,7 +135,7 @@ impl Providers {
         async move {
             let origin = origin_of(url).map_err(RequestError::Failed)?;
             let may_reuse = self.has_connections(&origin);
-            let mut first = Box::pin(self.send((url, ca_pem), deadline, &build));
+            let mut first = Box::pin(self.send(url, ca_pem, deadline, &build));
             if !may_reuse {
                 return first.await;
             }
@@ -141,7 +143,7 @@ impl Providers {
                 return result;
             }
             self.pools.lock().retain(|key, pool| key.0 != origin || pool.created > began);
-            let second = Box::pin(self.send((url, ca_pem), deadline, &build));
+            let second = Box::pin(self.send(url, ca_pem, deadline, &build));
             let (result, other) = select(first, second).await.factor_first();
             if matches!(result, Err(RequestError::Failed(_))) { other.await } else { result }
         }

@@ -46,7 +46,11 @@ pub(super) struct LoginLimiter {
 type UserKey = (Network, blake3::Hash);
 
 /// A user and 16 bits of their password's hash, which are too few to recover the password.
-type CredentialTag = (UserKey, u16);
+#[derive(Clone, Copy)]
+struct CredentialTag {
+    user: UserKey,
+    password: u16,
+}
 
 /// A user who has logged in successfully.
 struct KnownUser {
@@ -78,7 +82,7 @@ impl LimiterState {
 
     /// Charges one attempt. Returns whether the network's budget was charged.
     fn take(&mut self, from: Network, credential: Option<&CredentialTag>, now: Instant) -> Result<bool, Exhausted> {
-        if let Some((user, _)) = credential {
+        if let Some(CredentialTag { user, .. }) = credential {
             // Charged even if the network's budget is exhausted. Otherwise the exemption below would allow unlimited password
             // guessing.
             self.names.take(user, 1.0, now).map_err(Exhausted::Network)?;
@@ -91,7 +95,8 @@ impl LimiterState {
     }
 
     /// Whether the password matches that of the user's last successful login. Counts a mismatch.
-    fn matches_last_login(&mut self, (user, password): &CredentialTag) -> bool {
+    fn matches_last_login(&mut self, credential: &CredentialTag) -> bool {
+        let CredentialTag { user, password } = credential;
         let Some(known) = self.users.get_mut(user) else { return false };
         if known.password == *password {
             return true;
@@ -114,7 +119,8 @@ impl LimiterState {
     }
 
     /// Refunds a name's attempt, and stores the truncated hash of the accepted password.
-    fn remember_user(&mut self, (user, password): CredentialTag, now: Instant) {
+    fn remember_user(&mut self, credential: CredentialTag, now: Instant) {
+        let CredentialTag { user, password } = credential;
         self.names.refund(&user, 1.0, now);
         if self.users.len() >= USERS_MAX && !self.users.contains_key(&user) {
             self.users.clear();
@@ -151,7 +157,7 @@ impl LoginLimiter {
     ) -> Result<AttemptPermit, AttemptError> {
         let from = waiter.network;
         let slot = self.queues.wait(server, waiter).await?;
-        let credential = credential.map(|credential| credential_tag(server, from, credential));
+        let credential = credential.map(|(name, password)| credential_tag(server, from, name, password));
         let taken = self.state.lock().take(from, credential.as_ref(), Instant::now());
         let charged_network = taken.map_err(|exhausted| self.throttled_error(exhausted.wait()))?;
         Ok(AttemptPermit { from, credential, charged_network, _slot: slot })
@@ -161,7 +167,7 @@ impl LoginLimiter {
     pub(super) fn refund(&self, attempt: &AttemptPermit) {
         let now = Instant::now();
         let mut state = self.state.lock();
-        if let Some((user, _)) = &attempt.credential {
+        if let Some(CredentialTag { user, .. }) = &attempt.credential {
             state.names.refund(user, 1.0, now);
         }
         if attempt.charged_network {
@@ -192,11 +198,11 @@ impl LoginLimiter {
     }
 }
 
-fn credential_tag(server: &str, from: Network, (name, password): (&str, &str)) -> CredentialTag {
+fn credential_tag(server: &str, from: Network, name: &str, password: &str) -> CredentialTag {
     let mut hasher = Zeroizing::new(blake3::Hasher::new());
     let name = hasher.update(server.as_bytes()).update(&[0]).update(name.as_bytes()).finalize();
     let digest = hasher.update(&[0]).update(password.as_bytes()).finalize();
-    ((from, name), u16::from_be_bytes([digest.as_bytes()[0], digest.as_bytes()[1]]))
+    CredentialTag { user: (from, name), password: u16::from_be_bytes([digest.as_bytes()[0], digest.as_bytes()[1]]) }
 }
 
 #[cfg(test)]

@@ -110,7 +110,8 @@ pub(crate) fn self_sign(
 /// still verify.
 pub(crate) fn renew_root(
     draft: &CertificateDraft,
-    (old, key): (&ParsedRequest, &Key),
+    old: &ParsedRequest,
+    key: &Key,
     settings: &PkiSettings,
     serial: &SerialNumber,
 ) -> PkiResult<Vec<u8>> {
@@ -132,7 +133,8 @@ fn root_params(draft: &CertificateDraft, settings: &PkiSettings, serial: &Serial
 pub fn sign(
     draft: &CertificateDraft,
     subject_key: &impl PublicKeyData,
-    (issuer, key): (&Issuer, &Key),
+    issuer: &Issuer,
+    key: &Key,
     settings: &PkiSettings,
     serial: &SerialNumber,
 ) -> PkiResult<Vec<u8>> {
@@ -146,7 +148,8 @@ pub fn sign(
 pub(crate) fn sign_request(
     draft: &CertificateDraft,
     request: &ParsedRequest,
-    (issuer, key): (&Issuer, &Key),
+    issuer: &Issuer,
+    key: &Key,
     settings: &PkiSettings,
     serial: &SerialNumber,
 ) -> PkiResult<Vec<u8>> {
@@ -200,7 +203,7 @@ pub(crate) fn check_issuer(issuer: &Issuer, key: &Key) -> PkiResult<()> {
         not_before: issuer.begins,
         not_after: issuer.ends,
     };
-    let signed = sign(&draft, key.pair(), (issuer, key), &PkiSettings::default(), &issuer.serial)?;
+    let signed = sign(&draft, key.pair(), issuer, key, &PkiSettings::default(), &issuer.serial)?;
     let parse = |der| X509Certificate::from_der(der).map_err(|_| "the certificate is damaged".to_owned());
     let (_, signed) = parse(&signed[..])?;
     let (_, ca) = parse(&issuer.certificate[..])?;

@@ -43,7 +43,7 @@ fn a_request_is_signed_for_its_key_and_names_and_its_revocation_is_on_the_list()
         let asked = parse_csr(&text).unwrap();
         assert_eq!((asked.spec.names.as_slice(), asked.unsupported), (&["a.example.org".to_owned()][..], None));
         let number = random_serial(&OsEntropy);
-        let signed = sign(&draft, &asked.key, (&root, &root_key), &terms, &number).unwrap();
+        let signed = sign(&draft, &asked.key, &root, &root_key, &terms, &number).unwrap();
         let (_, parsed) = X509Certificate::from_der(&signed).unwrap();
         let (_, above) = X509Certificate::from_der(&der).unwrap();
         parsed.verify_signature(Some(above.public_key())).unwrap();

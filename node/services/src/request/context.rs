@@ -165,7 +165,7 @@ impl ServiceContext {
             vault,
             edit,
             warnings,
-            ..self.caller(auth, (address, calling_program(&headers)), id, operation)
+            ..self.caller(auth, address, calling_program(&headers), id, operation)
         }
     }
 
@@ -173,7 +173,8 @@ impl ServiceContext {
     pub(crate) fn caller(
         &self,
         auth: TokenStatus,
-        (address, program): (Option<IpAddr>, &str),
+        address: Option<IpAddr>,
+        program: &str,
         request: uuid::Uuid,
         operation: Operation,
     ) -> Caller {
@@ -290,7 +291,7 @@ impl ServiceContext {
         drop(view);
         let malformed = |rejection| {
             let subject = request.quotable_subject(caller.operation);
-            malformed_command(operation, (request.environment(), &subject), rejection)
+            malformed_command(operation, request.environment(), &subject, rejection)
         };
         let command = match (&caller.error, command) {
             (None, Ok(command)) => match caller.edit.as_ref().filter(|_| caller.throttled.is_none()) {
@@ -331,7 +332,7 @@ impl ServiceContext {
                 Ok(_) => Outcome::Refused,
                 Err(_) => Outcome::Lost,
             };
-            self.traces.end(trace, caller.meta.request, (operation.word(), outcome), (started_at, self.authn.clock.now()));
+            self.traces.end(trace, caller.meta.request, operation.word(), outcome, started_at, self.authn.clock.now());
         }
         let (decided, view) = submitted
             .inspect_err(|_| metrics::counter!("holdfast_operations_lost_total", "operation" => operation.word()).increment(1))?;
@@ -360,7 +361,7 @@ impl ServiceContext {
                 let command = caller.wrap_command(command);
                 return Ok(self
                     .forwarder
-                    .submit_for_caller(caller.meta.clone(), command, (caller.deadline, caller.leader_timeout))
+                    .submit_for_caller(caller.meta.clone(), command, caller.deadline, caller.leader_timeout)
                     .await);
             }
             // Boxed, so that the future of every other call is smaller.
@@ -420,7 +421,8 @@ impl ServiceContext {
         &self,
         caller: &Caller,
         capability: Capability,
-        (environment, subject): (Option<&EnvironmentName>, &str),
+        environment: Option<&EnvironmentName>,
+        subject: &str,
     ) -> Result<(), Rejection> {
         let check = |view: &View| {
             let access = caller.access(view, caller.token(view)?);
@@ -469,7 +471,7 @@ impl ServiceContext {
     }
 }
 
-fn malformed_command(operation: Operation, (environment, subject): (&str, &str), rejection: Rejection) -> Command {
+fn malformed_command(operation: Operation, environment: &str, subject: &str, rejection: Rejection) -> Command {
     // Redact a subject that was rejected as a path: a misplaced secret such as `KEY=c2VjcmV0/` is a valid folder, so it has not
     // been redacted yet.
     let is_refused = !subject.is_empty() && SecretPath::parse(subject).is_err_and(|error| Rejection::from(error) == rejection);

@@ -132,11 +132,11 @@ impl ServiceContext {
                 Ok(preview) => preview,
                 Err(rejection) if edit.options.dry_run => return self.try_submit(caller, request, Err(rejection)).await,
                 // The leader refuses it too, with the usual record, unless the state has just changed.
-                Err(_) => return self.apply_edit(edit, caller, request, command, (&before, None)).await,
+                Err(_) => return self.apply_edit(edit, caller, request, command, &before, None).await,
             };
             let report = edit.report(caller, &before, &preview.view).await?;
             let Some(why) = hold_reason(&edit.options, &report) else {
-                return self.apply_edit(edit, caller, request, command, (&before, Some(report))).await;
+                return self.apply_edit(edit, caller, request, command, &before, Some(report)).await;
             };
             let recorded = self.try_submit(caller, request, Err(Rejection::invalid(why))).await?;
             if recorded.as_ref().err() != Some(&Rejection::invalid(why)) {
@@ -153,7 +153,8 @@ impl ServiceContext {
         caller: &Caller,
         request: &(dyn RequestScope + Sync),
         command: Command,
-        (before, report): (&Arc<View>, Option<v1::EditReport>),
+        before: &Arc<View>,
+        report: Option<v1::EditReport>,
     ) -> Result<Result<Committed, Rejection>, Refused> {
         let command = if edit.merged_with.is_some() { command.if_unchanged_since(&before.state) } else { command };
         let merging = caller.retrying_conflicts(edit.merged_with.is_some() && report.is_some());

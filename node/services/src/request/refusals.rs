@@ -136,7 +136,7 @@ impl ServiceContext {
             return Ok(TokenStatus { is_valid: auth.credential.is_some(), ..auth });
         };
         let now = Instant::now();
-        let mut caller = self.caller(auth, (address, ""), uuid::Uuid::new_v4(), Operation::CatchUp);
+        let mut caller = self.caller(auth, address, "", uuid::Uuid::new_v4(), Operation::CatchUp);
         caller.deadline = now + LEADER_TIMEOUT;
         if self.refusals.budget.lock().can_take(caller.network(), 1.0, now) {
             if needs_token && matches!(self.submit_for(&caller, Command::CatchUp).await, Ok(Err(_))) {
@@ -186,7 +186,7 @@ impl ServiceContext {
         }
         let submitted = self
             .forwarder
-            .submit_for_caller(caller.meta.clone(), caller.wrap_command(command), (caller.deadline, caller.leader_timeout))
+            .submit_for_caller(caller.meta.clone(), caller.wrap_command(command), caller.deadline, caller.leader_timeout)
             .await;
         let is_refused = submitted.as_ref().is_ok_and(|(decided, _)| decided.answer.is_err());
         match charged {
@@ -262,7 +262,7 @@ impl ServiceContext {
         let command = command.clone();
         let recording = tokio::spawn(async move {
             let submit =
-                || engine.forwarder.submit_for_caller(meta.clone(), command.clone(), (now + COMMIT_TIMEOUT, COMMIT_TIMEOUT));
+                || engine.forwarder.submit_for_caller(meta.clone(), command.clone(), now + COMMIT_TIMEOUT, COMMIT_TIMEOUT);
             let mut submitted = submit().await;
             // The forwarder does not retry an unwrap with an unknown outcome. This one is safe to retry, because it is always
             // refused.

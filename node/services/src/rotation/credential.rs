@@ -166,7 +166,7 @@ mod tests {
         Credential::parse(v1::Fields { json }.encode_to_vec().into(), true).unwrap()
     }
 
-    fn shown((bytes, structured): (Zeroizing<Vec<u8>>, bool)) -> Vec<(String, String)> {
+    fn shown(bytes: Zeroizing<Vec<u8>>, structured: bool) -> Vec<(String, String)> {
         assert!(structured);
         v1::Fields::decode(&bytes[..]).unwrap().json.into_iter().collect()
     }
@@ -176,7 +176,8 @@ mod tests {
         let known = fields(&[("user", "\"app\""), ("password", "\"old\""), ("port", "5432")]);
         assert_eq!(known.user().as_deref(), Some("app"));
         assert_eq!(known.password().unwrap().expose(), b"old");
-        let changed = shown(known.with_password(Some("app_next"), &"ne\"w".to_owned().into()).unwrap());
+        let (bytes, structured) = known.with_password(Some("app_next"), &"ne\"w".to_owned().into()).unwrap();
+        let changed = shown(bytes, structured);
         let expected = [("password", "\"ne\\\"w\""), ("port", "5432"), ("user", "\"app_next\"")];
         assert_eq!(changed, expected.map(|(name, json)| (name.to_owned(), json.to_owned())));
     }

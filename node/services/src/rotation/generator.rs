@@ -72,10 +72,12 @@ impl ValueGenerator {
     /// If generation fails, or `current` has no location for the result.
     pub(super) fn renew(
         &self,
-        (current, user): (&Credential, Option<&str>),
+        current: &Credential,
+        user: Option<&str>,
         authority: Option<&Credential>,
         entropy: &dyn Entropy,
-        times_unix: (u64, u64),
+        from_unix: u64,
+        now_unix: u64,
     ) -> Result<NewValue, String> {
         let names = &self.generator.names;
         match self.kind {
@@ -91,7 +93,7 @@ impl ValueGenerator {
                 let key = field("private_key")?;
                 let signer = tls::Authority { certificate_pem: certificate.to_string(), key_pem: key.as_bytes().to_vec().into() };
                 let days = if self.generator.valid_days == 0 { DAYS_DEFAULT } else { self.generator.valid_days };
-                let issued = tls::issue_certificate(&signer, names, days, times_unix)?;
+                let issued = tls::issue_certificate(&signer, names, days, from_unix, now_unix)?;
                 let key = text(&issued.private_key)?;
                 current.with_fields(&[("private_key", key), ("certificate", &issued.certificate), ("ca", &issued.ca)])
             }
@@ -142,7 +144,7 @@ mod tests {
     }
 
     fn renewed_fields(recipe: &ValueGenerator, current: &Credential, authority: Option<&Credential>) -> Credential {
-        let (bytes, structured) = recipe.renew((current, None), authority, &SeededEntropy::new(1), (NOW, NOW)).unwrap();
+        let (bytes, structured) = recipe.renew(current, None, authority, &SeededEntropy::new(1), NOW, NOW).unwrap();
         Credential::parse(bytes.to_vec().into(), structured).unwrap()
     }
 
@@ -152,7 +154,7 @@ mod tests {
 
     fn renewed(recipe: &ValueGenerator, seed: u64) -> String {
         let current = Credential::parse("old".to_owned().into(), false).unwrap();
-        let (bytes, _) = recipe.renew((&current, None), None, &SeededEntropy::new(seed), (0, 0)).unwrap();
+        let (bytes, _) = recipe.renew(&current, None, None, &SeededEntropy::new(seed), 0, 0).unwrap();
         String::from_utf8(bytes.to_vec()).unwrap()
     }
 
@@ -229,7 +231,7 @@ mod tests {
     fn a_key_pair_needs_a_value_with_fields() {
         let recipe = ValueGenerator::new(&Generator::default(), SecretType::SshKey, std::iter::empty());
         let current = Credential::parse("old".to_owned().into(), false).unwrap();
-        let refused = recipe.renew((&current, None), None, &SeededEntropy::new(1), (0, 0)).err().unwrap();
+        let refused = recipe.renew(&current, None, None, &SeededEntropy::new(1), 0, 0).err().unwrap();
         assert!(refused.ends_with("private_key, public_key"), "{refused}");
     }
 }

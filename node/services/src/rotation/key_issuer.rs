@@ -20,7 +20,8 @@ const KEY_ID: &str = "key_id";
 pub(super) async fn open_issuer(
     engine: &Engine,
     view: &View,
-    (environment, connection): (&EnvironmentName, &Connection),
+    environment: &EnvironmentName,
+    connection: &Connection,
     outgoing: &Outgoing,
     clock: &Arc<dyn Clock>,
 ) -> Result<Box<dyn KeyIssuer>, String> {
@@ -75,7 +76,7 @@ pub(super) fn key_in(kind: SystemKind, value: &Credential) -> Option<Key> {
 ///
 /// # Errors
 /// If the value has no unambiguous location for a key.
-pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), key: &Key) -> Result<NewValue, String> {
+pub(super) fn with_key(kind: SystemKind, value: &Credential, is_key: bool, key: &Key) -> Result<NewValue, String> {
     if kind == SystemKind::AwsIam {
         return access_key::replace(value, key);
     }

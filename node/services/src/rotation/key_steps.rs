@@ -149,11 +149,11 @@ impl Rotator {
         check_unshared(ctx, ledger)?;
         let current = self.current_value(ctx.job).await?;
         let trial = Key { id: "id".to_owned(), secret: "value".to_owned().into() };
-        with_key(ctx.connection.kind, (&current, ledger.current.is_some()), &trial).map(drop)
+        with_key(ctx.connection.kind, &current, ledger.current.is_some(), &trial).map(drop)
     }
 
     pub(super) async fn issuer(&self, job: &Job<'_>, connection: &Connection) -> Result<Box<dyn KeyIssuer>, String> {
-        open_issuer(&self.engine, job.view, (&job.item.environment, connection), &self.outgoing, &self.clock).await
+        open_issuer(&self.engine, job.view, &job.item.environment, connection, &self.outgoing, &self.clock).await
     }
 
     /// Performs an action at the target, and stores the result in `observed`.
@@ -189,7 +189,7 @@ impl Rotator {
                 if run.phase != Phase::Undoing {
                     self.back_up_new_key(job, run).await?;
                 }
-                self.send(("rotation: revoking", path), issuer.revoke(user, &id)).await?;
+                self.send("rotation: revoking", path, issuer.revoke(user, &id)).await?;
                 observed.revoked = Some(id);
                 observed.listing = None;
                 fault::hold("rotation: revoked", path).await;
@@ -215,7 +215,7 @@ impl Rotator {
         let path = job.secret.path.as_str();
         let label = ledger.label();
         let current = self.current_value(job).await.map_err(StepError::Unsent)?;
-        let key = self.send(("rotation: issuing", path), issuer.issue(&account.user, &label)).await?;
+        let key = self.send("rotation: issuing", path, issuer.issue(&account.user, &label)).await?;
         fault::hold("rotation: issued", path).await;
         if ledger.before.contains(&key.id) || ledger.owned.contains(&key.id) {
             return Err(StepError::Refused(format!("the target returned the key {}, which existed before the request", key.id)));
@@ -229,7 +229,7 @@ impl Rotator {
         }
         let view = recorded.map_err(|_| StepError::NotLeader)?;
         metrics::counter!("holdfast_rotation_keys_total", "event" => "issued").increment(1);
-        let sealed = self.seal_key(ctx, &view, (&current, &key));
+        let sealed = self.seal_key(ctx, &view, &current, &key);
         Ok(self.store_key(ctx, &view, sealed).await)
     }
 
@@ -253,11 +253,11 @@ impl Rotator {
         }
     }
 
-    fn seal_key(&self, ctx: KeyRotation<'_>, view: &View, (current, key): (&Credential, &Key)) -> Result<Sealed, String> {
+    fn seal_key(&self, ctx: KeyRotation<'_>, view: &View, current: &Credential, key: &Key) -> Result<Sealed, String> {
         let environment = &ctx.job.item.environment;
         let secret = ctx.job.secret;
         let is_key = ctx.job.rotation.ledgers.get(&secret.id).is_some_and(|ledger| ledger.current.is_some());
-        let (plaintext, structured) = with_key(ctx.connection.kind, (current, is_key), key)?;
+        let (plaintext, structured) = with_key(ctx.connection.kind, current, is_key, key)?;
         let stored = key_in(ctx.connection.kind, &Credential::parse(plaintext.to_vec().into(), structured)?);
         if stored.is_none_or(|stored| stored.secret != key.secret) {
             return Err("it has the form of a connection string: keep it in a field named password".to_owned());

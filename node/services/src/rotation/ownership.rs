@@ -59,7 +59,8 @@ pub(super) async fn check_ownership(
 /// # Errors
 /// If a request to the target fails.
 pub(super) async fn proves_ownership(
-    (earlier, is_generated): (&Credential, bool),
+    earlier: &Credential,
+    is_generated: bool,
     target: &dyn RotationTarget,
     account: &Account,
 ) -> Result<bool, TargetError> {
@@ -167,7 +168,7 @@ mod tests {
     async fn a_system_that_came_back_from_a_backup_knows_an_earlier_value() {
         let (_twin, outside) = administered(&["app", "app_next"]);
         let shown = async |account: &Account, value: &Credential, is_drawn| {
-            proves_ownership((value, is_drawn), &*outside, account).await.unwrap()
+            proves_ownership(value, is_drawn, &*outside, account).await.unwrap()
         };
         let one = account("app", "");
         assert!(shown(&one, &value("app", "of app"), false).await);

@@ -28,7 +28,7 @@ pub(crate) async fn pending_readers(
     let reads =
         reads.inspect_err(|why| tracing::debug!(%why, "the readers of a secret could not be looked up in the journal")).ok()?;
     let is_due = is_due(view.state.rotation().environment(environment), view.state.areas().posture.expiry(), secret, now);
-    let mut waiting = stale_readers(&reads, (run.beginning.from, run.version), is_due);
+    let mut waiting = stale_readers(&reads, run.beginning.from, run.version, is_due);
     // A webhook has had the new value before any reader.
     waiting.retain(|reader| !reader.as_str().starts_with(CONNECTION_PRINCIPALS));
     // A disabled reader never gets the new value, and must not keep the old one alive.
@@ -42,7 +42,7 @@ pub(crate) async fn pending_readers(
 ///
 /// Replicas of an application share a principal but have separate tokens, so each valid token must read the new version too. A
 /// replica that reads rarely is indistinguishable from one that has exited, so tokens are ignored once the secret `is_due` again.
-fn stale_readers(reads: &BTreeSet<ReadBy>, (old, new): (u64, u64), is_due: bool) -> BTreeSet<PrincipalName> {
+fn stale_readers(reads: &BTreeSet<ReadBy>, old: u64, new: u64, is_due: bool) -> BTreeSet<PrincipalName> {
     let reads_of = |wanted: u64| reads.iter().filter(move |(_, version, _)| *version == wanted);
     let principals: BTreeSet<&PrincipalName> = reads_of(new).map(|(principal, ..)| principal).collect();
     let tokens: BTreeSet<&Accessor> = reads_of(new).filter_map(|(.., token)| token.as_ref()).collect();
@@ -68,7 +68,7 @@ mod tests {
     fn behind_of<const N: usize>(reads: [(&str, u64, u8); N], is_due: bool) -> String {
         let token = |number: u8| (number > 0).then_some(Accessor([number; 12]));
         let read = |(program, version, number): (&str, u64, u8)| (PrincipalName::parse(program).unwrap(), version, token(number));
-        let names = stale_readers(&reads.map(read).into(), (1, 2), is_due);
+        let names = stale_readers(&reads.map(read).into(), 1, 2, is_due);
         names.iter().map(PrincipalName::as_str).collect::<Vec<_>>().join(" ")
     }
 

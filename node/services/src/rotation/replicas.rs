@@ -19,7 +19,9 @@ impl Rotator {
     pub(super) async fn end_replica_sessions(
         &self,
         job: &Job<'_>,
-        (run, account, connection): (&Run, &Account, &Connection),
+        run: &Run,
+        account: &Account,
+        connection: &Connection,
         target: &dyn RotationTarget,
     ) -> Result<(), StepError> {
         let mut problems = Vec::new();
@@ -30,7 +32,7 @@ impl Rotator {
                     continue;
                 }
                 let ended = target.end_replica_sessions(user, current.as_ref().filter(|login| login.user == *user));
-                match self.send(("rotation: ending sessions", job.secret.path.as_str()), ended).await {
+                match self.send("rotation: ending sessions", job.secret.path.as_str(), ended).await {
                     Err(StepError::Refused(why)) => problems.push(why),
                     done => done?,
                 }

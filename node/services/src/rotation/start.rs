@@ -147,10 +147,9 @@ impl Rotator {
         let outgoing = &self.outgoing;
         let clock = &self.clock;
         if connection.admin.as_ref() == Some(&job.secret.path) {
-            let system = (environment, connection, &**job.secret);
-            return open_for_admin_rotation(&self.engine, job.view, system, outgoing, clock).await;
+            return open_for_admin_rotation(&self.engine, job.view, environment, connection, job.secret, outgoing, clock).await;
         }
-        open_target(&self.engine, job.view, (environment, connection), outgoing, clock).await
+        open_target(&self.engine, job.view, environment, connection, outgoing, clock).await
     }
 
     /// Generates a new value that passes the value rules, and encrypts it. Also returns the account in the target, if any.
@@ -200,10 +199,11 @@ impl Rotator {
         let authority = self.read_ca(job, schedule).await?;
         let entropy = self.engine.barrier.entropy();
         // A clock jump can make a rotation due. Its certificate must still be valid when the clock is corrected.
-        let times_unix = (self.clock.retention_time().as_ms() / 1000, self.clock.now().as_ms() / 1000);
+        let from_unix = self.clock.retention_time().as_ms() / 1000;
+        let now_unix = self.clock.now().as_ms() / 1000;
         let mut violation = String::new();
         for _ in 0..GENERATE_ATTEMPTS {
-            let (plaintext, structured) = generator.renew((&current, user), authority.as_ref(), entropy, times_unix)?;
+            let (plaintext, structured) = generator.renew(&current, user, authority.as_ref(), entropy, from_unix, now_unix)?;
             let candidate = Candidate { environment, path, kind, plaintext: &plaintext, structured };
             let checked = self.rules.check(rules, &candidate);
             if let Some((rule, why)) = checked.as_ref().and_then(|checked| checked.broken.as_ref()) {
@@ -291,7 +291,7 @@ impl Rotator {
         }
         for version in earlier_values(&job.secret.versions) {
             let Ok(value) = self.read_for(job, &account.connection, version).await else { continue };
-            match proves_ownership((&value, is_generated(version)), target, account).await {
+            match proves_ownership(&value, is_generated(version), target, account).await {
                 Ok(false) => {}
                 Ok(true) => return true,
                 Err(_) => return false,

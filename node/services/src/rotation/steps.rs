@@ -152,7 +152,7 @@ impl Rotator {
             effect => {
                 let is_end = effect == Action::Record(RunStep::Ended);
                 let (Some(account), Some(connection)) = (account, connection) else { return self.retry_after(LONG_RETRY_MS) };
-                match self.run_action(job, (run, account, connection), effect, observed).await {
+                match self.run_action(job, run, account, connection, effect, observed).await {
                     Ok(()) if is_end => self.record_step(job, run, RunStep::Ended).await,
                     Ok(()) => StepOutcome::Observed,
                     Err(error) => self.note_error(error, run, observed, term),
@@ -185,7 +185,9 @@ impl Rotator {
     async fn run_action(
         &self,
         job: &Job<'_>,
-        (run, account, connection): (&Arc<Run>, &Account, &Connection),
+        run: &Arc<Run>,
+        account: &Account,
+        connection: &Connection,
         effect: Action,
         observed: &mut TargetObservations,
     ) -> Result<(), StepError> {
@@ -214,26 +216,26 @@ impl Rotator {
                 if which == WhichPassword::New {
                     self.back_up_password(job, run).await?;
                 }
-                self.send(("rotation: setting", path), target.set_password(&login, template)).await?;
+                self.send("rotation: setting", path, target.set_password(&login, template)).await?;
                 observed.was_set = true;
                 observed.works = None;
                 fault::hold("rotation: set", path).await;
             }
             Action::DisableUser(user) => {
-                self.send(("rotation: shutting out", path), target.lock_user(&user)).await?;
+                self.send("rotation: shutting out", path, target.lock_user(&user)).await?;
                 for exposed in exposed_users(run, account, &user) {
-                    self.send(("rotation: ending sessions", path), target.end_sessions(exposed)).await?;
+                    self.send("rotation: ending sessions", path, target.end_sessions(exposed)).await?;
                 }
                 observed.disabled_users.push(user);
                 fault::hold("rotation: shut out", path).await;
             }
             Action::EndSessions(user) => {
-                self.send(("rotation: ending sessions", path), target.end_sessions(&user)).await?;
+                self.send("rotation: ending sessions", path, target.end_sessions(&user)).await?;
                 observed.have_sessions_ended = true;
             }
             Action::Record(RunStep::Ended) => {
                 if run.is_emergency() {
-                    self.end_replica_sessions(job, (run, account, connection), &*target).await?;
+                    self.end_replica_sessions(job, run, account, connection, &*target).await?;
                 }
                 self.verify_revoked(job, run, account, &*target).await?;
             }
@@ -261,7 +263,7 @@ impl Rotator {
 
     /// Sends a change to the target, but only within the leader lease. A request that is delayed past its deadline is dropped,
     /// because it could undo the next leader's work.
-    pub(super) async fn send<T>(&self, (point, path): (&str, &str), effect: TargetFuture<'_, T>) -> Result<T, StepError> {
+    pub(super) async fn send<T>(&self, point: &str, path: &str, effect: TargetFuture<'_, T>) -> Result<T, StepError> {
         let deadline = Instant::now() + TargetError::TIMEOUT + SLACK;
         if !self.has_leader_lease().await {
             return Err(StepError::NotLeader);

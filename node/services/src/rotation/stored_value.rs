@@ -65,13 +65,13 @@ impl StoredValue {
         let value = read_for(connection, engine, &env.metadata, self.secret.id, version).await?;
         if connection.kind.issues_keys() {
             let Some(key) = key_in(connection.kind, &value) else { return Ok(false) };
-            let issuer = open_issuer(engine, view, (environment, connection), outgoing, clock).await?;
+            let issuer = open_issuer(engine, view, environment, connection, outgoing, clock).await?;
             let id = issuer.test(self.user.as_deref().unwrap_or(path), &key).await.map_err(|error| error.to_string())?;
             return Ok(id.is_some());
         }
         let Some(password) = value.password() else { return Ok(false) };
         let login = Login { user: self.user.clone().or_else(|| value.user()).unwrap_or_else(|| path.to_owned()), password };
-        let target = open_target(engine, view, (environment, connection), outgoing, clock).await?;
+        let target = open_target(engine, view, environment, connection, outgoing, clock).await?;
         target.test(&login).await.map_err(|error| error.to_string())
     }
 }

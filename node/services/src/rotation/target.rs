@@ -113,7 +113,7 @@ pub(super) async fn read(
     secret: SecretId,
     version: &Version,
 ) -> Result<Credential, String> {
-    decrypt(engine, metadata, (secret, version), Purpose::Rotation.clearance(&version.seal)).await
+    decrypt(engine, metadata, secret, version, Purpose::Rotation.clearance(&version.seal)).await
 }
 
 /// Like [`read`], for a value that may be sent to `connection`. For a webhook, the disclosure is checked and recorded as the
@@ -126,7 +126,7 @@ pub(super) async fn read_for(
     version: &Version,
 ) -> Result<Credential, String> {
     if !connection.kind.is_webhook() {
-        return decrypt(engine, metadata, (secret, version), Purpose::Login.clearance(&version.seal)).await;
+        return decrypt(engine, metadata, secret, version, Purpose::Login.clearance(&version.seal)).await;
     }
     let environment = metadata.name.clone();
     let connection = connection.name.clone();
@@ -137,13 +137,14 @@ pub(super) async fn read_for(
     let readable =
         decided.answer.map_err(|rejection| rejection.to_string())?.into_readable().ok_or("the read returned no version")?;
     let env = view.state.environment(&metadata.name).map_err(|rejection| rejection.to_string())?;
-    decrypt(engine, &env.metadata, (secret, version), readable.clearance()).await
+    decrypt(engine, &env.metadata, secret, version, readable.clearance()).await
 }
 
 async fn decrypt(
     engine: &Engine,
     metadata: &EnvironmentMetadata,
-    (secret, version): (SecretId, &Version),
+    secret: SecretId,
+    version: &Version,
     clearance: Clearance<'_>,
 ) -> Result<Credential, String> {
     let values = engine.values.clone();
@@ -163,7 +164,8 @@ async fn decrypt(
 pub(crate) async fn open_target(
     engine: &Engine,
     view: &Arc<View>,
-    (environment, connection): (&EnvironmentName, &Connection),
+    environment: &EnvironmentName,
+    connection: &Connection,
     outgoing: &Outgoing,
     clock: &Arc<dyn Clock>,
 ) -> Result<Box<dyn RotationTarget>, String> {
@@ -189,11 +191,13 @@ pub(crate) async fn open_target(
 pub(super) async fn open_for_admin_rotation(
     engine: &Engine,
     view: &Arc<View>,
-    (environment, connection, secret): (&EnvironmentName, &Connection, &Secret),
+    environment: &EnvironmentName,
+    connection: &Connection,
+    secret: &Secret,
     outgoing: &Outgoing,
     clock: &Arc<dyn Clock>,
 ) -> Result<Box<dyn RotationTarget>, String> {
-    let current = open_target(engine, view, (environment, connection), outgoing, clock).await?;
+    let current = open_target(engine, view, environment, connection, outgoing, clock).await?;
     if !matches!(current.check(&[]).await, Err(TargetError::Refused(_))) {
         return Ok(current);
     }

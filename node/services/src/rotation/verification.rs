@@ -40,7 +40,7 @@ impl Rotator {
         // A server may count the failed login and lock the user. A successful one resets the count, and setting the password unlocks.
         match current {
             Some(current) if !target.test(&current).await.map_err(unsent)? => {
-                self.send(("rotation: unlocking", job.secret.path.as_str()), target.set_password(&current, None)).await
+                self.send("rotation: unlocking", job.secret.path.as_str(), target.set_password(&current, None)).await
             }
             _ => Ok(()),
         }

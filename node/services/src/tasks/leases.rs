@@ -14,7 +14,7 @@ use node_core::fault;
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::leases::{ExternalSystem, Lease, LeasesSystemCommand};
 use node_domain::command::SystemCommand;
-use node_domain::ids::{EnvironmentName, LeaseName, Stamp};
+use node_domain::ids::{ConnectionName, EnvironmentName, LeaseName, Stamp};
 use node_domain::{Command, State};
 use raft::{Replica, Role};
 use std::collections::{HashMap, HashSet};
@@ -141,8 +141,7 @@ impl LeaseRevoker {
         let connections = &view.state.rotation().environment(&lease.environment).connections;
         let name = &lease.beginning.connection;
         let connection = connections.get(name).ok_or_else(|| format!("connection {name} does not exist"))?;
-        let system = (&lease.environment, &**connection);
-        let target = open_target(&self.engine, view, system, &self.outgoing, &self.clock).await?;
+        let target = open_target(&self.engine, view, &lease.environment, connection, &self.outgoing, &self.clock).await?;
         target.remove(&lease.beginning.user).await.map_err(|error| error.to_string())
     }
 
@@ -185,7 +184,7 @@ fn find_removable(state: &State, now: Stamp, busy: &HashSet<LeaseKey>) -> Vec<Ar
     }
     let mut found: Vec<Arc<Lease>> = Vec::new();
     // A hundred thousand leases may wait for one system, so only as many are visited as can be started.
-    for system in leases.systems_with_removals().filter(|system| is_ready(state, system)) {
+    for system in leases.systems_with_removals().filter(|(environment, connection)| is_ready(state, environment, connection)) {
         let capacity = PER_SYSTEM_MAX.saturating_sub(active.get(system).copied().unwrap_or_default());
         let free = leases.due_removals(system, now).filter(|lease| !busy.contains(&lease_key(lease)));
         found.extend(free.take(capacity).cloned());
@@ -197,7 +196,7 @@ fn find_removable(state: &State, now: Stamp, busy: &HashSet<LeaseKey>) -> Vec<Ar
 
 /// Whether the external system may be changed: not while its connection is paused (as in a restored copy of the cluster), or
 /// while the environment with the administrator's password is sealed.
-fn is_ready(state: &State, (environment, connection): &ExternalSystem) -> bool {
+fn is_ready(state: &State, environment: &EnvironmentName, connection: &ConnectionName) -> bool {
     let connection = state.rotation().environment(environment).connections.get(connection);
     state.keys().sealed(environment).is_none() && connection.is_none_or(|connection| !connection.is_paused)
 }

@@ -81,7 +81,8 @@ async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<
     for number in 0..ROUNDS {
         let mut round = [0.0; 2];
         for at in if number % 2 == 0 { [0, 1] } else { [1, 0] } {
-            round[at] = cpu_per_read_us(&sides[at]).await?;
+            let (client, pid) = &sides[at];
+            round[at] = cpu_per_read_us(client, *pid).await?;
         }
         rounds.push(round);
     }
@@ -93,9 +94,9 @@ async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<
     ])
 }
 
-async fn cpu_per_read_us((client, pid): &Side) -> Result<f64, Fault> {
+async fn cpu_per_read_us(client: &VaultClient, pid: u32) -> Result<f64, Fault> {
     let window = Window::after_warming(SLOT);
-    let servers = Servers { measured: Some(vec![*pid]), waiting: None };
+    let servers = Servers { measured: Some(vec![pid]), waiting: None };
     let slot = measure::finish((), client.begin_reads(IN_FLIGHT, window), 1, window, &servers).await?;
     match (slot.tally.operations(), slot.spent.servers, slot.tally.first_error) {
         (_, _, Some(why)) => Err(Fault::Cluster { doing: "read through the Vault API", why }),

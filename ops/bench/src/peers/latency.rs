@@ -33,7 +33,7 @@ pub(super) async fn measure(
         let mut rounds = Rounds::for_plan(plan);
         for row in &DELAYED_ROWS {
             say(&format!("measuring {}", title(row, delay_ms)));
-            rounds.measure(plan, stage, (row, ROUTES.as_slice()), processes).await?;
+            rounds.measure(plan, stage, row, ROUTES.as_slice(), processes).await?;
             add_row(report, stage, row, delay_ms, &rounds.of(row));
         }
         report.rounds_thrown_away += rounds.thrown_away.len();

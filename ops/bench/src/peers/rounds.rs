@@ -55,7 +55,7 @@ pub(super) async fn all(plan: &PeersPlan, processes: &mut Processes) -> Result<R
         for who in row.everybody() {
             routes.push((who, best_route(&stage, row, who).await?));
         }
-        rounds.measure(plan, &stage, (row, routes.as_slice()), processes).await?;
+        rounds.measure(plan, &stage, row, routes.as_slice(), processes).await?;
         plan.clear(processes).await;
     }
     Ok(rounds)
@@ -70,21 +70,17 @@ async fn best_route(stage: &Stage, row: &Row, who: Who) -> Result<Route, Fault> 
     let mut answered = [0; 2];
     // In this order, a system that slows down over time favours neither.
     for route in [0, 1, 1, 0] {
-        answered[route] += stage.measure(row, (who, routes[route]), TRIAL).await?.tally.operations();
+        answered[route] += stage.measure(row, who, routes[route], TRIAL).await?.tally.operations();
     }
     Ok(routes[usize::from(answered[1] > answered[0])])
 }
 
-async fn round(
-    stage: &Stage,
-    (row, routes): (&'static Row, &[(Who, Route)]),
-    length: Duration,
-    number: u64,
-) -> Result<Round, Fault> {
+async fn round(stage: &Stage, row: &'static Row, routes: &[(Who, Route)], length: Duration, number: u64) -> Result<Round, Fault> {
     let mut slots = Vec::new();
     for at in shuffled(routes.len(), number) {
         tokio::time::sleep(REST).await;
-        slots.push(stage.measure(row, routes[at], length).await?);
+        let (who, route) = routes[at];
+        slots.push(stage.measure(row, who, route, length).await?);
     }
     Ok(Round { row, slots, routes: routes.to_vec() })
 }
@@ -114,7 +110,8 @@ impl Rounds {
         &mut self,
         plan: &PeersPlan,
         stage: &Stage,
-        (row, routes): (&'static Row, &[(Who, Route)]),
+        row: &'static Row,
+        routes: &[(Who, Route)],
         processes: &mut Processes,
     ) -> Result<(), Fault> {
         let length = Duration::from_secs(plan.seconds).div_f64(plan.rounds as f64);
@@ -122,7 +119,7 @@ impl Rounds {
             if !self.lack(row) {
                 break;
             }
-            let round = round(stage, (row, routes), length, number).await;
+            let round = round(stage, row, routes, length, number).await;
             // A server that has ended explains more than what came of it.
             processes.all_run()?;
             self.take(round?);

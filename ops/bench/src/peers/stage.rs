@@ -87,7 +87,7 @@ impl Stage {
     }
 
     /// Has one of them do the work of a row for so long.
-    pub(super) async fn measure(&self, row: &Row, (who, route): (Who, Route), length: Duration) -> Result<Slot<Who>, Fault> {
+    pub(super) async fn measure(&self, row: &Row, who: Who, route: Route, length: Duration) -> Result<Slot<Who>, Fault> {
         let only = self.only_node(who, route).await?;
         let window = Window::after_warming(length);
         let workers = match who {

@@ -149,7 +149,7 @@ impl FileImport {
         names::match_existing(session, &client, &folder, &mut entries).await?;
         let entries: Vec<Entry> = entries.into_iter().map(|(name, plain)| (format!("{prefix}{name}"), plain)).collect();
         if self.dry_run {
-            let dry_run = DryRun::plan(&self, session, &client, (&environment, &prefix), entries).await?;
+            let dry_run = DryRun::plan(&self, session, &client, &environment, &prefix, entries).await?;
             return dry_run.show(session, &environment);
         }
         let mut outcomes = Vec::new();

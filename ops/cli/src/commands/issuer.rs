@@ -120,7 +120,7 @@ impl Command {
                     url: url.unwrap_or_default(),
                     audience: audience.unwrap_or_default(),
                     keys,
-                    bound_claims: bound_claims.into_iter().map(|claim| encode_claim(claim, glob)).collect(),
+                    bound_claims: bound_claims.into_iter().map(|(name, value)| encode_claim(name, value, glob)).collect(),
                     grants: Some(grants),
                     any_subject,
                     groups_claim: groups_claim.unwrap_or_default(),
@@ -163,7 +163,7 @@ async fn confirm(session: &Session, client: &proto_client::Client, name: String,
 }
 
 /// Encodes a bound claim for the API. With `is_glob`, a value that contains `*` becomes a list of glob patterns.
-fn encode_claim((name, value): (String, String), is_glob: bool) -> (String, String) {
+fn encode_claim(name: String, value: String, is_glob: bool) -> (String, String) {
     if !is_glob || !value.contains('*') || value.starts_with("glob:[") {
         return (name, value);
     }

@@ -23,7 +23,7 @@ pub(crate) fn renewal_due_ms(expires_at_ms: u64, skew_ms: i64) -> u64 {
 /// After a clock jump, the cluster's time runs ahead by a shrinking amount, and a stale estimate would cause back-to-back
 /// renewals. The old estimate is kept if the skew is small, or if the expiry was capped at the maximum lifetime (`latest_ms`),
 /// because it then does not reveal the cluster's time.
-pub(crate) fn skew_after_renewal(skew_ms: i64, ttl_ms: u64, (expires_at_ms, latest_ms): (u64, u64)) -> i64 {
+pub(crate) fn skew_after_renewal(skew_ms: i64, ttl_ms: u64, expires_at_ms: u64, latest_ms: u64) -> i64 {
     const ORDINARY_SKEW_MS: i64 = 5000;
     let measured_ms = expires_at_ms.saturating_sub(ttl_ms).checked_signed_diff(time::now_ms()).unwrap_or(0);
     if expires_at_ms != latest_ms && skew_ms.max(measured_ms) > ORDINARY_SKEW_MS { measured_ms.max(0) } else { skew_ms }
@@ -91,8 +91,7 @@ impl Leases {
             v1::RenewLeaseRequest { environment: active.lease.environment.clone(), lease: name.clone(), increment_ms: 0 };
         match client.leases().renew(request).await.context(|| format!("renew the lease {name}")) {
             Ok(lease) if lease.expires_at_ms > active.lease.expires_at_ms => {
-                active.skew_ms =
-                    skew_after_renewal(active.skew_ms, active.ttl_ms, (lease.expires_at_ms, lease.expires_latest_ms));
+                active.skew_ms = skew_after_renewal(active.skew_ms, active.ttl_ms, lease.expires_at_ms, lease.expires_latest_ms);
                 active.due_ms = renewal_due_ms(lease.expires_at_ms, active.skew_ms);
                 active.lease.expires_at_ms = lease.expires_at_ms;
                 Ok(true)
@@ -115,7 +114,7 @@ mod tests {
         const HOUR_MS: u64 = 3_600_000;
         let hours = |skew_hours: i64, expires_in_hours: u64, is_last: bool| {
             let end_ms = time::now_ms() + expires_in_hours * HOUR_MS;
-            let skew_ms = skew_after_renewal(skew_hours * 3_600_000, HOUR_MS, (end_ms, if is_last { end_ms } else { 0 }));
+            let skew_ms = skew_after_renewal(skew_hours * 3_600_000, HOUR_MS, end_ms, if is_last { end_ms } else { 0 });
             (skew_ms + 1_800_000).div_euclid(3_600_000)
         };
         assert_eq!([hours(5, 3, false), hours(0, 3, false), hours(5, 3, true), hours(0, 0, false)], [2, 2, 5, 0]);

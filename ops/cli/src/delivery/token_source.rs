@@ -188,8 +188,8 @@ impl Login {
         self.renewal_due_ms = match renewed.context(|| "renew the token".to_owned()) {
             Ok(token) if token.expires_at_ms > self.details.expires_at_ms => {
                 self.details.expires_at_ms = token.expires_at_ms;
-                let expiries_ms = (token.expires_at_ms, token.expires_latest_at_ms);
-                self.skew_ms = skew_after_renewal(self.skew_ms, self.details.renewal_ms, expiries_ms);
+                self.skew_ms =
+                    skew_after_renewal(self.skew_ms, self.details.renewal_ms, token.expires_at_ms, token.expires_latest_at_ms);
                 Some(renewal_due_ms(token.expires_at_ms, self.skew_ms))
             }
             Err(failure) if failure.exit == Exit::NotAuthenticated => return Err(failure),

@@ -97,7 +97,7 @@ impl Watcher {
             if opened.is_none() && !has_failed {
                 self.check_listable(client, read_set, environment).await?;
             }
-            streams.push(Box::pin(watch_environment(client, read_set, (environment.as_str(), *index), opened, self.timeline)));
+            streams.push(Box::pin(watch_environment(client, read_set, environment.as_str(), *index, opened, self.timeline)));
         }
         if !has_failed {
             self.backoff = RETRY;
@@ -178,7 +178,8 @@ async fn watch_paths(client: &Client, read_set: &ReadSet, environment: &str, aft
 async fn watch_environment(
     client: &Client,
     read_set: &ReadSet,
-    (environment, after_index): (&str, u64),
+    environment: &str,
+    after_index: u64,
     opened: Option<WatchResult>,
     expected: Option<Timeline>,
 ) -> Result<Option<Timeline>, ClientError> {

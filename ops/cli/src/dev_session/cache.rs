@@ -101,8 +101,10 @@ pub(super) async fn update(session: &DevSession, client: &Client, reader: &Reade
     });
     cache.folders.extend(received.folders.clone());
     cache.secrets.extend(received.secrets.clone());
-    let contents =
-        Contents { folders: cache.folders.into_iter().collect(), secrets: cache.secrets.into_iter().map(to_stored).collect() };
+    let contents = Contents {
+        folders: cache.folders.into_iter().collect(),
+        secrets: cache.secrets.into_iter().map(|(id, entry)| to_stored(id, entry)).collect(),
+    };
     let plaintext = Zeroizing::new(serde_json::to_vec(&contents).expect("strings and numbers are valid JSON"));
     write_private(path, &storage_crypto::seal(&key(session)?, 1, &binding(session), &plaintext, &OsEntropy))?;
     if session.is_stored() { Ok(()) } else { remove(path) }
@@ -126,7 +128,8 @@ pub(super) async fn permission(client: &Client, environment: &str) -> Result<Opt
     Ok(applicable.any(|rule| rule.path == PERMISSION_PATH).then_some(decision.allowed))
 }
 
-fn to_stored((id, Entry { plain, version, read_at_ms, expires_at_ms }): (SecretId, Entry)) -> StoredEntry {
+fn to_stored(id: SecretId, entry: Entry) -> StoredEntry {
+    let Entry { plain, version, read_at_ms, expires_at_ms } = entry;
     let value = match plain {
         Plain::Bytes(bytes) => StoredValue::Base64(Zeroizing::new(STANDARD.encode(bytes))),
         Plain::Fields(fields) => StoredValue::Fields(fields),

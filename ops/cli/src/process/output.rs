@@ -75,7 +75,7 @@ impl MaskedOutput {
         self.threads.push(thread::Builder::new().spawn(move || {
             let mut masker = Masker::default();
             // After an error the pipe is closed, so the program learns that its output goes nowhere.
-            let _ = copy(from, (&to, name != ARCHIVED), &mut masker, &mask, &exited);
+            let _ = copy(from, &to, name != ARCHIVED, &mut masker, &mask, &exited);
             masker.has_replaced().then_some(name)
         })?);
         Ok(writer)
@@ -114,7 +114,8 @@ impl MaskedOutput {
 
 fn copy(
     mut from: PipeReader,
-    (to, is_masked): (&File, bool),
+    to: &File,
+    is_masked: bool,
     masker: &mut Masker,
     mask: &Mask,
     exited: &OnceLock<Instant>,

@@ -75,16 +75,16 @@ pub(super) struct Challenges {
 
 impl Challenges {
     /// Derives the challenges on the client, node `from`.
-    pub(super) fn on_client(connection: &ClientConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
-        Challenges::derive((from, to), |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
+    pub(super) fn on_client(connection: &ClientConnection, from: u64, to: u64) -> io::Result<Challenges> {
+        Challenges::derive(from, to, |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
     }
 
     /// Derives the challenges on the server, node `to`.
-    pub(super) fn on_server(connection: &ServerConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
-        Challenges::derive((from, to), |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
+    pub(super) fn on_server(connection: &ServerConnection, from: u64, to: u64) -> io::Result<Challenges> {
+        Challenges::derive(from, to, |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
     }
 
-    fn derive((from, to): (u64, u64), export: impl Fn(&[u8]) -> Result<Challenge, rustls::Error>) -> io::Result<Challenges> {
+    fn derive(from: u64, to: u64, export: impl Fn(&[u8]) -> Result<Challenge, rustls::Error>) -> io::Result<Challenges> {
         let challenge = |side: u8| {
             let context = [&[side][..], &from.to_be_bytes(), &to.to_be_bytes()].concat();
             export(&context).map_err(io::Error::other)

@@ -75,7 +75,7 @@ impl PeerTrust {
         let Some(proof) = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(ALPN_PROOF)) else {
             return self.allow_unproven(TlsStream::Client(stream), target);
         };
-        let challenges = Challenges::on_client(connection, (self.id(), target))?;
+        let challenges = Challenges::on_client(connection, self.id(), target)?;
         if is_read_node(self.id()) {
             stream.write_u64(self.id()).await?;
         }
@@ -102,7 +102,7 @@ impl PeerTrust {
         let Some(proof) = proof else {
             return Ok((self.allow_unproven(TlsStream::Server(stream), peer.0)?, peer));
         };
-        let challenges = Challenges::on_server(stream.get_ref().1, (peer.0, self.id()))?;
+        let challenges = Challenges::on_server(stream.get_ref().1, peer.0, self.id())?;
         proof::exchange_as_server(&mut stream, proof, &challenges, peer.0).await?;
         Ok((PeerConnection { stream: TlsStream::Server(stream), expiry: Expiry::Never }, peer))
     }

@@ -17,7 +17,7 @@ impl Signer {
     }
 
     /// A login whose token is valid between these offsets from now, in seconds.
-    pub(super) fn login(&self, role: &str, algorithm: Algorithm, (from, until): (i64, i64)) -> Value {
+    pub(super) fn login(&self, role: &str, algorithm: Algorithm, from: i64, until: i64) -> Value {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs().cast_signed();
         let claims = json!({ "iss": "ci", "sub": "job", "team": { "name": "shop" }, "nbf": now + from, "exp": now + until });
         // A PKCS #8 key of RSA has 26 bytes in front of its PKCS #1 form.
@@ -37,7 +37,8 @@ pub(super) fn merged(mut base: Value, more: &Value) -> Value {
 pub(super) async fn log_in(
     root: &Client<'_>,
     signer: &Signer,
-    (kind, mount): (&str, &str),
+    kind: &str,
+    mount: &str,
     name: &str,
     settings: &Value,
 ) -> (String, Value) {
@@ -50,7 +51,7 @@ pub(super) async fn log_in(
     root.post(&path, merged(base, settings)).await;
     let (login, body) = match kind {
         "userpass" => (format!("login/{name}"), json!({ "password": PASSWORD })),
-        "jwt" => ("login".to_owned(), signer.login(name, Algorithm::ES256, (0, 600))),
+        "jwt" => ("login".to_owned(), signer.login(name, Algorithm::ES256, 0, 600)),
         _ => {
             let secret_id = root.post(&format!("{path}/secret-id"), Value::Null).await["data"]["secret_id"].take();
             (
@@ -85,7 +86,7 @@ async fn the_limits_of_an_auth_mount_and_of_a_role_apply_to_every_kind_of_login(
     let (cluster, header) = world(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let signer = Signer(KeyPair::generate().unwrap());
-    for place @ (kind, mount) in [("approle", "approle"), ("approle", "team/jobs"), ("userpass", "userpass"), ("jwt", "ci")] {
+    for (kind, mount) in [("approle", "approle"), ("approle", "team/jobs"), ("userpass", "userpass"), ("jwt", "ci")] {
         let limits = json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" });
         root.post(&format!("sys/auth/{mount}"), json!({ "type": kind, "config": limits })).await;
         if kind == "jwt" {
@@ -98,20 +99,20 @@ async fn the_limits_of_an_auth_mount_and_of_a_role_apply_to_every_kind_of_login(
             ("bounded", json!({ "token_max_ttl": "30m" }), [600, 1800]),
             ("periodic", json!({ "token_period": "20m", "token_explicit_max_ttl": "2h" }), [1200, 7200]),
         ] {
-            let (_, auth) = log_in(&root, &signer, place, name, &settings).await;
+            let (_, auth) = log_in(&root, &signer, kind, mount, name, &settings).await;
             assert_eq!(lifetimes(&root, &auth).await, [ttl, max], "{mount} {name}");
         }
-        let (_, auth) = log_in(&root, &signer, place, "pinned", &json!({ "token_strictly_bind_ip": true })).await;
+        let (_, auth) = log_in(&root, &signer, kind, mount, "pinned", &json!({ "token_strictly_bind_ip": true })).await;
         assert_eq!(stored(&root, &auth).await.networks, ["127.0.0.1/32"], "{mount}");
-        let (_, auth) = log_in(&root, &signer, place, "bare", &json!({ "token_no_default_policy": true })).await;
+        let (_, auth) = log_in(&root, &signer, kind, mount, "bare", &json!({ "token_no_default_policy": true })).await;
         assert_eq!(holder(&root, &auth).is_refused("GET", "auth/token/lookup-self", Value::Null).await, 403, "{mount}");
-        let (path, auth) = log_in(&root, &signer, place, "batch", &json!({ "token_type": "batch" })).await;
+        let (path, auth) = log_in(&root, &signer, kind, mount, "batch", &json!({ "token_type": "batch" })).await;
         assert_eq!([&auth["token_type"], &root.data(&path).await["token_type"]], ["batch"; 2], "{mount}");
         holder(&root, &auth).is_refused("POST", "cubbyhole/a", json!({ "a": 1 })).await;
     }
 
     // A maximum that is lowered later applies to renewals.
-    let (_, auth) = log_in(&root, &signer, ("approle", "approle"), "early", &json!({ "token_ttl": "20m" })).await;
+    let (_, auth) = log_in(&root, &signer, "approle", "approle", "early", &json!({ "token_ttl": "20m" })).await;
     root.post("sys/auth/approle/tune", json!({ "max_lease_ttl": "15m" })).await;
     let before = stored(&root, &auth).await.expires_at_ms;
     let renewed = holder(&root, &auth).post("auth/token/renew-self", json!({ "increment": "1h" })).await;
@@ -145,7 +146,7 @@ async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its
     let config = |algorithms: &str| json!({ "jwt_validation_pubkeys": [ec.certificate(), rsa.certificate()], "jwt_supported_algs": algorithms });
     let logs_in = async |body: Value| root.ask("POST", "auth/jwt/login", body, &[]).await.code == 200;
     root.post("auth/jwt/config", config("")).await;
-    let (_, auth) = log_in(&root, &ec, ("jwt", "jwt"), "ci", &json!({ "claim_mappings": { "/team/name": "team" } })).await;
+    let (_, auth) = log_in(&root, &ec, "jwt", "jwt", "ci", &json!({ "claim_mappings": { "/team/name": "team" } })).await;
     assert_eq!(auth["metadata"], json!({ "role": "ci", "team": "shop" }));
 
     for (name, settings, expected) in [
@@ -155,9 +156,9 @@ async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its
         ("early", json!({ "not_before_leeway": "5s" }), [true, false, false]),
         ("lenient", json!({ "clock_skew_leeway": "5m" }), [true, true, true]),
     ] {
-        log_in(&root, &ec, ("jwt", "jwt"), name, &settings).await;
-        for (validity, expected) in [(-600, -15), (45, 600), (-600, -120)].into_iter().zip(expected) {
-            assert_eq!(logs_in(ec.login(name, Algorithm::ES256, validity)).await, expected, "{name} {validity:?}");
+        log_in(&root, &ec, "jwt", "jwt", name, &settings).await;
+        for ((from, until), expected) in [(-600, -15), (45, 600), (-600, -120)].into_iter().zip(expected) {
+            assert_eq!(logs_in(ec.login(name, Algorithm::ES256, from, until)).await, expected, "{name} ({from}, {until})");
         }
     }
     let all = [(&ec, Algorithm::ES256), (&rsa, Algorithm::RS256), (&rsa, Algorithm::RS512), (&rsa, Algorithm::PS256)];
@@ -166,7 +167,7 @@ async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its
     {
         root.post("auth/jwt/config", config(listed)).await;
         for ((signer, algorithm), expected) in all.into_iter().zip(expected) {
-            assert_eq!(logs_in(signer.login("ci", algorithm, (0, 600))).await, expected, "{algorithm:?} with {listed:?}");
+            assert_eq!(logs_in(signer.login("ci", algorithm, 0, 600)).await, expected, "{algorithm:?} with {listed:?}");
         }
     }
     for unsupported in ["HS256", "none", "ES512"] {

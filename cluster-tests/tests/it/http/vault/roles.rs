@@ -21,7 +21,7 @@ async fn roles_are_read_back_as_written_and_keep_their_tokens_when_they_change()
             if kind == "jwt" {
                 root.post(&format!("auth/{mount}/config"), json!({ "jwt_validation_pubkeys": [signer.certificate()] })).await;
             }
-            a_role_with_a_long_name_changes(&root, &signer, (kind, &mount)).await;
+            a_role_with_a_long_name_changes(&root, &signer, kind, &mount).await;
         }
     }
     root.post("auth/approle/role/web", json!({})).await;
@@ -58,11 +58,11 @@ fn assert_has(read: &Value, written: &Value) {
     assert_eq!(read, &merged(read.clone(), written));
 }
 
-async fn a_role_with_a_long_name_changes(root: &Client<'_>, signer: &Signer, place: (&str, &str)) {
+async fn a_role_with_a_long_name_changes(root: &Client<'_>, signer: &Signer, kind: &str, mount: &str) {
     let mut written = json!({
         "token_policies": ["ops", "app"], "token_ttl": 600, "token_max_ttl": 2_764_800, "token_explicit_max_ttl": 900, "token_num_uses": 9,
     });
-    let (path, auth) = log_in(root, signer, place, LONG_NAME, &written).await;
+    let (path, auth) = log_in(root, signer, kind, mount, LONG_NAME, &written).await;
     assert_eq!(auth["num_uses"], 9, "{path}");
     assert_has(&root.data(&path).await, &written);
     let listed = root.gets("LIST", path.rsplit_once('/').unwrap().0, Value::Null, &[]).await;
@@ -109,14 +109,14 @@ async fn a_jwt_role_and_a_kubernetes_role_share_a_name(root: &Client<'_>, signer
         async || root.cluster.client(None).await.issuers().list(proto::v1::ListIssuersRequest {}).await.unwrap().issuers;
     let before = issuers().await;
     assert_eq!(before[0].bound_claims["/kubernetes.io/serviceaccount/name"], r#"glob:["web-*"]"#);
-    let (path, _) = log_in(root, signer, ("jwt", "jwt"), "web", &json!({})).await;
+    let (path, _) = log_in(root, signer, "jwt", "jwt", "web", &json!({})).await;
     for _ in 0..2 {
         root.gets("DELETE", &path, Value::Null, &[]).await;
         assert_eq!(issuers().await, before);
     }
     assert_has(&root.data("auth/kubernetes/role/web").await, &of_pods);
     // A login falls back to the issuer of that name, which is the Kubernetes role. Its keys are out of reach here.
-    root.is_refused("POST", "auth/jwt/login", signer.login("web", Algorithm::ES256, (0, 600))).await;
+    root.is_refused("POST", "auth/jwt/login", signer.login("web", Algorithm::ES256, 0, 600)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -20,7 +20,7 @@ impl KeyWebhook {
     /// Sends one step and returns the body of a successful reply.
     async fn call(&self, step: &str, user: &str, request: Value) -> Result<zeroize::Zeroizing<Vec<u8>>, TargetError> {
         let sent = request["key"].clone();
-        let (status, body) = self.0.post((SCHEMA, step, user), request).await?;
+        let (status, body) = self.0.post(SCHEMA, step, user, request).await?;
         let error = if status.is_success() { None } else { explanation(&body, &sent) };
         self.0.check_reply(step, status, Some(WebhookReply { error, ..WebhookReply::default() }))?;
         Ok(body)

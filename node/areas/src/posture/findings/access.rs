@@ -25,8 +25,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let viewer = inputs.viewer;
     let state = inputs.viewer.state();
     let may = |capability, subject: &str| viewer.may_see(capability, subject);
-    if begin_section(inputs, &[Kind::RootToken, Kind::LongLivedToken, Kind::UnusedToken], ("tokens", Capability::Tokens), survey)
-    {
+    if begin_section(inputs, &[Kind::RootToken, Kind::LongLivedToken, Kind::UnusedToken], "tokens", Capability::Tokens, survey) {
         for holder in holders::tokens(state, viewer.now).filter(|holder| may(Capability::Tokens, &holder.name)) {
             check_token(inputs, &holder, survey);
         }
@@ -34,11 +33,12 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let wants_users = begin_section(
         inputs,
         &[Kind::SharedApprover, Kind::LikelyDuplicate, Kind::NoSecondFactor],
-        ("users", Capability::Identities),
+        "users",
+        Capability::Identities,
         survey,
     );
     let wants_logins =
-        begin_section(inputs, &[Kind::RootLogin, Kind::LongLivedSecretId], ("logins", Capability::Identities), survey);
+        begin_section(inputs, &[Kind::RootLogin, Kind::LongLivedSecretId], "logins", Capability::Identities, survey);
     if wants_users || wants_logins {
         // Skip only disabled logins. Suspended ones are still checked, because a suspension is temporary.
         let logins: Vec<_> = holders::logins(state).filter(|holder| holder.blocked_reason() != Some("disabled")).collect();
@@ -51,7 +51,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         let visible = state.duplicates().into_iter().filter(|_| may(Capability::Identities, ENTITIES_FOLDER));
         survey.findings.extend(visible.map(|found| likely_duplicate(state, &found)));
     }
-    if begin_section(inputs, &[Kind::RoleId], ("logins", Capability::Identities), survey) {
+    if begin_section(inputs, &[Kind::RoleId], "logins", Capability::Identities, survey) {
         let roles = state.roles_with_recorded_ids().into_iter().filter(|role| may(Capability::Identities, role.name.as_str()));
         survey.findings.extend(roles.map(|role| {
             let detail = "it logs in by a role id alone, which old audit records contain".to_owned();
@@ -66,7 +66,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
 pub(super) fn begin_section(
     inputs: &Inputs<'_>,
     kinds: &[Kind],
-    (name, capability): (&str, Capability),
+    name: &str,
+    capability: Capability,
     survey: &mut Survey,
 ) -> bool {
     let is_wanted = kinds.iter().any(|kind| inputs.scope.wants(*kind));

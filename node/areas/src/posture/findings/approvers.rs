@@ -16,7 +16,7 @@ const FOLDER_CHARS_MAX: usize = 45;
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let viewer = inputs.viewer;
     let state = inputs.viewer.state();
-    let is_wanted = begin_section(inputs, &[Kind::TooFewApprovers], ("users", Capability::Identities), survey);
+    let is_wanted = begin_section(inputs, &[Kind::TooFewApprovers], "users", Capability::Identities, survey);
     if !is_wanted || !viewer.may_see(Capability::Identities, "") || !state.areas().changes.has_rules() {
         return;
     }

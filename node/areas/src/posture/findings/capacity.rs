@@ -15,7 +15,7 @@ const ROOT_KEYS: &str = "root-key-versions";
 
 pub(super) fn check(inputs: &Inputs<'_>, root_versions: usize, survey: &mut Survey) {
     let viewer = inputs.viewer;
-    if !(begin_section(inputs, &[Kind::Capacity], ("capacity", Capability::Cluster), survey)
+    if !(begin_section(inputs, &[Kind::Capacity], "capacity", Capability::Cluster, survey)
         && viewer.may_see(Capability::Cluster, ""))
     {
         return;

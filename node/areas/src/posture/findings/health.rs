@@ -9,7 +9,7 @@ use node_domain::policy::Capability;
 use node_services::health::{Grade, Indicator, Report};
 
 pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, survey: &mut Survey) {
-    begin_section(inputs, &[Kind::Health], ("health", Capability::Cluster), survey);
+    begin_section(inputs, &[Kind::Health], "health", Capability::Cluster, survey);
     if !inputs.viewer.may_see(Capability::Cluster, "") {
         return;
     }

@@ -11,7 +11,7 @@ use node_services::api::leavers;
 use proto_text::shell_word;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
-    if !begin_section(inputs, &[Kind::Offboarding], ("leavers", Capability::Identities), survey) {
+    if !begin_section(inputs, &[Kind::Offboarding], "leavers", Capability::Identities, survey) {
         return;
     }
     let state = inputs.viewer.state();

@@ -24,7 +24,7 @@ const VALUE_CAPABILITIES: [Capability; 5] =
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let viewer = inputs.viewer;
     let state = inputs.viewer.state();
-    if !begin_section(inputs, &[Kind::WidePolicy, Kind::OutdatedPolicy], ("policies", Capability::Policies), survey) {
+    if !begin_section(inputs, &[Kind::WidePolicy, Kind::OutdatedPolicy], "policies", Capability::Policies, survey) {
         return;
     }
     let all = state.policies().map(|policy| &**policy.for_display());
@@ -64,14 +64,14 @@ fn check_starters(inputs: &Inputs<'_>, survey: &mut Survey) {
 
 /// Whether the starter policy of this name has the rule.
 fn is_starter_rule(policy: &Policy, rule: &Rule) -> bool {
-    starter_rules(policy).iter().any(|starter| is_same(rule, starter))
+    starter_rules(policy).iter().any(|(environment, path, capabilities)| is_same(rule, environment, path, capabilities))
 }
 
 fn starter_rules(policy: &Policy) -> &'static [starters::Rule] {
     POLICIES.into_iter().find(|(name, _)| *name == policy.name.as_str()).map(|(_, rules)| rules).unwrap_or_default()
 }
 
-fn is_same(rule: &Rule, &(environment, path, capabilities): &starters::Rule) -> bool {
+fn is_same(rule: &Rule, environment: &str, path: &str, capabilities: &str) -> bool {
     let pattern = rule.path.to_string();
     !rule.deny
         && rule.conditions.is_empty()
@@ -83,7 +83,10 @@ fn is_same(rule: &Rule, &(environment, path, capabilities): &starters::Rule) -> 
 /// Whether it has exactly the rules that release 0.4.0 gave it.
 fn is_first_edition(policy: &Policy) -> bool {
     let first = || starter_rules(policy).iter().filter(|starter| **starter != SESSIONS);
-    policy.rules.len() == first().count() && first().all(|starter| policy.rules.iter().any(|rule| is_same(rule, starter)))
+    policy.rules.len() == first().count()
+        && first().all(|(environment, path, capabilities)| {
+            policy.rules.iter().any(|rule| is_same(rule, environment, path, capabilities))
+        })
 }
 
 /// Reports a login or token that has the `application` policy and is not bound to any environment.

@@ -18,7 +18,7 @@ pub(super) const SUBJECT: &str = "cluster";
 const LOCAL_DIRECTORY: &str = "./backups";
 
 pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, progress: &BackupProgress, survey: &mut Survey) {
-    let is_wanted = begin_section(inputs, &[Kind::NoBackup, Kind::NoDrill], ("backups", Capability::Cluster), survey);
+    let is_wanted = begin_section(inputs, &[Kind::NoBackup, Kind::NoDrill], "backups", Capability::Cluster, survey);
     if is_wanted && inputs.viewer.may_see(Capability::Cluster, "") {
         let recovery = inputs.viewer.state().recovery();
         let now = inputs.viewer.now;

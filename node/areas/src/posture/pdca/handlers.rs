@@ -23,7 +23,7 @@ impl PdcaService {
     pub(in crate::posture) async fn plan_phase(&self, call: Call<v1::PlanPdcaRequest>) -> Reply<v1::PdcaCycle> {
         let services = self.0.services();
         let (caller, message) = services.receive_change(call, Operation::PdcaPlan);
-        let permitted = services.authorize(&caller, Capability::Governance, (None, CYCLES_FOLDER)).await;
+        let permitted = services.authorize(&caller, Capability::Governance, None, CYCLES_FOLDER).await;
         let command = match permitted.and_then(|()| parse_actions(&message.allow)) {
             Ok(allow) => Ok(phase(steps::plan(&self.0, services.catch_up(&caller).await, message.apply, allow).await?)),
             Err(rejection) => Err(rejection),
@@ -99,7 +99,7 @@ impl PdcaService {
     /// node may have recorded.
     async fn current_view(&self, caller: &Caller, id: u64) -> Result<Arc<View>, Rejection> {
         let services = self.0.services();
-        services.authorize(caller, Capability::Governance, (None, &cycle_path(id))).await?;
+        services.authorize(caller, Capability::Governance, None, &cycle_path(id)).await?;
         let view = services.view();
         let is_started = view.state.areas().posture.cycle(id).is_some_and(|cycle| cycle.phase() > Phase::Plan);
         Ok(if is_started { view } else { services.catch_up(caller).await })

@@ -93,7 +93,7 @@ pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> 
         job.set_current(&mut copy);
     }
     mark_owner(job, &mut copy).await?;
-    Ok(Some(track_version(job, copy, (found.version, digest), displaced)))
+    Ok(Some(track_version(job, copy, found.version, digest, displaced)))
 }
 
 /// Returns the foreign versions between the row's version and `current`. Azure and Google have no conditional writes, so a push
@@ -122,12 +122,7 @@ fn drift(kind: DriftKind, remote: String, mut displaced: Vec<String>) -> Drift {
 }
 
 /// Builds the update that points the row at another remote version.
-pub(super) fn track_version(
-    job: &Job,
-    mut copy: StoreCopy,
-    (version, digest): (Version, u64),
-    displaced: Vec<String>,
-) -> CopyUpdate {
+pub(super) fn track_version(job: &Job, mut copy: StoreCopy, version: Version, digest: u64, displaced: Vec<String>) -> CopyUpdate {
     // After a drift resolution (`version` is 0), the previous remote version is foreign. Do not keep it in `other_remote`, which
     // a later push may retire.
     copy.other_remote = copy.remote.replace(version.id.clone()).filter(|_| job.copy.version > 0);

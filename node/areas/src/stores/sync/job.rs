@@ -54,10 +54,12 @@ pub(super) fn inconsistent() -> StoreError {
 impl Job {
     pub(super) fn new(
         leader: Arc<Leader>,
-        (view, environment): (Arc<View>, EnvironmentName),
+        view: Arc<View>,
+        environment: EnvironmentName,
         link: Arc<Link>,
         PlannedTask { route, copy, secret, task, listed_name }: PlannedTask,
-        (scan, failures): (Option<u64>, u32),
+        scan: Option<u64>,
+        failures: u32,
     ) -> Job {
         Job { leader, view, environment, link, route, copy, secret, task, listed_name, scan, failures }
     }

@@ -3,13 +3,13 @@
 
 use super::batch::{self, JobResult};
 use super::job::Job;
-use super::planner::Planner;
+use super::planner::{Planner, SyncScope};
 use super::queue::{Priority, Queue};
 use super::scans::{Listing, Scans};
 use super::{Leader, StoreKey};
 use node_core::engine::View;
 use node_domain::areas::stores::{Direction, EnvironmentStores, Route, StoresSystemCommand};
-use node_domain::ids::{IdentityName, SecretPath};
+use node_domain::ids::{EnvironmentName, IdentityName, SecretPath};
 use node_domain::limits;
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,12 +100,12 @@ impl Lane {
         self.scans.retain(&routes, &links);
         for (route, link) in routes.iter().zip(links) {
             if let Some(link) = link.filter(|_| !route.status.is_paused && !route.status.is_removing) {
-                let paths = self.scans.start_if_due(&view, &self.key.0, (route, &link), self.leader.now(), &mut self.listings);
+                let paths = self.scans.start_if_due(&view, &self.key.0, route, &link, self.leader.now(), &mut self.listings);
                 paths.into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
                 let unused =
                     route.backup.as_ref().filter(|backup| self.direction == Direction::Pull && **backup != link.store.name);
                 if let Some(backup) = unused.and_then(|backup| self.leader.link(&view, &self.key.0, backup)) {
-                    self.scans.start_standby_if_due(stores, (route, &backup), self.leader.now(), &mut self.listings);
+                    self.scans.start_standby_if_due(stores, route, &backup, self.leader.now(), &mut self.listings);
                 }
             }
         }
@@ -143,7 +143,7 @@ impl Lane {
             let key = self.key.clone();
             let routes = routes.to_vec();
             let (paths, planner) =
-                raft::offload(move || all_paths(&view, &key, &routes)).await.expect("listing paths does not panic");
+                raft::offload(move || all_paths(&view, &key.0, &key.1, &routes)).await.expect("listing paths does not panic");
             self.planner = planner;
             return paths.into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
         };
@@ -182,7 +182,8 @@ impl Lane {
             && let Some((path, failures)) = self.queue.take(min_priority)
         {
             let scanned = self.scans.waiting_for(&path);
-            let planned = self.planner.plan(&view.state, (environment, store, self.direction), &path, scanned.as_ref(), now);
+            let scope = SyncScope { environment, store, direction: self.direction };
+            let planned = self.planner.plan(&view.state, scope, &path, scanned.as_ref(), now);
             let scan = scanned.map(|scanned| scanned.id);
             let Some(planned) = planned else {
                 self.scans.mark_checked(&path, scan);
@@ -194,7 +195,7 @@ impl Lane {
                 continue;
             };
             bytes += planned.secret.as_ref().and_then(|secret| secret.live()).map_or(0, |live| live.seal.size_bytes as usize);
-            jobs.push(Job::new(self.leader.clone(), (view.clone(), environment.clone()), link, planned, (scan, failures)));
+            jobs.push(Job::new(self.leader.clone(), view.clone(), environment.clone(), link, planned, scan, failures));
         }
         let has_work = !jobs.is_empty();
         if has_work {
@@ -205,7 +206,12 @@ impl Lane {
 }
 
 /// All paths that the routes have or should have a copy of, and a planner that knows which names are taken.
-fn all_paths(view: &View, (environment, store): &StoreKey, routes: &[Arc<Route>]) -> (Vec<SecretPath>, Planner) {
+fn all_paths(
+    view: &View,
+    environment: &EnvironmentName,
+    store: &IdentityName,
+    routes: &[Arc<Route>],
+) -> (Vec<SecretPath>, Planner) {
     let stores = view.state.areas().stores.of(environment);
     let copies = || stores.copies_from(store, "").filter(|copy| routes.iter().any(|route| route.name == copy.route));
     let mut paths: Vec<SecretPath> = copies().map(|copy| copy.path.clone()).collect();

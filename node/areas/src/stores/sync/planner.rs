@@ -65,6 +65,14 @@ struct Subject<'a> {
 
 type Choice<'a> = Option<(&'a Arc<Route>, StoreCopy, Task)>;
 
+/// The store and the direction that a task is planned for.
+#[derive(Clone, Copy)]
+pub(super) struct SyncScope<'a> {
+    pub(super) environment: &'a EnvironmentName,
+    pub(super) store: &'a Store,
+    pub(super) direction: Direction,
+}
+
 impl Planner {
     pub(super) fn from_copies<'a>(copies: impl Iterator<Item = &'a Arc<StoreCopy>>) -> Planner {
         let written = copies.filter(|copy| copy.remote.is_some() || copy.intent != 0);
@@ -75,11 +83,12 @@ impl Planner {
     pub(super) fn plan(
         &mut self,
         state: &State,
-        (name, store, direction): (&EnvironmentName, &Store, Direction),
+        scope: SyncScope<'_>,
         path: &SecretPath,
         scanned: Option<&PendingScan>,
         now: Stamp,
     ) -> Option<PlannedTask> {
+        let SyncScope { environment: name, store, direction } = scope;
         let environment = state.environment(name).ok()?;
         let stores = state.areas().stores.of(name);
         let old = stores.copy(&store.name, path).map(Arc::as_ref);
@@ -117,7 +126,7 @@ impl Planner {
         } else if let Err(why) = named.and_then(|name| self.claim(subject, name)) {
             Task::Fail(why)
         } else {
-            push_task(subject, (route, secret), &copy, is_scanned)?
+            push_task(subject, route, secret, &copy, is_scanned)?
         };
         Some((route, copy, task))
     }
@@ -179,7 +188,7 @@ impl<'a> Subject<'a> {
     }
 }
 
-fn push_task(subject: &Subject<'_>, (route, secret): (&Route, &Secret), copy: &StoreCopy, is_scanned: bool) -> Option<Task> {
+fn push_task(subject: &Subject<'_>, route: &Route, secret: &Secret, copy: &StoreCopy, is_scanned: bool) -> Option<Task> {
     if let Some(drift) = &copy.drift {
         let automatic = route.overwrites(drift.kind).then_some(Keep::Ours);
         return copy.resolution.or(automatic).map(Task::Resolve).or(is_scanned.then_some(Task::Inspect));

@@ -115,7 +115,7 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
         let _ = link.change(|| link.client.retire(&old.name, retired)).await;
     }
     let displaced = foreign_versions(job, written.displaced).await;
-    Ok(Some(track_version(job, copy, (written.version, outgoing.digest), displaced)))
+    Ok(Some(track_version(job, copy, written.version, outgoing.digest, displaced)))
 }
 
 /// At Azure, a new version with the same value is still sent if it may change the copy's expiry date.

@@ -71,7 +71,9 @@ async fn reason_to_keep(job: &Job, current: &Version, same_name_rows: &[SameName
         return Ok(Some(CHANGED.to_owned()));
     }
     if is_pulled(job)
-        || same_name_rows.iter().any(|other| is_same_secret(job, current, other) && is_in_use(&job.view.state, other))
+        || same_name_rows.iter().any(|(environment, other)| {
+            is_same_secret(job, current, environment, other) && is_in_use(&job.view.state, environment, other)
+        })
     {
         return Ok(Some("another route uses it".to_owned()));
     }
@@ -109,7 +111,7 @@ fn is_pulled(job: &Job) -> bool {
 
 /// Whether another row refers to the same remote secret. Version ids are unique, so a shared id proves that even if the stores
 /// have different addresses.
-fn is_same_secret(job: &Job, current: &Version, (environment, other): &SameNameRow) -> bool {
+fn is_same_secret(job: &Job, current: &Version, environment: &EnvironmentName, other: &StoreCopy) -> bool {
     let own = &job.copy;
     let store = &job.link.store;
     let stores = job.view.state.areas().stores.of(environment);
@@ -140,7 +142,7 @@ fn is_same_backend(first: &Store, other: &Store, is_same_environment: bool) -> b
 
 /// Whether another row's route still needs the remote secret. It does not if it never synced the secret, or is removing its copy
 /// too.
-fn is_in_use(state: &State, (environment, copy): &SameNameRow) -> bool {
+fn is_in_use(state: &State, environment: &EnvironmentName, copy: &StoreCopy) -> bool {
     let secret = state.environment(environment).ok().and_then(|env| env.secrets.get(&copy.path));
     let route = state.areas().stores.of(environment).routes.get(&copy.route);
     (copy.remote.is_some() || copy.version > 0 || (copy.intent != 0 && !copy.has_problem()))

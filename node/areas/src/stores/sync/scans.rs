@@ -65,7 +65,8 @@ impl Scans {
         &mut self,
         view: &View,
         environment: &EnvironmentName,
-        (route, link): (&Arc<Route>, &Arc<Link>),
+        route: &Arc<Route>,
+        link: &Arc<Link>,
         now: Stamp,
         listings: &mut JoinSet<Listing>,
     ) -> Vec<SecretPath> {
@@ -100,7 +101,8 @@ impl Scans {
     pub(super) fn start_standby_if_due(
         &mut self,
         stores: &EnvironmentStores,
-        (route, link): (&Arc<Route>, &Arc<Link>),
+        route: &Arc<Route>,
+        link: &Arc<Link>,
         now: Stamp,
         listings: &mut JoinSet<Listing>,
     ) {

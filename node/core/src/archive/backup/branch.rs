@@ -65,7 +65,8 @@ impl<'a> BranchReader<'a> {
 pub(crate) fn write_branch(
     journal: &Journal,
     branch: &Branch,
-    (identity_key, barrier): (&Key, &Barrier),
+    identity_key: &Key,
+    barrier: &Barrier,
     out: &Path,
 ) -> io::Result<()> {
     let key = backup_key(identity_key, &barrier.cluster());

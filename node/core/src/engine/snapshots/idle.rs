@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     /// The check at which a snapshot is due after a bulk load, while each period has so many records and changes.
-    fn due_at(loaded: u64, secrets: u64, (records, changes): (u64, u64)) -> Option<u32> {
+    fn due_at(loaded: u64, secrets: u64, records: u64, changes: u64) -> Option<u32> {
         let mut trigger = IdleTrigger::default();
         trigger.count(loaded, loaded);
         (0..1000).find(|_| {
@@ -56,9 +56,9 @@ mod tests {
 
     #[test]
     fn a_snapshot_follows_a_bulk_load_once_the_node_is_quiet() {
-        assert_eq!(due_at(100_000, 100_000, (100, 1)), Some(5));
-        assert_eq!(due_at(100_000, 100_000, (100, 100)), None);
-        assert_eq!(due_at(100_000, 100_000, (5000, 0)), None);
+        assert_eq!(due_at(100_000, 100_000, 100, 1), Some(5));
+        assert_eq!(due_at(100_000, 100_000, 100, 100), None);
+        assert_eq!(due_at(100_000, 100_000, 5000, 0), None);
     }
 
     #[test]
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn reads_and_relatively_few_changes_cause_no_snapshot() {
-        assert_eq!(due_at(9000, 9000, (400, 0)), None);
-        assert_eq!(due_at(20_000, 1_000_000, (0, 0)), None);
+        assert_eq!(due_at(9000, 9000, 400, 0), None);
+        assert_eq!(due_at(20_000, 1_000_000, 0, 0), None);
     }
 }

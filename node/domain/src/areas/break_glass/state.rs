@@ -40,7 +40,7 @@ pub enum BreakGlassRow {
 schemas! {
     kind = BreakGlass::ROWS;
     ProfileRows = |_: &IdentityName, profile: &Arc<Profile>| BreakGlassRow::Profile(profile.clone());
-    ResetRows = |reset: &(IdentityName, PrincipalName, PrincipalName)| reset_row(reset.clone());
+    ResetRows = |(profile, approver, by): &(IdentityName, PrincipalName, PrincipalName)| reset_row(profile.clone(), approver.clone(), by.clone());
     IncidentRows = |_: &u64, incident: &Arc<Incident>| BreakGlassRow::Incident(incident.clone());
     pub ExposureRows = |id: &u64, key: &ExposureKey, value: &Exposure| BreakGlassRow::Exposure(*id, key.clone(), value.clone());
     pub ActionRows = |id: &u64, action: &Action, tally: &Tally| variant(4, (id, action, tally));
@@ -103,7 +103,7 @@ impl BreakGlass {
                 }
             }
             Step::Used { usage, fingerprints } => {
-                self.add_usage(id, (usage, fingerprints), now, digest);
+                self.add_usage(id, usage, fingerprints, now, digest);
                 if usage.omitted == 0 {
                     return Ok(());
                 }
@@ -128,7 +128,7 @@ impl BreakGlass {
         Ok(())
     }
 
-    fn add_usage(&mut self, id: u64, (usage, fingerprints): (&Usage, &[Option<[u8; 16]>]), at: Stamp, digest: &mut Digest) {
+    fn add_usage(&mut self, id: u64, usage: &Usage, fingerprints: &[Option<[u8; 16]>], at: Stamp, digest: &mut Digest) {
         for (index, (key, path, record)) in usage.reads.iter().enumerate() {
             let existing = self.activity(id).and_then(|activity| activity.exposures.get(key)).cloned();
             let mut exposure = existing.unwrap_or_else(|| Exposure {
@@ -224,7 +224,10 @@ impl Area for BreakGlass {
         let profiles = self.profiles.values().cloned().map(BreakGlassRow::Profile);
         let incidents = self.incidents.values().cloned().map(BreakGlassRow::Incident);
         let activities = self.activities.iter().flat_map(|(id, activity)| activity_rows(*id, activity));
-        profiles.chain(self.resets.iter().cloned().map(reset_row)).chain(incidents).chain(activities)
+        profiles
+            .chain(self.resets.iter().cloned().map(|(profile, approver, by)| reset_row(profile, approver, by)))
+            .chain(incidents)
+            .chain(activities)
     }
 
     fn load_row(&mut self, row: BreakGlassRow) {
@@ -250,7 +253,7 @@ impl Area for BreakGlass {
     }
 }
 
-fn reset_row((profile, approver, by): (IdentityName, PrincipalName, PrincipalName)) -> BreakGlassRow {
+fn reset_row(profile: IdentityName, approver: PrincipalName, by: PrincipalName) -> BreakGlassRow {
     BreakGlassRow::PasswordReset(profile, approver, by)
 }
 

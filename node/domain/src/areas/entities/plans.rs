@@ -40,7 +40,8 @@ impl Entities {
     /// If two aliases are at the same mount, and neither is in `kept`.
     pub fn plan_merge(
         &self,
-        (target, entity): EntryAndBody<'_, Entity>,
+        target: &Arc<Entry>,
+        entity: &Entity,
         sources: &[EntryAndBody<'_, Entity>],
         kept: &[EntityId],
     ) -> Result<Vec<Change>, AliasClash> {

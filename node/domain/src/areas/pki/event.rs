@@ -36,7 +36,8 @@ impl PkiTarget {
     pub(crate) fn new(
         environment: &EnvironmentName,
         authority: &PkiName,
-        (operation, path): (Operation, String),
+        operation: Operation,
+        path: String,
     ) -> Result<PkiTarget, Rejection> {
         let subject = SecretPath::parse(&format!("{FOLDER}{authority}/{path}"))?;
         Ok(PkiTarget { environment: environment.clone(), authority: authority.clone(), operation, subject })

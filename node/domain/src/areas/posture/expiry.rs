@@ -108,12 +108,12 @@ impl ExpirySettings {
     pub fn stage_of(&self, secret: &Secret, now: Stamp) -> Option<(Stage, Stamp)> {
         let version = secret.live()?;
         let date = self.due_of(secret, version)?;
-        Some((self.stage_before(date, (secret.about.kind, version.value_created()), now)?, date))
+        Some((self.stage_before(date, secret.about.kind, version.value_created(), now)?, date))
     }
 
     /// The stage of a value that was written at `created` and has to be replaced by `date`.
     #[must_use]
-    pub fn stage_before(&self, date: Stamp, (kind, created): (SecretType, Stamp), now: Stamp) -> Option<Stage> {
+    pub fn stage_before(&self, date: Stamp, kind: SecretType, created: Stamp, now: Stamp) -> Option<Stage> {
         if now >= date { Some(Stage::Overdue) } else { (now >= self.lead_start(date, kind, created)).then_some(Stage::Expiring) }
     }
 

@@ -51,7 +51,7 @@ impl Finding {
         (self.record, self.rule)
     }
 
-    pub(crate) fn canary_text(principal: &str, (environment, path): (&str, &str), from: &str) -> String {
+    pub(crate) fn canary_text(principal: &str, environment: &str, path: &str, from: &str) -> String {
         format!("{principal} read the canary {environment}:{path} from {from}; no legitimate client reads it")
     }
 

@@ -25,7 +25,7 @@ pub struct Silence {
 }
 
 impl Silence {
-    pub(super) fn covers(&self, principal: &str, (environment, path): (&str, &str)) -> bool {
+    pub(super) fn covers(&self, principal: &str, environment: &str, path: &str) -> bool {
         (self.principal.is_empty() || glob::is_match(&self.principal, principal))
             && (self.secrets.is_empty() || glob::is_match(&self.secrets, &format!("{environment}:{path}")))
     }

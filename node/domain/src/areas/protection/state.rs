@@ -77,8 +77,8 @@ impl Protection {
 
     /// Whether a silence exempts this access from a rule. `secret` is its environment and path.
     #[must_use]
-    pub fn is_silenced(&self, rule: RuleKind, principal: &str, secret: (&str, &str), now: Stamp) -> bool {
-        self.silences(now).any(|silence| silence.rule == rule && silence.covers(principal, secret))
+    pub fn is_silenced(&self, rule: RuleKind, principal: &str, environment: &str, path: &str, now: Stamp) -> bool {
+        self.silences(now).any(|silence| silence.rule == rule && silence.covers(principal, environment, path))
     }
 
     /// All canaries.

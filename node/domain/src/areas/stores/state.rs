@@ -133,7 +133,8 @@ impl Stores {
     fn fold_route(
         &mut self,
         environment: &EnvironmentName,
-        (step, route): (RouteStep, &Arc<Route>),
+        step: RouteStep,
+        route: &Arc<Route>,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
         let is_deleted = matches!(step, RouteStep::Deleted | RouteStep::Removed);
@@ -169,7 +170,7 @@ impl Area for Stores {
         match event {
             StoresEvent::Store { step: StoreStep::Deleted, store, .. } => self.drop_store(environment, store, digest)?,
             StoresEvent::Store { store, .. } => self.put(StoresRow::Store(environment.clone(), store.clone()), digest),
-            StoresEvent::Route { step, route, .. } => self.fold_route(environment, (*step, route), digest)?,
+            StoresEvent::Route { step, route, .. } => self.fold_route(environment, *step, route, digest)?,
             StoresEvent::Copy { step, copy, .. } if step.drops_row() => self.drop_copy(environment, copy, digest)?,
             StoresEvent::Copy { copy, .. } => self.put(StoresRow::Copy(environment.clone(), copy.clone()), digest),
             StoresEvent::Sending { copies, .. } => {

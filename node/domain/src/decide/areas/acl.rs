@@ -77,7 +77,7 @@ pub(in crate::decide) fn check_command(ctx: &RequestContext<'_>, command: &Comma
     };
     let (_, environment, subject) = describe_briefly(command);
     let path = vault_path_or_placeholder(request.path());
-    let rejection = denial(ctx, operation, (&environment, &subject), format!("{why} (Vault API: {operation} {path})"));
+    let rejection = denial(ctx, operation, &environment, &subject, format!("{why} (Vault API: {operation} {path})"));
     // A request to a mistyped mount is recorded in the environment `vault`, and must not raise the alert for accessing another
     // environment.
     match EnvironmentName::parse(&environment) {
@@ -92,14 +92,14 @@ fn check_native(ctx: &RequestContext<'_>, command: &Command) -> Result<(), Rejec
     let check_secret =
         |capability: Capability, environment: &EnvironmentName, path: &SecretPath, (operation, part): (AclCapability, &str)| {
             let path = path.as_str();
-            if ctx.state.may_use_endpoint(&ctx.access(), capability, (environment, path), (operation, part)) {
+            if ctx.state.may_use_endpoint(&ctx.access(), capability, environment, path, operation, part) {
                 return Ok(());
             }
             let why = format!("no Vault policy of the token allows {} on the secret's path below {part}/", operation.word());
-            Err(ctx.classify_denial(environment, path, denial(ctx, capability.word(), (environment.as_str(), path), why)))
+            Err(ctx.classify_denial(environment, path, denial(ctx, capability.word(), environment.as_str(), path, why)))
         };
     let check_token = |path: &str| match ctx.state.denies_own_token(ctx.token, path) {
-        true => Err(denial(ctx, "tokens", ("", &ctx.token.accessor.to_string()), format!("a Vault policy denies {path}"))),
+        true => Err(denial(ctx, "tokens", "", &ctx.token.accessor.to_string(), format!("a Vault policy denies {path}"))),
         false => Ok(()),
     };
     match command {
@@ -156,7 +156,7 @@ pub(in crate::decide) fn check_effects(ctx: &RequestContext<'_>, events: &[Event
         let Some(subject) = protected.filter(|_| ctx.delegation().is_some()) else { continue };
         if !ctx.state.evaluate(&AccessContext { vault: None, ..ctx.access() }, capability, None, &subject).is_allowed() {
             let why = "it has native policies or belongs to another namespace, so a Vault policy cannot manage it".to_owned();
-            return Err(denial(ctx, capability.word(), ("", event.audit_target().subject), why));
+            return Err(denial(ctx, capability.word(), "", event.audit_target().subject, why));
         }
     }
     Ok(())
@@ -168,7 +168,7 @@ fn protected_token(ctx: &RequestContext<'_>, request: &AclRequest, accessor: &Ac
     let token = state.token_by_accessor(accessor).filter(|token| token.is_valid_at(ctx.context.stamp))?;
     let is_own = state.lineage(token).any(|ancestor| ancestor.accessor == ctx.token.accessor);
     let policies = [token.policies.clone(), state.policies_by_entity(token)].concat();
-    let is_managed = state.manages(ctx.token, request, (&policies, &token.roles))
+    let is_managed = state.manages(ctx.token, request, &policies, &token.roles)
         && request.namespace.as_ref().is_none_or(|namespace| state.is_token_of(namespace, token));
     (!is_own && !is_managed).then(|| token.principal.to_string())
 }
@@ -190,10 +190,10 @@ fn affects_native_login(ctx: &RequestContext<'_>, request: &AclRequest, changes:
         .collect();
     let mut principals = [before, &after].into_iter().flat_map(|entities| entities.principals_below(touched.clone()));
     let policies: Vec<PolicyName> = touched.iter().flat_map(|id| before.policies_of(*id)).collect();
-    !state.manages(ctx.token, request, (&policies, &[])) || principals.any(|who| !state.manages_login(ctx.token, request, &who))
+    !state.manages(ctx.token, request, &policies, &[]) || principals.any(|who| !state.manages_login(ctx.token, request, &who))
 }
 
-fn denial(ctx: &RequestContext<'_>, capability: &str, (environment, subject): (&str, &str), why: String) -> Rejection {
+fn denial(ctx: &RequestContext<'_>, capability: &str, environment: &str, subject: &str, why: String) -> Rejection {
     Rejection::Denied {
         principal: ctx.token.principal.to_string(),
         capability: capability.to_owned(),

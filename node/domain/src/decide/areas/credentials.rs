@@ -44,7 +44,7 @@ pub(in crate::decide) fn accompanying_records(state: &State, token: &Token, even
     let name = user_principal(&user.name);
     let mut records = Vec::new();
     if state.members().level() >= CONTROLS_LEVEL {
-        records.push(Event::Area(AreaEvent::Credentials(history_after(state, token, (&name, change), now))));
+        records.push(Event::Area(AreaEvent::Credentials(history_after(state, token, &name, change, now))));
     } else if change == Change::Password {
         // Until all members support this area, a reset can be recorded only as a break-glass event.
         for profile in state.areas.break_glass.profiles().filter(|profile| profile.is_approver_or_reviewer(&name)) {
@@ -135,7 +135,7 @@ fn history_of(state: &State, user: &PrincipalName) -> ResetHistory {
     })
 }
 
-fn history_after(state: &State, token: &Token, (user, change): (&PrincipalName, Change), now: Stamp) -> CredentialsEvent {
+fn history_after(state: &State, token: &Token, user: &PrincipalName, change: Change, now: Stamp) -> CredentialsEvent {
     let mut history = history_of(state, user);
     match change {
         Change::OwnPassword => history.is_password_own = true,

@@ -25,7 +25,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &ExposuresCommand) -> De
     let events = match command {
         ExposuresCommand::Report { cause, versions } => report(ctx, cause, versions)?,
         ExposuresCommand::SignOff { environment, path, version, causes, reason } => {
-            sign_off(ctx, (environment, path, *version), causes, reason)?
+            sign_off(ctx, environment, path, *version, causes, reason)?
         }
         ExposuresCommand::SignOffAccount { account, leavers, reason } => sign_off_account(ctx, account, leavers, reason)?,
     };
@@ -105,7 +105,9 @@ fn report(ctx: &RequestContext<'_>, cause: &ExposureCause, versions: &[(VersionI
 
 fn sign_off(
     ctx: &RequestContext<'_>,
-    (environment, path, expected): (&EnvironmentName, &SecretPath, Option<u64>),
+    environment: &EnvironmentName,
+    path: &SecretPath,
+    expected: Option<u64>,
     wanted: &[ExposureCause],
     reason: &str,
 ) -> Events {
@@ -130,7 +132,7 @@ fn sign_off(
             ExposureCause::BreakGlass(id) => state.areas.break_glass.incident(*id).map(|incident| &incident.request.requester),
             cause => cause.principal(),
         };
-        involved.map_or(Ok(()), |name| check_independent(ctx, name, (environment.as_str(), path.as_str())))?;
+        involved.map_or(Ok(()), |name| check_independent(ctx, name, environment.as_str(), path.as_str()))?;
     }
     let environment = environment.clone();
     let path = path.clone();
@@ -141,7 +143,7 @@ fn sign_off(
 fn sign_off_account(ctx: &RequestContext<'_>, account: &PrincipalName, leavers: &[PrincipalName], reason: &str) -> Events {
     for name in std::iter::once(account).chain(leavers) {
         ctx.permit_system(Capability::Identities, name.as_str())?;
-        check_independent(ctx, name, ("the system", account.as_str()))?;
+        check_independent(ctx, name, "the system", account.as_str())?;
     }
     let reason = parse_reason(reason)?;
     let has_set_up = |leaver: &&PrincipalName| {
@@ -160,7 +162,8 @@ fn sign_off_account(ctx: &RequestContext<'_>, account: &PrincipalName, leavers: 
 fn check_independent(
     ctx: &RequestContext<'_>,
     involved: &PrincipalName,
-    (environment, subject): (&str, &str),
+    environment: &str,
+    subject: &str,
 ) -> Result<(), Rejection> {
     let logins = ctx.state.leaver(involved).principals;
     let mut callers = ctx.state.lineage_principals(ctx.token).into_iter().chain([&ctx.token.principal]);

@@ -38,12 +38,12 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &LeasesCommand) -> Decid
             // Skips leases that are already being revoked, unless that has failed: those are retried now.
             let revocable = leases.into_iter().filter(|lease| lease.phase != Phase::Ending || lease.failures > 0);
             let event = |environment, subject, leases| LeasesEvent::Revoked { environment, about: subject, leases };
-            close_leases((environment, &selector, Operation::LeaseRevoke), revocable, event)
+            close_leases(environment, &selector, Operation::LeaseRevoke, revocable, event)
         }
         LeasesCommand::Forget { environment, which: selector } => {
             let leases = ctx.leases_for(&environment, &selector, Capability::Governance)?;
             let event = |environment, subject, leases| LeasesEvent::Forgotten { environment, about: subject, leases };
-            close_leases((environment, &selector, Operation::LeaseForget), leases.into_iter(), event)
+            close_leases(environment, &selector, Operation::LeaseForget, leases.into_iter(), event)
         }
     }
 }
@@ -237,7 +237,9 @@ impl RequestContext<'_> {
 /// Records `event` for as many leases as fit in one record, and returns their count. The request is audited even if there are
 /// none.
 fn close_leases(
-    (environment, selector, operation): (EnvironmentName, &LeaseSelector, Operation),
+    environment: EnvironmentName,
+    selector: &LeaseSelector,
+    operation: Operation,
     leases: impl Iterator<Item = Arc<Lease>>,
     event: impl FnOnce(EnvironmentName, String, Vec<LeaseName>) -> LeasesEvent,
 ) -> DecideResult {

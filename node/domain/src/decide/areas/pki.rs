@@ -26,7 +26,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PkiCommand) -> DecideRe
             ctx.list(environment.clone(), FOLDER.to_owned(), Operation::PkiList)
         }
         PkiCommand::Of { environment, authority, ask: request } => {
-            let (target, ca) = authorize(ctx, (environment, authority), request)?;
+            let (target, ca) = authorize(ctx, environment, authority, request)?;
             decide_request(ctx, target, &ca, request)
         }
     }
@@ -37,21 +37,23 @@ pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &PkiCommand) -> Re
     match command {
         // A list request is always decided again.
         PkiCommand::List { .. } => Ok(()),
-        PkiCommand::Of { environment, authority, ask: request } => authorize(ctx, (environment, authority), request).map(drop),
+        PkiCommand::Of { environment, authority, ask: request } => authorize(ctx, environment, authority, request).map(drop),
     }
 }
 
 /// Authorizes a request to a CA. Returns its target and the CA's current state.
 fn authorize(
     ctx: &RequestContext<'_>,
-    (environment, authority): (&EnvironmentName, &PkiName),
+    environment: &EnvironmentName,
+    authority: &PkiName,
     request: &PkiAction,
 ) -> Result<(PkiTarget, Arc<Authority>), Rejection> {
     let ca = ca_or_default(ctx.state, environment, authority);
-    let target = PkiTarget::new(environment, authority, request.endpoint_in(&ca))?;
+    let (operation, endpoint) = request.endpoint_in(&ca);
+    let target = PkiTarget::new(environment, authority, operation, endpoint)?;
     ctx.permit_operation(target.operation, environment, target.subject.clone())?;
     for path in request.extra_paths() {
-        let other = PkiTarget::new(environment, authority, (target.operation, ca.canonical_path(&path)))?;
+        let other = PkiTarget::new(environment, authority, target.operation, ca.canonical_path(&path))?;
         ctx.permit_operation(other.operation, environment, other.subject)?;
     }
     Ok((target, ca))
@@ -62,7 +64,7 @@ fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, r
     let now = ctx.context.clock;
     match request {
         PkiAction::Look { .. } => done(PkiEvent::Looked { on: target }),
-        PkiAction::Add { how: source, keys, issuers } => add(ctx, target, ca, *source, (keys, issuers)),
+        PkiAction::Add { how: source, keys, issuers } => add(ctx, target, ca, *source, keys, issuers),
         PkiAction::Configure(change) => {
             check_ca_limit(ctx.state, &target)?;
             if let Some(issuer) = &change.issuer {
@@ -75,7 +77,7 @@ fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, r
         PkiAction::ChangeIssuer { issuer, name, revokes } => {
             let issuer = Issuer::clone(find_issuer(ca, issuer)?);
             if let Some(name) = name {
-                issuer_names::permit_renaming(ctx, &target, ca, (&issuer, name.as_str()))?;
+                issuer_names::permit_renaming(ctx, &target, ca, &issuer, name.as_str())?;
             }
             change_issuer(target, ca, issuer, name.as_ref(), revokes.then_some(now))
         }
@@ -98,7 +100,7 @@ fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, r
         }
         PkiAction::Issue(issuance) => {
             if !issuance.signing.is_role_bound() {
-                issuer_names::check_signer(ctx, &target, ca, (issuance.signing, issuance.issuer.as_str()))?;
+                issuer_names::check_signer(ctx, &target, ca, issuance.signing, issuance.issuer.as_str())?;
             }
             issue::issue(ctx, target, ca, issuance)
         }
@@ -110,8 +112,8 @@ fn decide_request(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, r
 }
 
 pub(super) fn system_command(state: &State, context: &Context, system_command: &PkiSystemCommand) -> DecideResult {
-    let (environment, authority, endpoint) = system_command.target();
-    let target = PkiTarget::new(environment, authority, endpoint)?;
+    let (environment, authority, (operation, endpoint)) = system_command.target();
+    let target = PkiTarget::new(environment, authority, operation, endpoint)?;
     let ca = ca_or_default(state, environment, authority);
     let now = context.clock;
     match system_command {
@@ -159,10 +161,11 @@ fn add(
     target: PkiTarget,
     ca: &Authority,
     source: CaSource,
-    (keys, issuers): (&[CaKey], &[Issuer]),
+    keys: &[CaKey],
+    issuers: &[Issuer],
 ) -> DecideResult {
     check_ca_limit(ctx.state, &target)?;
-    permit_sharing_keys(ctx, &target, ca, source, (keys, issuers))?;
+    permit_sharing_keys(ctx, &target, ca, source, keys, issuers)?;
     let environment_keys = &ctx.state.environment(&target.environment)?.metadata.keys;
     let mut new_keys = Vec::new();
     let mut new_issuers = Vec::new();
@@ -214,7 +217,8 @@ fn permit_sharing_keys(
     target: &PkiTarget,
     ca: &Authority,
     source: CaSource,
-    (keys, issuers): (&[CaKey], &[Issuer]),
+    keys: &[CaKey],
+    issuers: &[Issuer],
 ) -> Result<(), Rejection> {
     let requested = keys.iter().filter(|_| matches!(source, CaSource::Request { .. })).map(|key| &key.id);
     let new = issuers.iter().filter(|issuer| !ca.issuers.contains_key(&issuer.id)).map(|issuer| &issuer.key);
@@ -358,10 +362,10 @@ fn delete(target: PkiTarget, ca: &Authority, deletion: &PkiDeletion, now: ClockT
 
 /// Requires sign-verbatim permission on this issuer.
 fn permit_signing(ctx: &RequestContext<'_>, target: &PkiTarget, ca: &Authority, issuer: &str) -> Result<(), Rejection> {
-    let signing = SignMode::Verbatim.endpoint_in(ca, None, issuer);
-    let signing = PkiTarget::new(&target.environment, &target.authority, signing)?;
+    let (operation, endpoint) = SignMode::Verbatim.endpoint_in(ca, None, issuer);
+    let signing = PkiTarget::new(&target.environment, &target.authority, operation, endpoint)?;
     ctx.permit(Capability::Update, &target.environment, signing.subject)?;
-    issuer_names::check_signer(ctx, target, ca, (SignMode::Verbatim, issuer))
+    issuer_names::check_signer(ctx, target, ca, SignMode::Verbatim, issuer)
 }
 
 fn put_role(target: PkiTarget, ca: &Authority, role: &PkiRole, now: Stamp) -> DecideResult {

@@ -36,7 +36,7 @@ pub(super) fn system_command(state: &State, context: &Context, system_command: &
                 return Err(Rejection::invalid(format!("node {} is not a member, so it cannot sign", signature.node)));
             }
             let open = state.areas().proofs.open_round().filter(|open| open.id == *round && open.awaits(signature.node));
-            let completed = open.map(|open| complete(open, signature, (tiles, *tail), context.stamp)).transpose()?.flatten();
+            let completed = open.map(|open| complete(open, signature, tiles, *tail, context.stamp)).transpose()?.flatten();
             std::iter::once(ProofsEvent::Signed { round: *round, signature: signature.clone() }).chain(completed).collect()
         }
         ProofsSystemCommand::Publish { round, destination } => {
@@ -90,7 +90,8 @@ fn request(state: &State, first: u64, now: Stamp) -> Result<ProofsEvent, Rejecti
 fn complete(
     round: &Round,
     signature: &NodeSignature,
-    (tiles, tail): (&[Hash], Option<Hash>),
+    tiles: &[Hash],
+    tail: Option<Hash>,
     at: Stamp,
 ) -> Result<Option<ProofsEvent>, Rejection> {
     if round.base + tiles.len() as u64 != round.size / TILE_RECORDS || tail.is_none() != round.size.is_multiple_of(TILE_RECORDS) {

@@ -22,23 +22,23 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &SshCommand) -> DecideRe
     let ssh = &ctx.state.areas.ssh;
     match command {
         C::PutAuthority { environment, name, authority } => {
-            let target = authorize(ctx, Operation::SshAuthorityPut, (environment, name, PathKind::Authority))?;
+            let target = authorize(ctx, Operation::SshAuthorityPut, environment, name, PathKind::Authority)?;
             put_authority(ctx.state, target, authority)
         }
         C::ReadAuthority { environment, name } => {
-            let target = authorize(ctx, Operation::SshAuthorityRead, (environment, name, PathKind::Authority))?;
+            let target = authorize(ctx, Operation::SshAuthorityRead, environment, name, PathKind::Authority)?;
             find_authority(ctx.state, &target)?;
             record_read(Operation::SshAuthorityRead, target)
         }
         C::DeleteAuthority { environment, name } => {
-            let target = authorize(ctx, Operation::SshAuthorityDelete, (environment, name, PathKind::Authority))?;
+            let target = authorize(ctx, Operation::SshAuthorityDelete, environment, name, PathKind::Authority)?;
             find_authority(ctx.state, &target)?;
             done(SshEvent::AuthorityDeleted { place: target })
         }
         C::PutRole { environment, name, role } => {
-            let target = authorize(ctx, Operation::SshRolePut, (environment, name, PathKind::Role))?;
+            let target = authorize(ctx, Operation::SshRolePut, environment, name, PathKind::Role)?;
             // A role grants access to all hosts that trust its folder's CA, so its author needs permission to write that CA too.
-            authorize(ctx, Operation::SshAuthorityPut, (environment, &authority_for(name)?, PathKind::Authority))?;
+            authorize(ctx, Operation::SshAuthorityPut, environment, &authority_for(name)?, PathKind::Authority)?;
             role.check()?;
             let existing = ssh.role(environment, name);
             if existing.is_none() && ssh.roles(environment).count() >= limits::SSH_ROLES_MAX {
@@ -51,19 +51,19 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &SshCommand) -> DecideRe
             done(SshEvent::RolePut { place: target, role: Arc::new(SshRole { version, ..SshRole::clone(role) }) })
         }
         C::ReadRole { environment, name } => {
-            let target = authorize(ctx, Operation::SshRoleRead, (environment, name, PathKind::Role))?;
+            let target = authorize(ctx, Operation::SshRoleRead, environment, name, PathKind::Role)?;
             find_role(ctx.state, &target)?;
             record_read(Operation::SshRoleRead, target)
         }
         C::DeleteRole { environment, name } => {
-            let target = authorize(ctx, Operation::SshRoleDelete, (environment, name, PathKind::Role))?;
+            let target = authorize(ctx, Operation::SshRoleDelete, environment, name, PathKind::Role)?;
             find_role(ctx.state, &target)?;
             done(SshEvent::RoleDeleted { place: target })
         }
         C::ListRoles { environment, prefix } => ctx.list_for_ssh(environment, PathKind::Role, prefix, Operation::SshRoleList),
         C::Sign { environment, role, version, spec, issued } => {
             let kind = if *issued { PathKind::Issue } else { PathKind::Sign };
-            let target = authorize(ctx, Operation::SshSign, (environment, role, kind))?;
+            let target = authorize(ctx, Operation::SshSign, environment, role, kind)?;
             let existing = find_role(ctx.state, &target)?;
             if existing.version != *version {
                 return Err(conflict(role, existing.version, *version));
@@ -78,7 +78,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &SshCommand) -> DecideRe
             Ok((events, CommandReply::Written { version: ctx.seq(0).0, expires: Some(expires) }))
         }
         C::CreatePassword { environment, role, spec } => {
-            let target = authorize(ctx, Operation::SshPasswordCreate, (environment, role, PathKind::Password))?;
+            let target = authorize(ctx, Operation::SshPasswordCreate, environment, role, PathKind::Password)?;
             ctx.create_ssh_password(target, spec)
         }
         C::ListPasswords { environment, roles } => {
@@ -156,7 +156,7 @@ impl RequestContext<'_> {
         let is_in_scope = !self.access().is_out_of_scope(Some(environment));
         let others = selected.iter().filter(|password| !is_in_scope || password.created_by != self.token.principal);
         for role in others.map(|password| &password.role).collect::<BTreeSet<_>>() {
-            authorize(self, operation, (environment, role, PathKind::Password))?;
+            authorize(self, operation, environment, role, PathKind::Password)?;
         }
         let subject = format!("{}{roles}", PathKind::Password.folder());
         let count = selected.len() as u64;
@@ -175,7 +175,8 @@ impl RequestContext<'_> {
 pub(in crate::decide) fn redeem_otp(
     state: &State,
     context: &Context,
-    (environment, folder): (&EnvironmentName, &str),
+    environment: &EnvironmentName,
+    folder: &str,
     hash: &TokenHash,
 ) -> DecideResult {
     state.check_level(Operation::SshPasswordUse)?;
@@ -217,7 +218,9 @@ fn record_read(operation: Operation, target: SshTarget) -> DecideResult {
 fn authorize(
     ctx: &RequestContext<'_>,
     operation: Operation,
-    (environment, name, kind): (&EnvironmentName, &SecretPath, PathKind),
+    environment: &EnvironmentName,
+    name: &SecretPath,
+    kind: PathKind,
 ) -> Result<SshTarget, Rejection> {
     let target = SshTarget::new(environment, name, kind)?;
     ctx.permit_operation(operation, environment, target.subject.clone())?;

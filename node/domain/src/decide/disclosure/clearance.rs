@@ -74,7 +74,8 @@ impl State {
         &self,
         access: &AccessContext<'_>,
         environment: &EnvironmentName,
-        (secret, version): (&Secret, &'a Version),
+        secret: &Secret,
+        version: &'a Version,
     ) -> Option<Clearance<'a>> {
         let admitted = Gate::new(self, access.now, Recipient::Scanner(access)).admit(environment, &secret.path);
         (admitted.is_ok() && version.state != VersionState::Destroyed).then_some(Clearance(&version.seal))

@@ -65,7 +65,7 @@ pub(super) fn records(ctx: &RequestContext<'_>, events: &[Event], budget: &mut R
             let Some(changed) = changed.secret_by_id(secret.id) else { continue };
             let previous = destinations(state, environment, secret);
             for destination in destinations(&after, environment, changed).iter().filter(|found| !previous.contains(found)) {
-                permit(ctx, (environment, scope), secret, destination)?;
+                permit(ctx, environment, scope, secret, destination)?;
                 if !after.holds_value(environment, secret.id, changed.newest) {
                     continue;
                 }
@@ -150,7 +150,8 @@ fn connection_of<'a>(state: &'a State, environment: &EnvironmentName, schedule: 
 
 fn permit(
     ctx: &RequestContext<'_>,
-    (environment, scope): (&EnvironmentName, Scope<'_>),
+    environment: &EnvironmentName,
+    scope: Scope<'_>,
     secret: &Secret,
     destination: &Destination<'_>,
 ) -> Result<(), Rejection> {
@@ -213,7 +214,7 @@ impl RequestContext<'_> {
         scope: Scope<'_>,
     ) -> Result<(), Rejection> {
         let is_prefix = matches!(scope, Scope::Prefix(_));
-        if !self.state.grants_of(self.token).is_conditional(capability, environment, (scope.start(), is_prefix)) {
+        if !self.state.grants_of(self.token).is_conditional(capability, environment, scope.start(), is_prefix) {
             return Ok(());
         }
         Err(Rejection::Denied {

@@ -107,7 +107,7 @@ impl<'a> Gate<'a> {
                     .tokens()
                     .any(|token| token.principal == *creator && state.is_active_at(token, self.now) && has_changed(token))
         };
-        if state.could_access(creator, Capability::Read, (environment, &[path.as_str()]), self.now) || !has_credential() {
+        if state.could_access(creator, Capability::Read, environment, &[path.as_str()], self.now) || !has_credential() {
             return Ok(());
         }
         Err(Rejection::Denied {

@@ -52,7 +52,9 @@ pub(crate) fn approval_request(
 /// Tells the requester what became of a request. `outcome` is its new state, such as `rejected`.
 pub(crate) fn approval_outcome(
     state: &State,
-    (noun, id, requester): (&str, u64, &PrincipalName),
+    noun: &str,
+    id: u64,
+    requester: &PrincipalName,
     outcome: &str,
     by: Option<&PrincipalName>,
     reason: &str,

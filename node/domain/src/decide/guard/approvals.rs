@@ -53,8 +53,10 @@ impl RequestContext<'_> {
     /// That is not rejected, because an administrator may have created the tokens for two people.
     pub(in crate::decide) fn same_person_alert(
         &self,
-        (kind, what): (AlertKind, &str),
-        (requester, creators): (&PrincipalName, &[PrincipalName]),
+        kind: AlertKind,
+        what: &str,
+        requester: &PrincipalName,
+        creators: &[PrincipalName],
         approved_by: &[PrincipalName],
     ) -> Option<Event> {
         let who = &self.token.principal;
@@ -99,7 +101,7 @@ impl State {
     #[must_use]
     pub fn approvals<'a>(&self, plan: &'a Promotion, now: Stamp) -> Approvals<'a> {
         let paths: Vec<_> = plan.items.iter().map(|item| item.to.as_str()).collect();
-        self.approvals_on((&plan.to, &paths), &plan.requested_by, &plan.approved_by, now)
+        self.approvals_on(&plan.to, &paths, &plan.requested_by, &plan.approved_by, now)
     }
 
     /// Like `approvals`, for an emergency rotation.
@@ -111,17 +113,18 @@ impl State {
         now: Stamp,
     ) -> Approvals<'a> {
         let paths: Vec<_> = emergency.paths.iter().map(SecretPath::as_str).collect();
-        self.approvals_on((environment, &paths), &emergency.asked_by, &emergency.approved_by, now)
+        self.approvals_on(environment, &paths, &emergency.asked_by, &emergency.approved_by, now)
     }
 
     fn approvals_on<'a>(
         &self,
-        scope: (&EnvironmentName, &[&str]),
+        environment: &EnvironmentName,
+        paths: &[&str],
         requested_by: &PrincipalName,
         approved_by: &'a [PrincipalName],
         now: Stamp,
     ) -> Approvals<'a> {
-        self.count_people(requested_by, approved_by, now, |who| self.could_approve(who, scope, now))
+        self.count_people(requested_by, approved_by, now, |who| self.could_approve(who, environment, paths, now))
     }
 
     /// Counts each person once and excludes the requester, whichever logins they use. Two logins may turn out to be one person
@@ -153,11 +156,12 @@ impl State {
         &self,
         who: &PrincipalName,
         capability: Capability,
-        (environment, paths): (&EnvironmentName, &[&str]),
+        environment: &EnvironmentName,
+        paths: &[&str],
         now: Stamp,
     ) -> bool {
         let by_login = next_login(&self.identity, who)
-            .is_some_and(|grants| paths.iter().all(|path| self.login_could((who, grants), capability, Some(environment), path)));
+            .is_some_and(|grants| paths.iter().all(|path| self.login_could(who, grants, capability, Some(environment), path)));
         let by_token = |token: &Token| paths.iter().all(|path| self.token_could(token, capability, Some(environment), path));
         by_login || self.tokens_of(who).any(|token| self.is_active_at(token, now) && by_token(token))
     }

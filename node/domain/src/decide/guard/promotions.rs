@@ -90,8 +90,7 @@ impl RequestContext<'_> {
         self.permit_approval(plan)?;
         let creators = self.state.guard.promotions.creators(id);
         let is_protected = self.state.areas.changes.approvals_for(&plan.to, plan.items_to_write().map(|item| &item.to)) > 0;
-        let same_person =
-            self.why_not_independent("a promotion", (&plan.requested_by, creators, plan.created), &plan.approved_by);
+        let same_person = self.why_not_independent("a promotion", &plan.requested_by, creators, plan.created, &plan.approved_by);
         if let Some(why) = same_person.or_else(|| approvers::why_unconfirmed(self).filter(|_| is_protected)) {
             return Err(self.promotion_denied(plan, "approve", &why));
         }
@@ -104,10 +103,10 @@ impl RequestContext<'_> {
         }
         let mut events = vec![Event::Guard(GuardEvent::PromotionApproved { promotion: id, to: plan.to.clone() })];
         if self.state.approvals(plan, self.context.stamp).valid.len() + 1 == self.state.approvals_needed(plan) as usize {
-            events.extend(alerts::approval_outcome(self.state, ("promote", id, &plan.requested_by), "approved", Some(who), ""));
+            events.extend(alerts::approval_outcome(self.state, "promote", id, &plan.requested_by, "approved", Some(who), ""));
         }
         let what = format!("promotion {id} to {}", plan.to);
-        events.extend(self.same_person_alert((AlertKind::Promotion, &what), (&plan.requested_by, creators), &plan.approved_by));
+        events.extend(self.same_person_alert(AlertKind::Promotion, &what, &plan.requested_by, creators, &plan.approved_by));
         Ok((events, CommandReply::Done))
     }
 
@@ -118,7 +117,7 @@ impl RequestContext<'_> {
             return Err(Rejection::invalid(format!("a reason is at most {} bytes", limits::TEXT_BYTES_MAX)));
         }
         let by = Some(&self.token.principal);
-        let notification = alerts::approval_outcome(self.state, ("promote", id, &plan.requested_by), "rejected", by, &reason);
+        let notification = alerts::approval_outcome(self.state, "promote", id, &plan.requested_by, "rejected", by, &reason);
         let event = GuardEvent::PromotionRejected { promotion: id, to: plan.to.clone(), reason };
         Ok((std::iter::once(Event::Guard(event)).chain(notification).collect(), CommandReply::Done))
     }

@@ -68,7 +68,8 @@ impl RequestContext<'_> {
     pub(crate) fn check_stored_value(
         &self,
         environment: &EnvironmentName,
-        (path, kind): (&SecretPath, SecretType),
+        path: &SecretPath,
+        kind: SecretType,
         secret: &Secret,
         value_check: Option<&StoredValueCheck>,
     ) -> Result<(Option<Event>, Option<Event>), Rejection> {

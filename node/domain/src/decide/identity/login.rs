@@ -73,16 +73,16 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
         LoginCommand::Flawed { rejection, .. } => Err(rejection.clone()),
         login => match authenticate(state, context, login) {
             Some(Ok((event, mut token))) => {
-                let person_records = match check_person(state, context, (login, report), &mut token) {
+                let person_records = match check_person(state, context, login, report, &mut token) {
                     // Uses the generic failure message, so as not to reveal that the user is disabled.
                     Err(Rejection::NotLoggedIn(_)) => return Err(refusal(state, login)),
                     checked => checked?,
                 };
-                let with_attributes = match login {
+                let (token, attributes) = match login {
                     LoginCommand::Directory(login) => super::ldap::apply_settings(login, token),
                     _ => (apply_use_limit(state, token), None),
                 };
-                let (token, attributes) = apply_mount_limits(state, context.address, with_attributes)?;
+                let (token, attributes) = apply_mount_limits(state, context.address, token, attributes)?;
                 let mut events = vec![login_record(state, login, event)];
                 events.extend(attach_attributes(state, super::admit(state, context, token)?, attributes));
                 events.extend(person_records);
@@ -98,14 +98,15 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
 fn check_person(
     state: &State,
     context: &Context,
-    (login, report): (&LoginCommand, Option<&ProviderReport>),
+    login: &LoginCommand,
+    report: Option<&ProviderReport>,
     token: &mut Token,
 ) -> Result<Vec<Event>, Rejection> {
     if state.is_disabled(token) {
         return Err(Rejection::NotLoggedIn("their entity is disabled".to_owned()));
     }
     match report {
-        Some(ProviderReport::Stated(statement)) => apply_statement(state, context, (login, statement), token),
+        Some(ProviderReport::Stated(statement)) => apply_statement(state, context, login, statement, token),
         Some(ProviderReport::Refused(cause)) => Err(Rejection::NotLoggedIn(cause.clone())),
         None => Ok(Vec::new()),
     }
@@ -179,7 +180,7 @@ pub(crate) fn failure_events(state: &State, context: &Context, command: &LoginCo
             let Some(ProviderReport::Refused(why)) = report else { return vec![failed] };
             vec![failed, people::refusal_record(&login.describe().2, why)]
         }
-        Some(Ok((_, mut token))) if report.is_some() => match check_person(state, context, (login, report), &mut token) {
+        Some(Ok((_, mut token))) if report.is_some() => match check_person(state, context, login, report, &mut token) {
             Err(Rejection::NotLoggedIn(why)) => {
                 vec![people::refusal_record(token.principal.as_str(), &format!("{}: {why}", state.label(&token.principal)))]
             }

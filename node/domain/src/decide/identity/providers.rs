@@ -16,7 +16,8 @@ use crate::token::Token;
 pub(super) fn apply_statement(
     state: &State,
     context: &Context,
-    (login, statement): (&LoginCommand, &ProviderAssertion),
+    login: &LoginCommand,
+    statement: &ProviderAssertion,
     token: &mut Token,
 ) -> Result<Vec<Event>, Rejection> {
     state.check_feature(PEOPLE_LEVEL, "a login with a provider's statement")?;

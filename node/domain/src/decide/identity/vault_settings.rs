@@ -34,7 +34,8 @@ pub(super) fn apply_use_limit(state: &State, mut token: Token) -> Token {
 pub(super) fn apply_mount_limits(
     state: &State,
     address: Option<IpAddr>,
-    (mut token, mut attributes): (Token, Option<TokenAttributes>),
+    mut token: Token,
+    mut attributes: Option<TokenAttributes>,
 ) -> Result<(Token, Option<TokenAttributes>), Rejection> {
     let limits = state.token_limits(&token);
     cap_ttl(&mut token, &limits);

@@ -54,7 +54,8 @@ impl RequestContext<'_> {
         environment: &EnvironmentName,
         reason: &str,
         paths: Vec<SecretPath>,
-        (events, versions): (Vec<Event>, Vec<u64>),
+        events: Vec<Event>,
+        versions: Vec<u64>,
     ) -> DecideResult {
         self.check_emergency_quota(environment)?;
         let paths = paths.into_iter().zip(&versions).filter(|(_, version)| **version > 0);
@@ -96,8 +97,13 @@ impl RequestContext<'_> {
         let emergency = self.emergency_to_review(environment, id)?;
         let now = self.context.stamp;
         let who = &self.token.principal;
-        let request = (&emergency.asked_by, emergency.makers.as_slice(), emergency.asked);
-        let why = self.why_not_independent("an emergency", request, &emergency.approved_by);
+        let why = self.why_not_independent(
+            "an emergency",
+            &emergency.asked_by,
+            emergency.makers.as_slice(),
+            emergency.asked,
+            &emergency.approved_by,
+        );
         if let Some(why) = why.or_else(|| self.why_lapsed(environment, emergency)) {
             return Err(Rejection::Denied {
                 principal: who.to_string(),
@@ -122,15 +128,20 @@ impl RequestContext<'_> {
         }
         let approved = RotationEvent::EmergencyApproved { environment: environment.clone(), emergency: id, is_enough };
         let what = format!("emergency {id} in {environment}");
-        let origin = (&emergency.asked_by, emergency.makers.as_slice());
-        let warning = self.same_person_alert((AlertKind::Rotation, &what), origin, &emergency.approved_by);
+        let warning = self.same_person_alert(
+            AlertKind::Rotation,
+            &what,
+            &emergency.asked_by,
+            emergency.makers.as_slice(),
+            &emergency.approved_by,
+        );
         let approved = std::iter::once(Event::Rotation(approved)).chain(warning);
         if !is_enough {
             return Ok((approved.collect(), CommandReply::Done));
         }
         let Emergency { paths, reason, asked_by: requester, .. } = &**emergency;
         let reason = limits::truncate(format!("requested by {requester}: {reason}"), limits::TEXT_BYTES_MAX);
-        let (rotations, versions) = self.request_rotations(environment, paths, (reason.as_str(), true), Capability::Approve)?;
+        let (rotations, versions) = self.request_rotations(environment, paths, reason.as_str(), true, Capability::Approve)?;
         let alert = self.emergency_started_alert(environment, &versions, &reason);
         Ok((approved.chain(rotations).chain(alert).collect(), CommandReply::Versions(versions)))
     }
@@ -140,7 +151,7 @@ impl RequestContext<'_> {
     fn why_lapsed(&self, environment: &EnvironmentName, emergency: &Emergency) -> Option<String> {
         let requester = &emergency.asked_by;
         let paths = emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>();
-        let is_allowed = self.state.could_access(requester, Capability::Update, (environment, &paths), self.context.stamp);
+        let is_allowed = self.state.could_access(requester, Capability::Update, environment, &paths, self.context.stamp);
         (!is_allowed).then(|| {
             let requester = self.state.label(requester);
             format!("{requester} requested it, but no longer has permission to rotate all of those secrets: request it again")

@@ -263,9 +263,9 @@ impl RequestContext<'_> {
                 limits::TEXT_BYTES_MAX
             )));
         }
-        let (mut events, versions) = self.request_rotations(environment, &paths, (reason, is_emergency), Capability::Update)?;
+        let (mut events, versions) = self.request_rotations(environment, &paths, reason, is_emergency, Capability::Update)?;
         if is_emergency && self.state.rotation.environment(environment).approvals > 0 {
-            return self.request_approval(environment, reason, paths, (events, versions));
+            return self.request_approval(environment, reason, paths, events, versions);
         }
         events.extend(is_emergency.then(|| self.emergency_started_alert(environment, &versions, reason)).flatten());
         Ok((events, CommandReply::Versions(versions)))
@@ -277,7 +277,8 @@ impl RequestContext<'_> {
         &self,
         environment: &EnvironmentName,
         paths: &[SecretPath],
-        (reason, is_emergency): (&str, bool),
+        reason: &str,
+        is_emergency: bool,
         capability: Capability,
     ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
         let mut events = Vec::with_capacity(paths.len());

@@ -90,7 +90,7 @@ impl State {
         let writer = secret.live().map(|newest| &newest.created_by);
         writer.is_some_and(|writer| {
             [SYSTEM_PRINCIPAL, ROOT].contains(&writer.as_str())
-                || self.could_access(writer, Capability::Read, (environment, &[path.as_str()]), self.stamp())
+                || self.could_access(writer, Capability::Read, environment, &[path.as_str()], self.stamp())
         })
     }
 }

@@ -52,25 +52,27 @@ impl State {
     /// The verdict for a token with Vault policies. `by_rules` is that of its native policies.
     pub(crate) fn evaluate_with_acl(
         &self,
-        (access, grants): (&AccessContext<'_>, &Grants),
+        access: &AccessContext<'_>,
+        grants: &Grants,
         target: Target<'_>,
         extent: Extent,
         by_rules: Verdict,
     ) -> Verdict {
-        let is_outside_binding = access.is_out_of_scope(target.1);
+        let (capability, environment, subject) = target;
+        let is_outside_binding = access.is_out_of_scope(environment);
         let decision = access.vault.and_then(|request| Some((request, self.acl(access.token, request)?.evaluate(request))));
         let is_denied = matches!(by_rules, Verdict::Denied(_));
         match decision {
             Some((request, AclDecision::Delegated { rule, has_sudo })) if !is_denied => {
-                let is_inside = !is_outside_binding || (target.1.is_none() && is_in_own_namespace(access.token, request));
-                if is_inside && self.delegates(access.token, Delegation { request, has_sudo }, target) {
+                let is_inside = !is_outside_binding || (environment.is_none() && is_in_own_namespace(access.token, request));
+                if is_inside && self.delegates(access.token, Delegation { request, has_sudo }, capability, environment, subject) {
                     return Verdict::Allowed(rule);
                 }
                 if is_outside_binding { Verdict::OutOfScope } else { by_rules }
             }
             _ if is_outside_binding => Verdict::OutOfScope,
             _ if is_denied => by_rules,
-            _ => match self.evaluate_native((access.token, grants), target, extent) {
+            _ => match self.evaluate_native(access.token, grants, target, extent) {
                 denied @ Verdict::Denied(_) => denied,
                 allowed @ Verdict::Allowed(_) if matches!(decision, None | Some((_, AclDecision::Default))) => allowed,
                 _ => by_rules,
@@ -78,7 +80,14 @@ impl State {
         }
     }
 
-    fn delegates(&self, token: &Token, delegation: Delegation<'_>, (capability, environment, subject): Target<'_>) -> bool {
+    fn delegates(
+        &self,
+        token: &Token,
+        delegation: Delegation<'_>,
+        capability: Capability,
+        environment: Option<&EnvironmentName>,
+        subject: &str,
+    ) -> bool {
         let request = delegation.request;
         let Some(environment) = environment else { return self.delegates_in_system(token, delegation, capability, subject) };
         let is_inside =
@@ -157,7 +166,7 @@ impl State {
     }
 
     /// Whether the request could grant all these policies and roles, and so may manage a login or token that has them.
-    pub(crate) fn manages(&self, token: &Token, request: &AclRequest, (policies, roles): (&[PolicyName], &[RoleName])) -> bool {
+    pub(crate) fn manages(&self, token: &Token, request: &AclRequest, policies: &[PolicyName], roles: &[RoleName]) -> bool {
         policies.iter().all(|name| self.is_grantable(request, name) || self.has_policy(token, name))
             && roles.iter().all(|role| token.roles.contains(role))
     }
@@ -171,7 +180,7 @@ impl State {
                 LoginSource::CertRole(role) => &role.grants,
                 LoginSource::Issuer(issuer) => &issuer.grants,
             };
-            self.manages(token, request, (&grants.policies, &grants.roles))
+            self.manages(token, request, &grants.policies, &grants.roles)
         })
     }
 
@@ -187,13 +196,13 @@ impl State {
         let logins = [user_principal(&name), machine_principal(&name)];
         let by_entity: Vec<PolicyName> =
             logins.iter().flat_map(|principal| self.areas.entities.login_policies(principal)).collect();
-        self.manages(token, request, (&by_entity, &[]))
-            && grants.into_iter().flatten().all(|grants| self.manages(token, request, (&grants.policies, &grants.roles)))
+        self.manages(token, request, &by_entity, &[])
+            && grants.into_iter().flatten().all(|grants| self.manages(token, request, &grants.policies, &grants.roles))
     }
 
     /// Whether a new token may have this name: no login uses it, nor any token that the request may not manage.
     pub(crate) fn is_free_principal(&self, token: &Token, request: &AclRequest, name: &str) -> bool {
-        let is_managed = |other: &Token| self.manages(token, request, (&other.policies, &other.roles));
+        let is_managed = |other: &Token| self.manages(token, request, &other.policies, &other.roles);
         PrincipalName::parse(name).is_ok_and(|name| name.as_str() != ROOT && self.identity.login_source(&name).is_none())
             && self.tokens().filter(|other| other.principal.as_str() == name).all(is_managed)
     }

@@ -12,7 +12,7 @@ use crate::token::Token;
 
 impl State {
     /// The verdict of the token's Vault policies alone.
-    pub(super) fn evaluate_native(&self, (token, grants): (&Token, &Grants), target: Target<'_>, extent: Extent) -> Verdict {
+    pub(super) fn evaluate_native(&self, token: &Token, grants: &Grants, target: Target<'_>, extent: Extent) -> Verdict {
         let (capability, Some(environment), subject) = target else { return Verdict::NoRule };
         let token_path = match (environment.as_str(), capability, subject) {
             (VAULT_ENV, Capability::Tokens, OWN_TOKENS) => Some("auth/token/create"),
@@ -43,8 +43,10 @@ impl State {
         &self,
         access: &AccessContext<'_>,
         capability: Capability,
-        (environment, path): (&EnvironmentName, &str),
-        (operation, endpoint): (AclCapability, &str),
+        environment: &EnvironmentName,
+        path: &str,
+        operation: AclCapability,
+        endpoint: &str,
     ) -> bool {
         let grants = self.grants_of(access.token);
         let (Some(acl), Some(found)) =

@@ -159,7 +159,7 @@ impl State {
             _ => (DATABASE, "config/", subject.strip_prefix(CONNECTIONS).or_else(|| subject.strip_prefix(ADMINISTRATORS))?),
         };
         let found = self.find_mounts(environment, engine, name);
-        Some(found.map(|found| routes_for_engine(capability, (engine, action), &found)).unwrap_or_default())
+        Some(found.map(|found| routes_for_engine(capability, engine, action, &found)).unwrap_or_default())
     }
 }
 
@@ -178,7 +178,7 @@ fn routes_for_secret(capability: Capability, found: &MountedPath) -> Vec<Route> 
 
 /// Vault permissions to use a key, role or CA also apply through gRPC. Permissions to configure them do not, because one native
 /// capability covers several Vault requests.
-fn routes_for_engine(capability: Capability, (engine, action): (&str, &str), found: &MountedPath) -> Vec<Route> {
+fn routes_for_engine(capability: Capability, engine: &str, action: &str, found: &MountedPath) -> Vec<Route> {
     use Capability::{Create, Delete, Destroy, Governance, List, Read, Update};
     let name = found.name.as_str();
     let (operation, grants) = match (engine, action, capability) {

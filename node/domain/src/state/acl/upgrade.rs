@@ -147,12 +147,13 @@ impl State {
             if environment.is_some_and(|env| is_internal(env, &subject)) {
                 continue;
             }
-            for capability in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
-                let requests = self.former_requests(capability.0, environment, &subject);
-                let whole = self.changes_at(after, &access, capability, (environment, &glob));
+            for (capability, word) in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
+                let requests = self.former_requests(capability, environment, &subject);
+                let whole = self.changes_at(after, &access, capability, word, environment, &glob);
                 let is_new = |part: &Change| !whole.iter().any(|known| (known.0, known.1, known.3) == (part.0, part.1, part.3));
                 for part in overlapping_parts(&glob, &requests, &patterns) {
-                    changes.extend(self.changes_at(after, &access, capability, (environment, &part)).into_iter().filter(is_new));
+                    changes
+                        .extend(self.changes_at(after, &access, capability, word, environment, &part).into_iter().filter(is_new));
                 }
                 changes.extend(whole);
                 compared.extend(requests);
@@ -167,8 +168,10 @@ impl State {
         &self,
         after: &State,
         access: &AccessContext<'_>,
-        (capability, word): (Capability, &'static str),
-        (environment, glob): (Option<&EnvironmentName>, &str),
+        capability: Capability,
+        word: &'static str,
+        environment: Option<&EnvironmentName>,
+        glob: &str,
     ) -> Vec<Change> {
         let subject = pattern::sample(glob);
         let [was_allowed, is_allowed] =

@@ -46,8 +46,10 @@ impl State {
         let source_env = source_env.clone();
         let is_pruned = found.version(number).is_none();
         let newest = found.newest;
-        if origin.generated != GeneratedFor::No {
-            self.rotation.inherit_generator((&source_env, source), (environment, path), (*secret, *version), &mut self.digest);
+        if origin.generated != GeneratedFor::No
+            && let Some(schedule) = self.rotation.generator_of(&source_env, source)
+        {
+            self.rotation.inherit_generator(&schedule, environment, path, *secret, *version, &mut self.digest);
         }
         // A snapshot brings back a forgotten credential. The reader of any pruned version may know it.
         for fingerprint in sealed.reuse.credentials().iter().filter(|_| is_pruned) {

@@ -53,7 +53,7 @@ impl Journal {
     }
 
     /// `ms` counts from [`START`].
-    fn add(&mut self, ms: u64, (actor, source): Client<'_>, (secret, subject): (u64, &str), what: (Operation, Outcome, &[u8])) {
+    fn add(&mut self, ms: u64, actor: &str, source: &str, secret: u64, subject: &str, what: (Operation, Outcome, &[u8])) {
         self.seq += 1;
         let (operation, outcome, detail) = what;
         let leaf = Leaf {
@@ -95,7 +95,7 @@ impl Journal {
         what: (Operation, Outcome, &[u8]),
     ) {
         for (index, secret) in (0..).zip(secrets) {
-            self.add(second * 1000 + index * 100, client, (secret, &format!("s{secret}")), what);
+            self.add(second * 1000 + index * 100, client.0, client.1, secret, &format!("s{secret}"), what);
         }
     }
 

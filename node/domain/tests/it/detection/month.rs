@@ -37,7 +37,8 @@ fn plant(number: u64, day: u64, workload: &mut Workload) -> Incident {
     let start = workload.principals[person].seconds;
     let second = day * DAY + (start + workload.seconds(0..HOUR) + if number == 3 { 18 * HOUR } else { 3 * HOUR }) % DAY;
     let first_new = workload.requests.len();
-    let mut add = |client, pause_ms, secrets: Vec<usize>| workload.add_reads((second, pause_ms), client, &secrets);
+    let mut add =
+        |(principal, network), pause_ms, secrets: Vec<usize>| workload.add_reads(second, pause_ms, principal, network, &secrets);
     let unread = |count| UNREAD.take(count).collect();
     let repeated = |count| own.iter().copied().cycle().take(count).collect();
     let (story, rule, secret) = match number {
@@ -92,7 +93,7 @@ fn simulate(seed: u64, rules: &[Rule]) -> (Journal, Vec<Incident>) {
         let today = workload.requests.partition_point(|request| request.ms < (day + 1) * DAY * 1000);
         for Request { ms, principal, network, secret, is_denied } in workload.requests.drain(..today) {
             let what = (Operation::SecretRead, if is_denied { Outcome::Denied } else { Outcome::Done }, &[][..]);
-            journal.add(ms, (&principals[principal], &sources[network]), (secret as u64, &paths[secret]), what);
+            journal.add(ms, &principals[principal], &sources[network], secret as u64, &paths[secret], what);
         }
     }
     (journal, incidents)

@@ -214,8 +214,10 @@ fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals
             let source = format!("1/2001:{:x}:{:x}::1", number >> 16, number & 0xffff);
             journal.add(
                 10 * DAY * 1000 + number,
-                (&who, &source),
-                (number + 10_000, &who),
+                &who,
+                &source,
+                number + 10_000,
+                &who,
                 (Operation::SecretRead, Outcome::Done, &[]),
             );
         }

@@ -72,7 +72,7 @@ impl Workload {
         let is_weekday = day % 7 < 5;
         SERVICES.for_each(|service| self.add_service(service, midnight, is_weekday));
         let network = self.principals[0].networks[0];
-        self.add_reads((midnight + 2 * HOUR, 50), (0, network), &NIGHTLY.collect::<Vec<_>>());
+        self.add_reads(midnight + 2 * HOUR, 50, 0, network, &NIGHTLY.collect::<Vec<_>>());
         for pipeline in PIPELINES {
             for _ in 0..self.among(if is_weekday { 2..30 } else { 0..2 }) {
                 let second = midnight + self.seconds(6 * HOUR..23 * HOUR);
@@ -98,7 +98,7 @@ impl Workload {
                 self.principals[service].secrets.push(secret);
             }
             if self.dice.once_in(30) {
-                self.add_denials(second, (service, network), 1..9);
+                self.add_denials(second, service, network, 1..9);
             }
             (0..self.among(2..13) as u64).for_each(|replica| self.add_own_reads(second + replica * 10, service, network));
         }
@@ -111,7 +111,7 @@ impl Workload {
         if self.dice.once_in(25) {
             let second = midnight + self.seconds(0..DAY);
             let secrets = self.some_folder(1..8);
-            self.add_reads((second, 20_000), (person, networks[1]), &secrets);
+            self.add_reads(second, 20_000, person, networks[1], &secrets);
         }
         let is_off = if is_weekday { self.dice.once_in(8) } else { !self.dice.once_in(15) };
         if is_off {
@@ -126,14 +126,14 @@ impl Workload {
             let second = start + self.seconds(0..9 * HOUR);
             self.add_own_reads(second, person, network);
             if self.dice.once_in(30) {
-                self.add_denials(second, (person, network), 1..4);
+                self.add_denials(second, person, network, 1..4);
             }
         }
         // An export of another team's folder, and an evening's work.
         if self.dice.once_in(20) {
             let second = start + self.seconds(0..9 * HOUR);
             let secrets = self.some_folder(10..45);
-            self.add_reads((second, 10), (person, network), &secrets);
+            self.add_reads(second, 10, person, network, &secrets);
         }
         if self.dice.once_in(15) {
             let second = start + self.seconds(10 * HOUR..13 * HOUR);
@@ -143,11 +143,11 @@ impl Workload {
 
     fn add_own_reads(&mut self, second: u64, principal: usize, network: usize) {
         let secrets = self.principals[principal].secrets.clone();
-        self.add_reads((second, 5), (principal, network), &secrets);
+        self.add_reads(second, 5, principal, network, &secrets);
     }
 
     /// Reads from `second` on, with a pause of `pause_ms` between them.
-    pub(super) fn add_reads(&mut self, (second, pause_ms): (u64, u64), (principal, network): (usize, usize), secrets: &[usize]) {
+    pub(super) fn add_reads(&mut self, second: u64, pause_ms: u64, principal: usize, network: usize, secrets: &[usize]) {
         for (index, secret) in (0..).zip(secrets) {
             self.requests.push(Request {
                 ms: second * 1000 + index * pause_ms,
@@ -159,7 +159,7 @@ impl Workload {
         }
     }
 
-    fn add_denials(&mut self, second: u64, (principal, network): (usize, usize), count: Range<usize>) {
+    fn add_denials(&mut self, second: u64, principal: usize, network: usize, count: Range<usize>) {
         let secret = self.among(10..6_000);
         for index in 0..self.among(count) as u64 {
             self.requests.push(Request { ms: (second + index * 5) * 1000, principal, network, secret, is_denied: true });

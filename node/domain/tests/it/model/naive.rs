@@ -142,6 +142,15 @@ const EVERYTHING: [&str; 18] = [
 const HOUR_US: u64 = 3_600_000_000;
 const DAY_US: u64 = 24 * HOUR_US;
 
+/// What a put or a patch writes, and on which condition.
+#[derive(Clone, Copy)]
+struct Write<'a> {
+    value: &'a Value,
+    expect: Expect,
+    said: &'a Said,
+    patch: bool,
+}
+
 impl Model {
     /// A founded cluster: the founding left a record for itself, for each environment, and for the token of root.
     pub(super) fn founded(places: &[&str], now: u64) -> Model {
@@ -218,19 +227,21 @@ impl Model {
 
     fn wish(&mut self, me: &Token, wish: &Wish) -> Outcome {
         match wish {
-            Wish::Put { place, path, value, expect, said, patch } => self.put(me, (place, path), value, *expect, said, *patch),
+            Wish::Put { place, path, value, expect, said, patch } => {
+                self.put(me, place, path, Write { value, expect: *expect, said, patch: *patch })
+            }
             Wish::Read { place, path, version } => {
-                let found = self.read(me, (place, path), *version, 0)?;
+                let found = self.read(me, place, path, *version, 0)?;
                 Ok((Told::Readable(vec![Ok(found)]), 1, false))
             }
             Wish::ReadMany { place, items } => {
                 let read =
-                    |(at, (path, version)): (usize, &(String, Option<u64>))| self.read(me, (place, path), *version, at as u64);
+                    |(at, (path, version)): (usize, &(String, Option<u64>))| self.read(me, place, path, *version, at as u64);
                 let answers: Vec<_> = items.iter().enumerate().map(read).collect();
                 let count = answers.len() as u64;
                 if answers.is_empty() { Err(No::Invalid) } else { Ok((Told::Readable(answers), count, false)) }
             }
-            Wish::SetMetadata { place, path, said } => self.set_metadata(me, (place, path), said),
+            Wish::SetMetadata { place, path, said } => self.set_metadata(me, place, path, said),
             Wish::Look { place, prefix, .. } => {
                 self.may_look(me, place, prefix)?;
                 self.place(place)?;
@@ -241,16 +252,16 @@ impl Model {
                 self.stands(place, path)?;
                 Ok((Told::Done, 1, false))
             }
-            Wish::Rollback { place, path, to, value, expect } => self.rollback(me, (place, path), *to, value, *expect),
+            Wish::Rollback { place, path, to, value, expect } => self.rollback(me, place, path, *to, value, *expect),
             Wish::Delete { place, path, which } => {
                 self.may(me, "delete", Some(place), path)?;
-                self.hide((place, path), which, Life::Live, Life::Deleted)
+                self.hide(place, path, which, Life::Live, Life::Deleted)
             }
             Wish::Undelete { place, path, which } => {
                 self.may(me, "delete", Some(place), path)?;
-                self.hide((place, path), which, Life::Deleted, Life::Live)
+                self.hide(place, path, which, Life::Deleted, Life::Live)
             }
-            Wish::Destroy { place, path, which } => self.destroy(me, (place, path), which),
+            Wish::Destroy { place, path, which } => self.destroy(me, place, path, which),
             Wish::Copy { place, from, to, value, expect } => self.copy(me, place, from, to, value, *expect),
             Wish::Move { place, from, to } => self.rename(me, place, from, to),
             Wish::Transact { place, items } => self.transact(me, place, items),
@@ -473,7 +484,7 @@ impl Model {
         if found.life == Life::Live { Ok(found.clone()) } else { Err(No::NotReadable) }
     }
 
-    fn read(&self, me: &Token, (place, path): (&str, &str), version: Option<u64>, nth: u64) -> Result<Found, No> {
+    fn read(&self, me: &Token, place: &str, path: &str, version: Option<u64>, nth: u64) -> Result<Found, No> {
         self.may(me, "read", Some(place), path)?;
         let secret = self.stands(place, path)?;
         let found = Model::readable(&secret, version)?;
@@ -483,15 +494,8 @@ impl Model {
         Ok((secret.id, found.number, found.digest, self.first + nth))
     }
 
-    fn put(
-        &mut self,
-        me: &Token,
-        (place, path): (&str, &str),
-        value: &Value,
-        expect: Expect,
-        said: &Said,
-        patch: bool,
-    ) -> Outcome {
+    fn put(&mut self, me: &Token, place: &str, path: &str, write: Write<'_>) -> Outcome {
+        let Write { value, expect, said, patch } = write;
         if patch {
             self.may(me, "update", Some(place), path)?;
             if !matches!(expect, Expect::At(_)) {
@@ -508,7 +512,7 @@ impl Model {
         check(said)?;
         whole(value)?;
         self.may_say(me, place, path, said)?;
-        let (version, expires) = self.add(me, (place, path), value.digest(), said, 0);
+        let (version, expires) = self.add(me, place, path, value.digest(), said, 0);
         Ok((Told::Wrote(version, expires), 1, true))
     }
 
@@ -533,7 +537,7 @@ impl Model {
     }
 
     /// Adds a version, by the `nth` record of this request.
-    fn add(&mut self, me: &Token, (place, path): (&str, &str), digest: [u8; 32], said: &Said, nth: u64) -> (u64, Option<u64>) {
+    fn add(&mut self, me: &Token, place: &str, path: &str, digest: [u8; 32], said: &Said, nth: u64) -> (u64, Option<u64>) {
         let may_destroy = self.may(me, "destroy", Some(place), path).is_ok();
         let now = self.at + nth;
         let record = self.first + nth;
@@ -597,7 +601,7 @@ impl Model {
         self.secrets.iter_mut().find(|secret| secret.place == place && secret.path == path).expect("it was found before")
     }
 
-    fn set_metadata(&mut self, me: &Token, (place, path): (&str, &str), said: &Said) -> Outcome {
+    fn set_metadata(&mut self, me: &Token, place: &str, path: &str, said: &Said) -> Outcome {
         self.may(me, "metadata", Some(place), path)?;
         self.stands(place, path)?;
         if *said == Said::default() {
@@ -615,7 +619,7 @@ impl Model {
         Ok((Told::Done, 1, true))
     }
 
-    fn rollback(&mut self, me: &Token, (place, path): (&str, &str), to: u64, value: &Value, expect: Expect) -> Outcome {
+    fn rollback(&mut self, me: &Token, place: &str, path: &str, to: u64, value: &Value, expect: Expect) -> Outcome {
         self.may(me, "update", Some(place), path)?;
         let secret = self.stands(place, path)?;
         self.meets(place, path, expect)?;
@@ -624,7 +628,7 @@ impl Model {
             return Err(No::Conflict);
         }
         whole(value)?;
-        let (version, expires) = self.add(me, (place, path), value.digest(), &Said::default(), 0);
+        let (version, expires) = self.add(me, place, path, value.digest(), &Said::default(), 0);
         Ok((Told::Wrote(version, expires), 1, true))
     }
 
@@ -650,7 +654,7 @@ impl Model {
         };
         self.may_say(me, place, to, &said)?;
         // The first record is that of the read.
-        let (version, expires) = self.add(me, (place, to), value.digest(), &said, 1);
+        let (version, expires) = self.add(me, place, to, value.digest(), &said, 1);
         Ok((Told::Wrote(version, expires), 2, true))
     }
 
@@ -710,7 +714,7 @@ impl Model {
         Ok(secret.versions.iter().filter(|version| wanted.contains(&version.number)).cloned().collect())
     }
 
-    fn hide(&mut self, (place, path): (&str, &str), which: &Which, from: Life, to: Life) -> Outcome {
+    fn hide(&mut self, place: &str, path: &str, which: &Which, from: Life, to: Life) -> Outcome {
         let secret = self.stands(place, path)?;
         let meant = Model::meant(&secret, which)?;
         let fitting: Vec<u64> = meant.iter().filter(|version| version.life == from).map(|version| version.number).collect();
@@ -722,7 +726,7 @@ impl Model {
         Ok((count, 1, true))
     }
 
-    fn destroy(&mut self, me: &Token, (place, path): (&str, &str), which: &Which) -> Outcome {
+    fn destroy(&mut self, me: &Token, place: &str, path: &str, which: &Which) -> Outcome {
         self.may(me, "destroy", Some(place), path)?;
         let secret = self.stands(place, path)?;
         let meant = Model::meant(&secret, which)?;
@@ -756,7 +760,7 @@ impl Model {
             let newest = self.find(place, path).map_or(0, |secret| secret.newest);
             changed = changed || !matches!(change, Change::Check);
             versions.push(match change {
-                Change::Put(value, said) => self.add(me, (place, path), value.digest(), said, nth as u64).0,
+                Change::Put(value, said) => self.add(me, place, path, value.digest(), said, nth as u64).0,
                 Change::Check => newest,
                 Change::Delete => {
                     self.live_on(place, path, &[newest], Life::Deleted, nth as u64);

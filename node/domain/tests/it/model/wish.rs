@@ -138,13 +138,13 @@ fn selection(which: &Which) -> Selection {
     }
 }
 
-fn item((path, expect, change): &(String, Expect, Change)) -> TransactItem {
+fn item(path: &str, expect: Expect, change: &Change) -> TransactItem {
     let change = match change {
         Change::Put(value, said) => TransactChange::Put { sealed: Box::new(value.sealed.clone()), about: Box::new(about(said)) },
         Change::Delete => TransactChange::Delete,
         Change::Check => TransactChange::Check,
     };
-    TransactItem { path: at(path), expect: expectation(*expect), change }
+    TransactItem { path: at(path), expect: expectation(expect), change }
 }
 
 fn rule(allow: &Allow) -> Rule {
@@ -215,9 +215,10 @@ impl Wish {
             Wish::Move { place: home, from, to } => {
                 Command::Move { environment: place(home), from: at(from), to: at(to), held: None }
             }
-            Wish::Transact { place: home, items } => {
-                Command::Transact { environment: place(home), items: items.iter().map(item).collect() }
-            }
+            Wish::Transact { place: home, items } => Command::Transact {
+                environment: place(home),
+                items: items.iter().map(|(path, expect, change)| item(path, *expect, change)).collect(),
+            },
             system => system.system_command(),
         }
     }

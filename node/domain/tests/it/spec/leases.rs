@@ -363,8 +363,8 @@ fn a_user_that_cannot_be_removed_is_tried_again_and_then_somebodys_business() {
 
 #[test]
 fn a_request_that_is_asked_again_finds_its_lease() {
-    let world = given([with_role(None)]).when_under((9, 7), "root", ask(create())).then_is_done();
-    let world = world.when_under((9, 7), "root", ask(create())).then_is_done();
+    let world = given([with_role(None)]).when_under(9, 7, "root", ask(create())).then_is_done();
+    let world = world.when_under(9, 7, "root", ask(create())).then_is_done();
     let found = world.state.areas().leases.find_by_request(&principal("root"), &[9; 16]).map(|lease| lease.name.clone());
     assert_eq!((count(&world), found), (1, Some(newest(&world).name)));
 }

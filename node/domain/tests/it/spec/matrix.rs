@@ -302,11 +302,11 @@ fn whoever_has_lost_his_rights_is_shown_nothing_of_any_area_by_asking_again() {
             continue;
         }
         let same = command.clone();
-        let asked = world.when_under((1, 1), "eve", Box::new(|_| command));
+        let asked = world.when_under(1, 1, "eve", Box::new(|_| command));
         assert!(asked.answer.is_ok(), "{}: {:?}", operation.word(), asked.answer);
         let mut world = asked.world;
         world.rule("eve", None, &every, "*", true);
-        let rejection = world.when_under((1, 1), "eve", Box::new(|_| same)).rejection();
+        let rejection = world.when_under(1, 1, "eve", Box::new(|_| same)).rejection();
         assert!(rejection.is_denial(), "{}: {rejection}", operation.word());
     }
 }

@@ -328,10 +328,10 @@ fn a_promotion_applied_twice_under_one_id_answers_alike_items_that_were_the_same
     let (world, _) = planned();
     let world = world.and(granted_in(HOME, "ana", "read", "app/*")).when("ana", plan(MIXED)).then_is_done();
     let id = newest_plan(&world);
-    let asked = world.when("bob", approve(id)).when_under((1, 1), "ana", apply(id)).then_versions([0, 1]);
+    let asked = world.when("bob", approve(id)).when_under(1, 1, "ana", apply(id)).then_versions([0, 1]);
     let digest = asked.world.state.digest();
     let again = asked
-        .when_under((1, 1), "ana", apply(id))
+        .when_under(1, 1, "ana", apply(id))
         .then_versions([0, 1])
         .recording([&format!("promotion.apply - promotion-{id} done")]);
     assert_eq!(again.world.state.digest(), digest);
@@ -340,36 +340,36 @@ fn a_promotion_applied_twice_under_one_id_answers_alike_items_that_were_the_same
 #[test]
 fn an_approval_a_sink_and_a_rotation_asked_twice_answer_alike() {
     let (world, id) = planned();
-    let asked = world.when_under((2, 2), "bob", approve(id)).then_answers(CommandReply::Done);
-    let asked = asked.when_under((2, 2), "bob", approve(id)).then_answers(CommandReply::Done);
+    let asked = world.when_under(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
+    let asked = asked.when_under(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
     let version = |version| CommandReply::Keys(Box::new(KeysReply::Version(version)));
     asked
-        .when_under((3, 3), "root", sink("chat", Severity::Note))
+        .when_under(3, 3, "root", sink("chat", Severity::Note))
         .then_answers(CommandReply::Done)
-        .when_under((3, 3), "root", sink("chat", Severity::Note))
+        .when_under(3, 3, "root", sink("chat", Severity::Note))
         .then_answers(CommandReply::Done)
-        .when_under((4, 4), "root", rotate(HOME, 2))
+        .when_under(4, 4, "root", rotate(HOME, 2))
         .then_answers(version(2))
         .when("root", rotate(HOME, 3))
-        .when_under((4, 4), "root", rotate(HOME, 2))
+        .when_under(4, 4, "root", rotate(HOME, 2))
         .then_answers(version(2))
-        .when_under((5, 5), "root", seal(HOME))
+        .when_under(5, 5, "root", seal(HOME))
         .then_answers(CommandReply::Done)
-        .when_under((5, 5), "root", seal(HOME))
+        .when_under(5, 5, "root", seal(HOME))
         .then_answers(CommandReply::Done);
 }
 
 #[test]
 fn a_login_never_leaves_a_receipt_and_a_door_that_asks_again_for_the_same_token_makes_no_second_one() {
-    let asked = given(a_user()).when_under((1, 1), "nobody", logs_in(true, [9; 32]));
+    let asked = given(a_user()).when_under(1, 1, "nobody", logs_in(true, [9; 32]));
     let world = asked.by("ursula").then_is_done();
     let tokens = world.state.tokens().count();
-    let asked = world.when_under((1, 1), "nobody", logs_in(true, [9; 32])).then_answers(CommandReply::Done);
+    let asked = world.when_under(1, 1, "nobody", logs_in(true, [9; 32])).then_answers(CommandReply::Done);
     assert_eq!(asked.world.state.tokens().count(), tokens);
     // The same request id with another token is another login: nothing of the first is answered.
-    let asked = asked.when_under((1, 1), "nobody", logs_in(true, [8; 32]));
+    let asked = asked.when_under(1, 1, "nobody", logs_in(true, [8; 32]));
     assert_eq!(asked.decision.accessor, Some(Accessor::from_hash(&[8; 32])));
-    let asked = asked.when_under((1, 1), "nobody", logs_in(false, [7; 32]));
+    let asked = asked.when_under(1, 1, "nobody", logs_in(false, [7; 32]));
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
 }
 

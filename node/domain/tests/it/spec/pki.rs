@@ -368,9 +368,9 @@ fn a_certificate_ends_with_its_role_and_before_who_has_signed_it() {
 #[test]
 fn a_request_that_is_repeated_makes_no_other_certificate() {
     let world = given([done(root()), done(put_role())]);
-    let asked = world.when_under((1, 5), "root", issue("0a", "a.example.org"));
+    let asked = world.when_under(1, 5, "root", issue("0a", "a.example.org"));
     assert!(matches!(asked.answer, Ok(CommandReply::Versions(_))));
-    let asked = asked.when_under((1, 5), "root", issue("0b", "a.example.org"));
+    let asked = asked.when_under(1, 5, "root", issue("0b", "a.example.org"));
     assert_eq!(asked.answer, Ok(CommandReply::Done));
     let web = web(&asked.world);
     assert_eq!(web.certificates.keys().map(SerialNumber::as_str).collect::<Vec<_>>(), ["01", "0a"]);

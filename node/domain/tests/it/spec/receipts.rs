@@ -10,13 +10,13 @@ use node_domain::{CommandReply, Event, limits, testing};
 /// Asks under request id 1 with content 1, twice, and compares.
 #[track_caller]
 fn assert_done_once<const N: usize>(facts: [Fact; N], request: fn() -> Request) {
-    let first = given(facts).when_under((1, 1), "root", request());
+    let first = given(facts).when_under(1, 1, "root", request());
     let answer = first.answer.clone().unwrap();
     let last = first.world.state.revision();
     let what = first.decision.events.last().unwrap().operation();
     let line = first.lines().pop().unwrap();
     let digest = first.world.state.digest();
-    let second = first.and(later_ms(5_000)).when_under((1, 1), "root", request()).then_answers(answer);
+    let second = first.and(later_ms(5_000)).when_under(1, 1, "root", request()).then_answers(answer);
     assert_eq!(second.world.state.digest(), digest, "it was done twice");
     let [Event::AnsweredAgain { operation, first, .. }] = second.decision.events.as_slice() else {
         panic!("{:?}", second.decision.events)
@@ -51,16 +51,16 @@ fn each_change_asked_twice_is_done_once_and_answered_alike() {
 #[test]
 fn the_answer_to_a_change_is_no_answer_to_a_question() {
     // Questions have no fingerprint; once, some changes had none either.
-    let asked = given([added("a", 1), granted("ana", "update", "a")]).when_under((1, 0), "ana", put("a")).then_writes(2);
-    let asked = asked.when_under((1, 0), "ana", list_tokens());
+    let asked = given([added("a", 1), granted("ana", "update", "a")]).when_under(1, 0, "ana", put("a")).then_writes(2);
+    let asked = asked.when_under(1, 0, "ana", list_tokens());
     assert!(matches!(asked.answer, Err(node_domain::Rejection::RequestReused(_))), "{:?}", asked.answer);
 }
 
 #[test]
 fn whoever_lost_a_right_is_not_shown_by_asking_again_what_stands_there_now() {
-    let asked = given([granted("ana", "policies", "*")]).when_under((1, 1), "ana", put_policy("p", vec![]));
+    let asked = given([granted("ana", "policies", "*")]).when_under(1, 1, "ana", put_policy("p", vec![]));
     assert!(asked.answer.is_ok(), "{:?}", asked.answer);
-    let asked = asked.and(denied("ana", "policies", "*")).when_under((1, 1), "ana", put_policy("p", vec![]));
+    let asked = asked.and(denied("ana", "policies", "*")).when_under(1, 1, "ana", put_policy("p", vec![]));
     assert!(asked.answer.as_ref().is_err_and(node_domain::Rejection::is_denial), "{:?}", asked.answer);
 }
 
@@ -76,8 +76,8 @@ fn what_the_node_refuses_that_is_asked_is_not_answered_again() {
             subject: "a".into(),
             rejection,
         });
-        let asked = given([added("a", 1)]).when_under((1, 1), "root", copy("a", "b")).then_writes(1);
-        assert_eq!(asked.when_under((1, 1), "root", refused).rejection(), told);
+        let asked = given([added("a", 1)]).when_under(1, 1, "root", copy("a", "b")).then_writes(1);
+        assert_eq!(asked.when_under(1, 1, "root", refused).rejection(), told);
     }
 }
 
@@ -93,10 +93,10 @@ fn a_transaction_asked_twice_answers_item_by_item_both_times() {
 #[test]
 fn the_second_answer_is_the_first_even_when_the_world_went_on() {
     given([])
-        .when_under((1, 1), "root", put("a"))
+        .when_under(1, 1, "root", put("a"))
         .then_writes(1)
         .and(added("a", 2))
-        .when_under((1, 1), "root", put("a"))
+        .when_under(1, 1, "root", put("a"))
         .then_writes(1)
         .recording(["secret.put production a done"])
         .when("root", put("a"))
@@ -107,8 +107,8 @@ fn the_second_answer_is_the_first_even_when_the_world_went_on() {
 fn the_record_of_a_second_asking_names_what_was_asked() {
     let again = |request: fn() -> Request, line: &str| {
         given([added("a", 1), granted("ana", "read", "*")])
-            .when_under((1, 1), "root", request())
-            .when_under((1, 1), "root", request())
+            .when_under(1, 1, "root", request())
+            .when_under(1, 1, "root", request())
             .recording([line]);
     };
     again(|| put("a"), "secret.put production a done");
@@ -121,62 +121,62 @@ fn the_record_of_a_second_asking_names_what_was_asked() {
 
 #[test]
 fn a_request_id_used_for_something_else_is_refused() {
-    let asked = given([]).when_under((1, 1), "root", put("a")).then_writes(1);
+    let asked = given([]).when_under(1, 1, "root", put("a")).then_writes(1);
     let at = asked.world.state.revision().0;
     asked
-        .when_under((1, 2), "root", put("b"))
+        .when_under(1, 2, "root", put("b"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"))
         .recording(["secret.put production b refused"])
-        .when_under((1, 3), "root", read("a"))
+        .when_under(1, 3, "root", read("a"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"));
 }
 
 #[test]
 fn the_request_id_of_another_principal_is_refused() {
-    let asked = given([granted("ana", "create", "*")]).when_under((1, 1), "root", put("a")).then_writes(1);
+    let asked = given([granted("ana", "create", "*")]).when_under(1, 1, "root", put("a")).then_writes(1);
     let at = asked.world.state.revision().0;
     asked
-        .when_under((1, 1), "ana", put("a"))
+        .when_under(1, 1, "ana", put("a"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"))
         .recording(["secret.put production a refused"])
         .by("ana")
-        .when_under((1, 1), "nobody", put("a"))
+        .when_under(1, 1, "nobody", put("a"))
         .then_is_not_authenticated();
 }
 
 #[test]
 fn another_token_of_the_same_name_is_not_told_whether_it_guessed_what_was_put() {
     use super::members::{announce, see};
-    let before = given([granted("ana", "create", "*")]).when_under((1, 1), "ana", put("a")).then_writes(1);
+    let before = given([granted("ana", "create", "*")]).when_under(1, 1, "ana", put("a")).then_writes(1);
     let risen = before.when("nobody", see(&[(1, "a", true)])).when("nobody", announce(1, 2));
     assert_eq!(risen.world.state.members().level(), 2);
     // What was done before the token counted is answered as ever.
-    let asked = risen.when_under((1, 1), "ana", put("a")).then_writes(1).when_under((2, 1), "ana", put("b")).then_writes(1);
+    let asked = risen.when_under(1, 1, "ana", put("a")).then_writes(1).when_under(2, 1, "ana", put("b")).then_writes(1);
     let at = asked.world.state.revision().0;
-    let again = asked.when_under((2, 1), "ana", put("b")).then_writes(1);
+    let again = asked.when_under(2, 1, "ana", put("b")).then_writes(1);
     let other = again.and(Box::new(|world| world.token_for("root", "ana", vec![policy("of-ana")], 0)));
     other
-        .when_under((2, 1), "ana", put("b"))
+        .when_under(2, 1, "ana", put("b"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"));
 }
 
 #[test]
 fn a_refusal_is_not_remembered_while_a_member_of_an_earlier_release_remains() {
     given([members::all_understand(node_domain::operation::MAINTENANCE_LEVEL)])
-        .when_under((1, 1), "root", patch("a"))
+        .when_under(1, 1, "root", patch("a"))
         .then_refuses("secret a does not exist")
         .and(added("a", 1))
-        .when_under((1, 1), "root", patch("a"))
+        .when_under(1, 1, "root", patch("a"))
         .then_writes(2);
 }
 
 #[test]
 fn a_read_leaves_no_receipt_and_is_decided_anew() {
     given([added("a", 1)])
-        .when_under((1, 1), "root", read("a"))
+        .when_under(1, 1, "root", read("a"))
         .then_reads(["a v1"])
         .and(added("a", 2))
-        .when_under((1, 1), "root", read("a"))
+        .when_under(1, 1, "root", read("a"))
         .then_reads(["a v2"]);
 }
 
@@ -184,14 +184,14 @@ fn a_read_leaves_no_receipt_and_is_decided_anew() {
 fn a_receipt_is_forgotten_an_hour_later() {
     let hour_ms = limits::RECEIPT_AGE_US_MAX / 1_000;
     given([])
-        .when_under((1, 1), "root", put("a"))
+        .when_under(1, 1, "root", put("a"))
         .and(later_ms(hour_ms - 10_000))
         .and(added("b", 1))
-        .when_under((1, 1), "root", put("a"))
+        .when_under(1, 1, "root", put("a"))
         .then_writes(1)
         .and(later_ms(20_000))
         .and(added("b", 2))
-        .when_under((1, 1), "root", put("a"))
+        .when_under(1, 1, "root", put("a"))
         .then_writes(2);
 }
 
@@ -224,10 +224,9 @@ fn the_oldest_receipts_are_forgotten_beyond_a_hundred_thousand() {
 
 #[test]
 fn a_receipt_names_the_last_record_of_what_it_did() {
-    let asked =
-        given([]).when_under((1, 1), "root", transact(vec![putting("a", None), putting("b", None)])).then_versions([1, 1]);
+    let asked = given([]).when_under(1, 1, "root", transact(vec![putting("a", None), putting("b", None)])).then_versions([1, 1]);
     let last = asked.world.state.revision();
-    let again = asked.when_under((1, 1), "root", transact(vec![putting("a", None), putting("b", None)]));
+    let again = asked.when_under(1, 1, "root", transact(vec![putting("a", None), putting("b", None)]));
     let expected = Event::AnsweredAgain {
         operation: node_domain::operation::Operation::SecretTransact,
         first: last,

@@ -84,26 +84,26 @@ impl World {
     }
 
     /// `who` asks under a request id and with a fingerprint of the content that the specification chooses.
-    pub(crate) fn when_under(self, (request_id, content): (u8, u64), who: &str, request: Request) -> Asked {
+    pub(crate) fn when_under(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
         self.ask(who, [request_id; 16], content, request)
     }
 
     fn ask(self, who: &str, request_id: [u8; 16], fingerprint: u64, request: Request) -> Asked {
-        self.ask_at(None, who, (request_id, fingerprint), request)
+        self.ask_at(None, who, request_id, fingerprint, request)
     }
 
     /// As `when`, from this address.
     pub(crate) fn when_from(mut self, address: &str, who: &str, request: Request) -> Asked {
         let drawn = self.draw();
-        self.ask_at(Some(address), who, (u128::from(drawn).to_be_bytes(), drawn), request)
+        self.ask_at(Some(address), who, u128::from(drawn).to_be_bytes(), drawn, request)
     }
 
     /// As `when_under`, from this address.
-    pub(crate) fn when_under_from(self, address: &str, (request_id, content): (u8, u64), who: &str, request: Request) -> Asked {
-        self.ask_at(Some(address), who, ([request_id; 16], content), request)
+    pub(crate) fn when_under_from(self, address: &str, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
+        self.ask_at(Some(address), who, [request_id; 16], content, request)
     }
 
-    fn ask_at(mut self, address: Option<&str>, who: &str, (request, fingerprint): ([u8; 16], u64), asked: Request) -> Asked {
+    fn ask_at(mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64, asked: Request) -> Asked {
         let ask = self.next_ask(address, who, request, fingerprint);
         let command = asked(&mut self);
         self.decide(ask, command)
@@ -462,8 +462,8 @@ impl Asked {
         self.world.when(who, request)
     }
 
-    pub(crate) fn when_under(self, ticket: (u8, u64), who: &str, request: Request) -> Asked {
-        self.world.when_under(ticket, who, request)
+    pub(crate) fn when_under(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
+        self.world.when_under(request_id, content, who, request)
     }
 
     pub(crate) fn and(self, fact: Fact) -> World {

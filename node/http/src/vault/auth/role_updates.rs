@@ -12,7 +12,8 @@ use proto::v1;
 pub(super) async fn submit(
     vault: &Vault,
     call: &Call,
-    (operation, identity): (Operation, &str),
+    operation: Operation,
+    identity: &str,
     update: Result<RoleUpdate, Rejection>,
 ) -> Result<(), Refusal> {
     let keeps_tokens = vault.services.view().state.members().level() >= ACL_LEVEL;

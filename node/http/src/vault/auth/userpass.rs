@@ -55,7 +55,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &
                 "policies" => Some(call.limited_to(&["policies", "token_policies"])),
                 _ => None,
             };
-            write(vault, limited.as_ref().unwrap_or(call), (user, name), part).await
+            write(vault, limited.as_ref().unwrap_or(call), user, name, part).await
         }
         ("users", "", Verb::Delete) => delete(vault, call, user).await,
         _ => Err(Refusal::unsupported_path()),
@@ -126,7 +126,7 @@ async fn list_users(call: &Call) -> Result<Vec<v1::User>, Refusal> {
 }
 
 /// Creates or updates a user. If `part` names a single setting, the user must exist.
-async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &str) -> Result<Reply, Refusal> {
+async fn write(vault: &Vault, call: &Call, user: String, name: &str, part: &str) -> Result<Reply, Refusal> {
     require_root_namespace(call)?;
     // Authorize first, so that errors do not reveal whether the user exists.
     vault.authorize(call, "identities", "", &user).await?;
@@ -174,7 +174,7 @@ async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &
         client!(call.requester(), users_client::UsersClient).get(v1::UserRequest { name: user.clone() }).await?;
     }
     if is_changed {
-        role_updates::submit(vault, call, (Operation::UserGrant, &user), Ok(update)).await?;
+        role_updates::submit(vault, call, Operation::UserGrant, &user, Ok(update)).await?;
     }
     write_reply(call)
 }

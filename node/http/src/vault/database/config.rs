@@ -95,7 +95,7 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
     let vault_fields = vault_fields.ok_or_else(Refusal::not_found)?;
     let effective = effective_settings(vault, environment, name).ok_or_else(Refusal::not_found)?;
     Ok(Reply::data(to_response(
-        load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective),
+        load_settings(vault, call, environment, KIND, name, SETTINGS).await?.overlay(effective),
         &vault_fields,
     )))
 }
@@ -236,7 +236,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     // Terraform sends an empty name if the user is in the URL.
     let user = user_param.clone().filter(|name| !name.is_empty()).or(user).or(user_param);
     let is_new = existing.is_none();
-    let verbatim = load_settings(vault, call, (environment, KIND, name), SETTINGS).await?;
+    let verbatim = load_settings(vault, call, environment, KIND, name, SETTINGS).await?;
     let before = effective_settings(vault, environment, name).filter(|_| !is_new);
     let request = before.map_or_else(|| call.rewritten(call.body.clone()), |before| verbatim.complete_request(&before));
     let plugin = call.text("plugin_name")?;
@@ -274,7 +274,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     if let Some(password) = password {
         let username = user.ok_or_else(|| Refusal::invalid("username is required with a password").recorded())?;
         connection.admin = admin_path(name, &connection.admin);
-        admin_secret = Some(PendingCredential::store(vault, call, (environment, &connection.admin), username, password).await?);
+        admin_secret = Some(PendingCredential::store(vault, call, environment, &connection.admin, username, password).await?);
     }
     let connection = v1::Connection { environment: environment.to_owned(), name: name.to_owned(), kind, unchecked, ..connection };
     // Vault accepts any administrator that can log in, even one that lacks privileges.
@@ -310,7 +310,7 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
         deleted = client!(call.requester(), connections_client::ConnectionsClient).delete(request).await;
     }
     ignore_code(deleted, Code::NotFound)?;
-    delete_settings(vault, call, (environment, KIND, name)).await?;
+    delete_settings(vault, call, environment, KIND, name).await?;
     let path = format!("{CONNECTIONS}{name}");
     let request = v1::VersionsRequest { environment: environment.to_owned(), path, ..Default::default() };
     match client!(call.requester(), secrets_client::SecretsClient).delete(request).await {

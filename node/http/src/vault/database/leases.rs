@@ -121,7 +121,7 @@ async fn look_up(call: &Call, environment: &str, name: &str) -> Result<Reply, Re
     let lease = found.ok_or_else(|| Refusal::invalid("invalid lease").recorded())?;
     let id = format!("{CREDENTIALS}{name}");
     let is_renewable = lease.state == "active";
-    Ok(Reply::lease(&id, (lease.created_at_ms, lease.expires_at_ms), is_renewable, call.now))
+    Ok(Reply::lease(&id, lease.created_at_ms, lease.expires_at_ms, is_renewable, call.now))
 }
 
 async fn renew(vault: &Vault, call: &Call, environment: String, lease: String) -> Result<Reply, Refusal> {

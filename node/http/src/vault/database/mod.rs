@@ -51,7 +51,7 @@ async fn route_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str)
         ("roles", name, Verb::Read) => roles::read(vault, call, &environment, name).await,
         ("roles", name, Verb::Delete) => roles::delete(vault, call, &environment, name).await,
         ("creds", name, Verb::Read) => {
-            let ttl_ms = roles::ttl_ms_from_mount(vault, call, (&environment, name), mount).await?;
+            let ttl_ms = roles::ttl_ms_from_mount(vault, call, &environment, name, mount).await?;
             create_credentials(call, environment, name, ttl_ms).await
         }
         ("static-roles", "", Verb::List) => static_roles::list(vault, call, &environment).await,
@@ -100,14 +100,16 @@ async fn create_credentials(call: &Call, environment: String, role: &str, ttl_ms
 async fn load_settings<'a>(
     vault: &'a Vault,
     call: &'a Call,
-    (environment, kind, name): (&str, &str, &str),
+    environment: &str,
+    kind: &str,
+    name: &str,
     settings: &'static [Setting],
 ) -> Result<VerbatimSettings<'a>, Refusal> {
-    VerbatimSettings::load(vault, call, (environment, &format!("databases/{kind}/{name}")), settings).await
+    VerbatimSettings::load(vault, call, environment, &format!("databases/{kind}/{name}"), settings).await
 }
 
-async fn delete_settings(vault: &Vault, call: &Call, (environment, kind, name): (&str, &str, &str)) -> Result<(), Refusal> {
-    verbatim_settings::remove_all(vault, call, (environment, &format!("databases/{kind}/{name}"))).await
+async fn delete_settings(vault: &Vault, call: &Call, environment: &str, kind: &str, name: &str) -> Result<(), Refusal> {
+    verbatim_settings::remove_all(vault, call, environment, &format!("databases/{kind}/{name}")).await
 }
 
 /// Returns the mounts that a policy may refer to, including the environment's built-in database mount if the policy has database

@@ -80,7 +80,8 @@ pub(in crate::vault) async fn route_leases(
     vault: &Vault,
     call: &Call,
     mount: &Mount,
-    (operation, lease_id): (&str, &str),
+    operation: &str,
+    lease_id: &str,
 ) -> Result<Reply, Refusal> {
     let prefix = mount.name_prefix();
     let rest = lease_id.strip_prefix(&mount.path).unwrap_or_default();

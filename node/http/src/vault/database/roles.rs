@@ -43,14 +43,15 @@ async fn find(call: &Call, environment: &str, name: &str) -> Result<Option<v1::C
 
 pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let role = find(call, environment, name).await?.ok_or_else(Refusal::not_found)?;
-    Ok(Reply::data(load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective_settings(&role))))
+    Ok(Reply::data(load_settings(vault, call, environment, KIND, name, SETTINGS).await?.overlay(effective_settings(&role))))
 }
 
 /// Returns the TTL of new credentials if the role sets none and its mount has a default. Otherwise returns 0.
 pub(super) async fn ttl_ms_from_mount(
     vault: &Vault,
     call: &Call,
-    (environment, name): (&str, &str),
+    environment: &str,
+    name: &str,
     mount: Option<&Mount>,
 ) -> Result<u64, Refusal> {
     let ms = |setting: &str| mount.map(|mount| mount.lease_seconds(setting).saturating_mul(1000)).filter(|ms| *ms > 0);
@@ -65,7 +66,7 @@ pub(super) async fn ttl_ms_from_mount(
         Some(v1::CredentialRole { rights_of: privileges, ttl_ms, ttl_ms_max, ..Default::default() })
     };
     let Some((default_ms, role)) = ms("default_lease_ttl").and_then(|ms| Some((ms, find_role()?))) else { return Ok(0) };
-    let has_none = load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective_settings(&role))["default_ttl"]
+    let has_none = load_settings(vault, call, environment, KIND, name, SETTINGS).await?.overlay(effective_settings(&role))["default_ttl"]
         == 0;
     Ok(if has_none { default_ms.min(role.ttl_ms_max).min(ms("max_lease_ttl").unwrap_or(u64::MAX)) } else { 0 })
 }
@@ -86,7 +87,7 @@ fn effective_settings(role: &v1::CredentialRole) -> Value {
 
 pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
     let existing = find(call, environment, name).await?;
-    let verbatim = load_settings(vault, call, (environment, KIND, name), SETTINGS).await?;
+    let verbatim = load_settings(vault, call, environment, KIND, name, SETTINGS).await?;
     let request = existing
         .as_ref()
         .map_or_else(|| with_default_ttls(call), |existing| verbatim.complete_request(&effective_settings(existing)));
@@ -149,7 +150,7 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
     let deleted = client!(call.requester(), credentials_client::CredentialsClient).delete_role(request).await;
     call.warn_all(deleted.as_ref().ok().and_then(|deleted| deleted.get_ref().warning_text(name)));
     ignore_code(deleted, tonic::Code::NotFound)?;
-    delete_settings(vault, call, (environment, KIND, name)).await?;
+    delete_settings(vault, call, environment, KIND, name).await?;
     Ok(Reply::NoContent)
 }
 

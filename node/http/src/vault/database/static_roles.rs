@@ -77,7 +77,7 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
         find(call, environment, name).await?.ok_or_else(Refusal::not_found)?;
     }
     let effective = effective_settings(vault, environment, name).ok_or_else(Refusal::not_found)?;
-    Ok(Reply::data(load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective)))
+    Ok(Reply::data(load_settings(vault, call, environment, KIND, name, SETTINGS).await?.overlay(effective)))
 }
 
 /// Returns a role's settings from local state. Call this only after a service has authorized the caller.
@@ -135,7 +135,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         _ if ConnectionName::parse(&connection).is_err() => unknown_connection(&connection),
         _ => status.into(),
     })?;
-    let verbatim = load_settings(vault, call, (environment, KIND, name), SETTINGS).await?;
+    let verbatim = load_settings(vault, call, environment, KIND, name, SETTINGS).await?;
     let effective = json!({ "rotation_statements": [] });
     let completed = (!is_new).then(|| verbatim.complete_request(&effective));
     verbatim.store(completed.as_ref().unwrap_or(call), effective).await?;
@@ -188,17 +188,15 @@ pub(super) async fn rotate(vault: &Vault, call: &Call, environment: &str, name: 
 
 /// Deletes a static role. Its user stays in the database, with its last password.
 pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
-    let settings_key = (environment, KIND, name);
-    let environment = environment.to_owned();
     let path = format!("{FOLDER}{name}");
-    let request = v1::DeleteScheduleRequest { environment: environment.clone(), path: path.clone(), ..Default::default() };
+    let request = v1::DeleteScheduleRequest { environment: environment.to_owned(), path: path.clone(), ..Default::default() };
     match client!(call.requester(), schedules_client::SchedulesClient).delete(request).await {
         Err(status) if status.code() == Code::NotFound => return Ok(Reply::NoContent),
         deleted => drop(deleted?),
     }
-    let request = v1::VersionsRequest { environment, path, ..Default::default() };
+    let request = v1::VersionsRequest { environment: environment.to_owned(), path, ..Default::default() };
     client!(call.requester(), secrets_client::SecretsClient).delete(request).await?;
-    delete_settings(vault, call, settings_key).await?;
+    delete_settings(vault, call, environment, KIND, name).await?;
     Ok(Reply::NoContent)
 }
 

@@ -35,7 +35,7 @@ fn ttl_warning(call: &Call, envelope: &Envelope) -> Option<String> {
     let expires_at_ms = seconds.map(|seconds| now_ms + seconds * 1000).or_else(certificate_expiry)?;
     let mut names = ["period", "ttl", "lease", "increment"].into_iter().filter(|name| call.was_read(name));
     let requested_ms = names.find_map(|name| call.duration_ms(name).ok()?.filter(|ms| *ms > 0))?;
-    shorter_lifetime(requested_ms, (now_ms, expires_at_ms), "its role, its mount, or the token or issuer that it comes from")
+    shorter_lifetime(requested_ms, now_ms, expires_at_ms, "its role, its mount, or the token or issuer that it comes from")
 }
 
 fn uses_warning(call: &Call, envelope: &Envelope) -> Option<String> {

@@ -142,7 +142,7 @@ fn plan_write(
         is_of_group: spec.is_group,
         metadata: spec.metadata.clone().or(before.map(|(_, alias)| alias.metadata.clone())).unwrap_or_default(),
         merged_from: before.map(|(_, alias)| alias.merged_from.clone()).unwrap_or_default(),
-        principals: bind_principals(entities, before, (owner_id, &mount, &name), principals(&mount, &name)),
+        principals: bind_principals(entities, before, owner_id, &mount, &name, principals(&mount, &name)),
         mount,
         name,
     };
@@ -205,7 +205,9 @@ fn resolve_owner(
 fn bind_principals(
     entities: &Entities,
     before: Option<EntryAndBody<'_, Alias>>,
-    (owner_id, mount, name): (EntityId, &str, &str),
+    owner_id: EntityId,
+    mount: &str,
+    name: &str,
     principals: Vec<PrincipalName>,
 ) -> Vec<PrincipalName> {
     let unchanged = before.filter(|(_, alias)| (alias.mount.as_str(), alias.name.as_str()) == (mount, name));
@@ -246,7 +248,7 @@ mod tests {
                 principals: found[..1].to_vec(),
             };
             let entry = Arc::new(Entry::new(EntityId([3; 16]), EntryBody::Alias(alias.clone())));
-            bind_principals(&Entities::default(), Some((&entry, &alias)), (of, mount, "ana"), found.clone())
+            bind_principals(&Entities::default(), Some((&entry, &alias)), of, mount, "ana", found.clone())
         };
         assert_eq!(after("cert_1", ana), found[..1]);
         assert_eq!(after("cert_1", bob), found, "whose it is now has all of that name");

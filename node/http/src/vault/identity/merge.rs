@@ -30,16 +30,16 @@ fn plan_merge(
     let find = |id: &str, why: &'static str| {
         scope.entry(entities, id).and_then(|entry| entities.entity(entry.id)).ok_or_else(|| Refusal::invalid(why))
     };
-    let target = find(into, "entity id to merge to is invalid")?;
+    let (target, entity) = find(into, "entity id to merge to is invalid")?;
     let sources = from.iter().map(|id| find(id, "entity id to merge from is invalid")).collect::<Result<Vec<_>, _>>()?;
-    if sources.iter().any(|(source, _)| source.id == target.0.id) {
+    if sources.iter().any(|(source, _)| source.id == target.id) {
         return Err(Refusal::invalid("to_entity_id should not be present in from_entity_ids"));
     }
-    let changes = entities.plan_merge(target, &sources, keep_aliases).map_err(|AliasClash { mount, aliases }| {
+    let changes = entities.plan_merge(target, entity, &sources, keep_aliases).map_err(|AliasClash { mount, aliases }| {
         let [own, other] = aliases.map(format_id);
         Refusal::invalid(format!(
             "both entities have an alias at the mount {mount}: name the one to keep in conflicting_alias_ids_to_keep, {own} or {other}"
         ))
     })?;
-    Ok(Plan { subject: subject(&target.1.name), changes, reply: Reply::NoContent })
+    Ok(Plan { subject: subject(&entity.name), changes, reply: Reply::NoContent })
 }

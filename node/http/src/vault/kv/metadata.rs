@@ -71,7 +71,7 @@ pub(super) async fn write(target: &Target<'_>) -> Result<Reply, Refusal> {
     let stored = target.stored().ok_or_else(Refusal::not_found)?;
     let own = stored.own_retention();
     let own = (max_versions.unwrap_or(own.0), ttl_ms.map_or(own.1, |ms| u64::try_from(ms).unwrap_or(0)));
-    let effective = target.settings.combine(own);
+    let effective = target.settings.combine(own.0, own.1);
     let attrs = KvAttributes {
         is_metadata_only: stored.newest() == 0,
         cas_required: cas_required.unwrap_or(stored.attrs.cas_required),

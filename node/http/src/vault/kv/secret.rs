@@ -126,7 +126,7 @@ impl KvSecret {
     }
 
     /// The `metadata` object that is returned with a version's value.
-    pub(super) fn version_metadata(&self, (number, version): (u64, &Version)) -> Value {
+    pub(super) fn version_metadata(&self, number: u64, version: &Version) -> Value {
         let mut fields = self.lifecycle_fields(version);
         fields.insert("version".into(), number.into());
         fields.insert("custom_metadata".into(), self.custom_json());

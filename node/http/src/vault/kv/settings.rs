@@ -32,7 +32,7 @@ impl Settings {
     }
 
     /// Combines these settings with a secret's own version limit and TTL. The higher limit and the shorter non-zero TTL win.
-    pub(super) fn combine(&self, (max_versions, ttl_ms): (u32, u64)) -> (u32, u64) {
+    pub(super) fn combine(&self, max_versions: u32, ttl_ms: u64) -> (u32, u64) {
         let shorter = [self.ttl_ms, ttl_ms].into_iter().filter(|ms| *ms > 0).min();
         (self.max_versions.max(max_versions), shorter.unwrap_or(0))
     }
@@ -97,8 +97,8 @@ mod tests {
     #[test]
     fn a_mount_keeps_more_versions_for_a_shorter_time() {
         let settings = Settings { max_versions: 5, cas_required: false, ttl_ms: 1000 };
-        assert_eq!(settings.combine((3, 0)), (5, 1000));
-        assert_eq!(settings.combine((8, 500)), (8, 500));
-        assert_eq!(Settings::default().combine((0, 0)), (0, 0));
+        assert_eq!(settings.combine(3, 0), (5, 1000));
+        assert_eq!(settings.combine(8, 500), (8, 500));
+        assert_eq!(Settings::default().combine(0, 0), (0, 0));
     }
 }

@@ -89,7 +89,7 @@ impl Target<'_> {
                 }
                 let metadata = stored
                     .version(found.saturating_sub(stored.attrs.version_offset))
-                    .map(|version| stored.version_metadata(version));
+                    .map(|(number, version)| stored.version_metadata(number, version));
                 let source = EnvironmentName::parse(&self.environment).ok().map(|env| (env, stored.secret.id, found));
                 return Ok(ReadResult { data: to_data(response.value)?, metadata: metadata.unwrap_or_default(), source });
             }
@@ -137,7 +137,7 @@ impl Target<'_> {
         let current =
             stored.map(|stored| (stored.secret.about.max_versions, stored.secret.about.ttl_ms.unwrap_or(0))).unwrap_or_default();
         let own = stored.map(KvSecret::own_retention).unwrap_or_default();
-        let effective = self.settings.combine(own);
+        let effective = self.settings.combine(own.0, own.1);
         (effective != current).then(|| {
             let attrs = KvAttributes {
                 own_retention: (effective != own).then_some(own),
@@ -165,7 +165,8 @@ impl Target<'_> {
         let stored = self.stored().ok_or_else(Refusal::not_found)?;
         let number = version.saturating_sub(stored.attrs.version_offset);
         // Concurrent writers may already have removed this version.
-        let body = stored.version(number).filter(|_| number > 0).map(|version| stored.version_metadata(version));
+        let body =
+            stored.version(number).filter(|_| number > 0).map(|(number, version)| stored.version_metadata(number, version));
         Ok(Reply::data(body.unwrap_or_else(|| json!({ "version": number, "destroyed": false, "deletion_time": "" }))))
     }
 
@@ -204,8 +205,8 @@ impl Target<'_> {
 
 fn read_error(stored: Option<&KvSecret>, number: u64) -> Refusal {
     let version = stored.and_then(|stored| Some((stored, stored.version(number)?)));
-    version.map_or_else(Refusal::not_found, |(stored, version)| {
-        Refusal::gone(json!({ "data": null, "metadata": stored.version_metadata(version) }))
+    version.map_or_else(Refusal::not_found, |(stored, (number, version))| {
+        Refusal::gone(json!({ "data": null, "metadata": stored.version_metadata(number, version) }))
     })
 }
 
@@ -218,7 +219,7 @@ fn patch_error(stored: Option<&KvSecret>, cas: Option<u64>) -> Option<Refusal> {
     match stored.version(0) {
         None => Some(Refusal::not_found()),
         Some((_, version)) if version.state == VersionState::Live => None,
-        Some(version) => Some(Refusal::gone(stored.version_metadata(version))),
+        Some((number, version)) => Some(Refusal::gone(stored.version_metadata(number, version))),
     }
 }
 

@@ -22,7 +22,7 @@ pub(super) fn warnings(secrets: &[v1::Rule], explicit: &[v1::Rule]) -> Vec<Strin
     let grants = secrets.iter().filter(|rule| !rule.deny);
     let messages = grants.filter_map(|rule| {
         let reached =
-            FOLDERS.into_iter().filter(|(folder, _, granted_by)| is_reached((secrets, explicit), rule, (folder, granted_by)));
+            FOLDERS.into_iter().filter(|(folder, _, granted_by)| is_reached(secrets, explicit, rule, folder, granted_by));
         let reached: Vec<String> = reached.map(|(folder, description, _)| format!("{description} ({folder})")).collect();
         let path = &rule.path;
         let environment = &rule.environment;
@@ -34,7 +34,7 @@ pub(super) fn warnings(secrets: &[v1::Rule], explicit: &[v1::Rule]) -> Vec<Strin
 }
 
 /// Whether the rule grants something in the folder that the policy does not explicitly grant or deny there.
-fn is_reached((secrets, explicit): (&[v1::Rule], &[v1::Rule]), rule: &v1::Rule, (folder, granted_by): (&str, &[&str])) -> bool {
+fn is_reached(secrets: &[v1::Rule], explicit: &[v1::Rule], rule: &v1::Rule, folder: &str, granted_by: &[&str]) -> bool {
     let folder_glob = format!("{folder}*");
     let parse = |path: &str| PathPattern::parse(path).ok();
     if !parse(&rule.path).zip(parse(&folder_glob)).is_some_and(|(left, right)| left.overlaps(&right)) {

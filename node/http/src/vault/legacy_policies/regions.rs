@@ -55,7 +55,7 @@ fn capabilities_at<'a>(policy: &'a AclPaths, mount: &Mount, operation: &str, reg
     best_match(policy, &format!("{}{operation}", mount.path), region).map(|(_, caps)| caps)
 }
 
-pub(super) fn allows(policy: &AclPaths, mount: &Mount, (operation, cap): (&str, &str), region: &str) -> bool {
+pub(super) fn allows(policy: &AclPaths, mount: &Mount, operation: &str, cap: &str, region: &str) -> bool {
     capabilities_at(policy, mount, operation, region).is_some_and(|caps| caps.contains(cap))
 }
 
@@ -76,7 +76,7 @@ fn regions(policy: &AclPaths, mount: &Mount, table: Table) -> Result<BTreeMap<St
         }
         // A folder's exact path can only be listed. If that is allowed, it is translated separately.
         let is_within = patterns.iter().any(|wider| wider != region && covers(wider, region));
-        if is_within && !operations.iter().any(|operation| allows(policy, mount, (*operation, "list"), region)) {
+        if is_within && !operations.iter().any(|operation| allows(policy, mount, operation, "list", region)) {
             return Err(format!(
                 "path \"{}…{region}\": a rule for a folder alone is not supported by Holdfast: end the path with *",
                 mount.path
@@ -148,7 +148,7 @@ pub(super) fn implied_grants(policy: &AclPaths, mount: &Mount, table: Table) -> 
     for (region, access) in regions(policy, mount, table).unwrap_or_default() {
         let is_granted = |permission: &str| access.permissions.contains(permission) && !access.denied.contains(permission);
         for &(_, actions) in table.iter().filter(|(needed, _)| needed.split(',').all(is_granted)) {
-            let unlisted = actions.iter().filter(|&&(operation, cap)| !allows(policy, mount, (operation, cap), &region));
+            let unlisted = actions.iter().filter(|&&(operation, cap)| !allows(policy, mount, operation, cap, &region));
             implied.extend(unlisted.map(|&(operation, cap)| (operation, cap, region.clone())));
         }
     }

@@ -33,7 +33,7 @@ enum Extent {
 /// Retranslates a policy. It keeps all its denials and gains those that its text now implies, regardless of the author. New
 /// grants also take effect, or the error explains why not. `missing` collects denials that are not enforced yet, including this
 /// policy's if they cannot be applied.
-async fn retranslate(vault: &Vault, call: &Call, (name, extent): (&str, Extent), missing: &mut Vec<Rule>) -> Result<(), Refusal> {
+async fn retranslate(vault: &Vault, call: &Call, name: &str, extent: Extent, missing: &mut Vec<Rule>) -> Result<(), Refusal> {
     let newest = vault.entry_version(POLICY_KIND, name);
     let read = async {
         let text = vault.entry_text(call, POLICY_KIND, name).await?.ok_or_else(|| Refusal::invalid("its text cannot be read"))?;
@@ -72,10 +72,10 @@ async fn retranslate(vault: &Vault, call: &Call, (name, extent): (&str, Extent),
     let updated = denials.iter().cloned().chain(grants).chain(before.into_iter().filter(stays));
     let updated: Vec<v1::Rule> = updated.map(|rule| policy_rules::rule_to_proto(&rule)).collect();
     let awaits = is_held || (extent == Extent::Whole && super::awaits_mount(&paths, &mounts));
-    let mut metadata = build_metadata(call, (as_of, awaits), &paths);
+    let mut metadata = build_metadata(call, as_of, awaits, &paths);
     metadata.extend(entry([(HELD_BACK, encode_flag(is_held))]));
     metadata.extend(entry_with_authors(vault, name).remove_entry(WRITERS));
-    enforce(vault, call, (name, newest), updated, metadata, &text).await.inspect_err(|_| missing.extend(denials))?;
+    enforce(vault, call, name, newest, updated, metadata, &text).await.inspect_err(|_| missing.extend(denials))?;
     grant_check
 }
 
@@ -198,7 +198,7 @@ pub(in crate::vault) async fn retranslate_all(vault: &Vault, call: &Call, affect
         let mut tries = ATTEMPTS_MAX;
         let result = loop {
             tries -= 1;
-            match retranslate(vault, call, (name.as_str(), extent), &mut missing).await {
+            match retranslate(vault, call, name.as_str(), extent, &mut missing).await {
                 // Another node is updating the same policy.
                 Err(refusal) if refusal.is_cas_mismatch && tries > 0 => back_off().await,
                 Ok(()) if tries > 0 && is_stale_again(vault, call, &name) => {}

@@ -71,7 +71,7 @@ pub(super) fn translate_text(vault: &Vault, call: &Call, text: &str) -> Result<T
 
 /// Builds the metadata that decides when a policy must be retranslated. `awaits` means that it may match mounts created after
 /// `as_of`.
-pub(super) fn build_metadata(call: &Call, (as_of, awaits): (Stamp, bool), paths: &super::AclPaths) -> Entry {
+pub(super) fn build_metadata(call: &Call, as_of: Stamp, awaits: bool, paths: &super::AclPaths) -> Entry {
     let mut roots = super::denied_roots(paths);
     let awaits = if awaits && !roots.is_empty() { DENIAL.to_owned() } else { encode_flag(awaits) };
     if let Some(namespace) = call.namespace.as_ref().filter(|_| !roots.is_empty()) {
@@ -105,8 +105,8 @@ async fn put_once(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<
     let newest = vault.entry_version(POLICY_KIND, name);
     let Translation { as_of, paths, mounts, rules } = translate_text(vault, call, text)?;
     check_mounts(vault, call, &paths, &mounts)?;
-    let metadata = build_metadata(call, (as_of, super::awaits_mount(&paths, &mounts)), &paths);
-    enforce(vault, call, (name, newest), rules, metadata, text).await?;
+    let metadata = build_metadata(call, as_of, super::awaits_mount(&paths, &mounts), &paths);
+    enforce(vault, call, name, newest, rules, metadata, text).await?;
     Ok(super::warnings(&paths, &mounts, call.namespace.is_none()))
 }
 
@@ -119,7 +119,8 @@ async fn put_once(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<
 pub(super) async fn enforce(
     vault: &Vault,
     call: &Call,
-    (name, newest): (&str, u64),
+    name: &str,
+    newest: u64,
     rules: Vec<v1::Rule>,
     mut metadata: Entry,
     text: &str,
@@ -141,5 +142,5 @@ pub(super) async fn enforce(
         ("updated", put.updated_at_ms.to_string()),
         (NAMESPACE, call.namespace.clone().unwrap_or_default()),
     ]));
-    vault.put_entry_if(call, (POLICY_KIND, name), metadata, text, Some(claimed)).await.map(drop)
+    vault.put_entry_if(call, POLICY_KIND, name, metadata, text, Some(claimed)).await.map(drop)
 }

@@ -28,8 +28,9 @@ pub(in crate::vault) fn warnings(policy: &AclPaths, mounts: &BTreeMap<String, Mo
         };
         format!("path {pattern:?} {detail}")
     }));
-    let ineffective =
-        policy.iter().filter(|entry| has_target(entry.0, mounts) && denies_nothing(*entry, mounts, is_cluster_wide));
+    let ineffective = policy
+        .iter()
+        .filter(|(pattern, caps)| has_target(pattern, mounts) && denies_nothing(pattern, caps, mounts, is_cluster_wide));
     messages.extend(
         ineffective.map(|(pattern, _)| format!("path {pattern:?} denies nothing: Holdfast checks no permission on this path")),
     );
@@ -53,12 +54,8 @@ pub(in crate::vault) fn warnings(policy: &AclPaths, mounts: &BTreeMap<String, Mo
 }
 
 /// Whether a denied path produces no deny rule. System paths have their own warnings.
-fn denies_nothing(
-    (pattern, caps): (&String, &BTreeSet<String>),
-    mounts: &BTreeMap<String, Mount>,
-    is_cluster_wide: bool,
-) -> bool {
-    let alone = || AclPaths::from([(pattern.clone(), caps.clone())]);
+fn denies_nothing(pattern: &str, caps: &BTreeSet<String>, mounts: &BTreeMap<String, Mount>, is_cluster_wide: bool) -> bool {
+    let alone = || AclPaths::from([(pattern.to_owned(), caps.clone())]);
     let denies = || build_rules(&alone(), mounts, is_cluster_wide).is_ok_and(|rules| rules.iter().any(|rule| rule.deny));
     caps.contains("deny") && !is_system_path(pattern) && !denies()
 }
@@ -66,7 +63,7 @@ fn denies_nothing(
 /// Warns where the policy allows part of a native capability, and the translation grants all of it.
 fn implied_warnings(policy: &AclPaths, mount: &Mount) -> BTreeSet<String> {
     let listed = listable_children(policy, mount).into_iter().map(|names| ("metadata/", "read", names));
-    let listed = listed.filter(|(operation, cap, names)| !allows(policy, mount, (*operation, *cap), names));
+    let listed = listed.filter(|(operation, cap, names)| !allows(policy, mount, operation, cap, names));
     let implied = implied_grants(policy, mount, table(mount)).into_iter().chain(listed);
     let messages = implied.map(|(operation, cap, region)| {
         let (prefix, detail) = capability_map::implied_warning(operation, cap);

@@ -22,7 +22,7 @@ impl PkiContext<'_> {
         if spec.ttl_ms == 0 && !has_ttl {
             spec.ttl_ms = self.ttl_ms;
         }
-        spec.ends_at_ms = self.truncated_expiry(&spec, (issuer, role)).unwrap_or(spec.ends_at_ms);
+        spec.ends_at_ms = self.truncated_expiry(&spec, issuer, role).unwrap_or(spec.ends_at_ms);
         Ok(spec)
     }
 }

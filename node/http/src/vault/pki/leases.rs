@@ -49,7 +49,8 @@ pub(in crate::vault) async fn route(
     vault: &Vault,
     call: &Call,
     mount: &Mount,
-    (operation, lease_id): (&str, &str),
+    operation: &str,
+    lease_id: &str,
 ) -> Result<Reply, Refusal> {
     let ctx = PkiContext::new(vault, call, mount);
     let prefix = format!("{}/", lease_id.trim_end_matches('/'));
@@ -103,7 +104,7 @@ async fn look_up(ctx: &PkiContext<'_>, lease: &str) -> Result<Reply, Refusal> {
     if certificate.revoked_at_ms > 0 || ctx.lease_id(&certificate) != lease {
         return Err(invalid());
     }
-    Ok(Reply::lease(lease, (certificate.begins_at_ms, certificate.ends_at_ms), false, ctx.call.clock.as_stamp()))
+    Ok(Reply::lease(lease, certificate.begins_at_ms, certificate.ends_at_ms, false, ctx.call.clock.as_stamp()))
 }
 
 async fn revoke(ctx: &PkiContext<'_>, serial: &str) -> Result<(), Refusal> {

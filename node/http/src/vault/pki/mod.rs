@@ -75,19 +75,16 @@ impl<'a> PkiContext<'a> {
         VerbatimSettings::load(
             self.vault,
             self.call,
-            (&self.environment, &format!("{}{path}", self.mount.location.folder)),
+            &self.environment,
+            &format!("{}{path}", self.mount.location.folder),
             settings,
         )
         .await
     }
 
     async fn delete_verbatim(&self, path: &str) -> Result<(), Refusal> {
-        verbatim_settings::remove_all(
-            self.vault,
-            self.call,
-            (&self.environment, &format!("{}{path}", self.mount.location.folder)),
-        )
-        .await
+        verbatim_settings::remove_all(self.vault, self.call, &self.environment, &format!("{}{path}", self.mount.location.folder))
+            .await
     }
 
     fn ca_settings(&self) -> PkiSettings {

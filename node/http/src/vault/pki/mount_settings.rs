@@ -108,7 +108,7 @@ impl PkiContext<'_> {
 
     /// Returns a certificate's expiry in milliseconds, capped at its issuer's. Returns `None` if the issuer does not truncate, or
     /// the requested expiry is safely earlier.
-    pub(super) fn truncated_expiry(&self, spec: &v1::CertificateWish, (issuer, role): (&str, &str)) -> Option<u64> {
+    pub(super) fn truncated_expiry(&self, spec: &v1::CertificateWish, issuer: &str, role: &str) -> Option<u64> {
         let ca = self.local_ca()?;
         let role = ca.roles.get(role);
         let reference = if issuer.is_empty() { role.map_or("", |role| role.issuer.as_str()) } else { issuer };

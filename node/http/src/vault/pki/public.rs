@@ -10,8 +10,7 @@ use crate::vault::reply::{Refusal, Reply};
 use crate::vault::times::rfc3339;
 use axum::body::Bytes;
 use node_core::status::Refused;
-use node_domain::ids::{EnvironmentName, PkiName};
-use node_services::api::pki::PublicCa;
+use node_services::api::pki::{CaId, PublicCa};
 use node_services::pki::certificate_pem;
 use node_services::transit::pem;
 use serde_json::{Map, Value, json};
@@ -68,8 +67,7 @@ pub(super) async fn respond(ctx: &PkiContext<'_>, resource: Resource<'_>) -> Res
         Resource::Certificate(issuer, _) | Resource::Crl(issuer, _) => issuer,
         _ => "",
     };
-    let parse = || Some((EnvironmentName::parse(&ctx.environment).ok()?, PkiName::parse(&ctx.authority).ok()?));
-    let ca_id = parse().ok_or_else(Refusal::not_found)?;
+    let ca_id = CaId::parse(&ctx.environment, &ctx.authority).map_err(|_| Refusal::not_found())?;
     let Some(ca) = PublicCa::find(&ctx.vault.services, &ca_id, reference) else {
         ctx.vault.authenticate(ctx.call).await?;
         let is_lookup = matches!(resource, Resource::Issuers | Resource::Issued(..));

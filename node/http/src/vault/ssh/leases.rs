@@ -17,7 +17,8 @@ pub(in crate::vault) async fn route(
     vault: &Vault,
     call: &Call,
     mount: &Mount,
-    (operation, id): (&str, &str),
+    operation: &str,
+    id: &str,
 ) -> Result<Reply, Refusal> {
     let ctx = SshContext::new(vault, call, mount);
     let rest = id.strip_prefix(&mount.path).unwrap_or_default().trim_end_matches('/');
@@ -37,7 +38,7 @@ pub(in crate::vault) async fn route(
         ("lookup", Verb::Write) => {
             let found = fetch_active(&ctx, role).await?.into_iter().find(|password| password.accessor == accessor);
             let found = found.ok_or_else(|| Refusal::invalid("invalid lease").recorded())?;
-            Ok(Reply::lease(&lease_id(&ctx, &found), (found.created_at_ms, found.expires_at_ms), false, call.now))
+            Ok(Reply::lease(&lease_id(&ctx, &found), found.created_at_ms, found.expires_at_ms, false, call.now))
         }
         ("renew", Verb::Write) => {
             vault.authenticate(call).await?;

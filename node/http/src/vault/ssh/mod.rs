@@ -79,19 +79,16 @@ impl<'a> SshContext<'a> {
         VerbatimSettings::load(
             self.vault,
             self.call,
-            (&self.environment, &format!("{}{path}", self.mount.location.folder)),
+            &self.environment,
+            &format!("{}{path}", self.mount.location.folder),
             settings,
         )
         .await
     }
 
     async fn delete_verbatim(&self, path: &str) -> Result<(), Refusal> {
-        verbatim_settings::remove_all(
-            self.vault,
-            self.call,
-            (&self.environment, &format!("{}{path}", self.mount.location.folder)),
-        )
-        .await
+        verbatim_settings::remove_all(self.vault, self.call, &self.environment, &format!("{}{path}", self.mount.location.folder))
+            .await
     }
 
     /// Reads an object field as a string map. As in Vault, numbers and booleans become strings.

@@ -42,7 +42,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
             let view = vault.services.view();
             let files = view.state.areas().audit_streams.all().filter(|stream| is_file(stream));
             for (name, effective) in files.map(|stream| (stream.name.to_string(), describe_file(stream))).collect::<Vec<_>>() {
-                let verbatim = VerbatimSettings::load(vault, call, (VAULT_ENV, &settings_path(&name)), SETTINGS).await?;
+                let verbatim = VerbatimSettings::load(vault, call, VAULT_ENV, &settings_path(&name), SETTINGS).await?;
                 all.insert(format!("{name}/"), verbatim.overlay(effective));
             }
             Ok(Reply::flattened(all.into()))
@@ -54,7 +54,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
             require_root_namespace(call, "audit devices")?;
             let request = v1::DeleteAuditStreamRequest { name: path.to_owned() };
             client!(call.requester(), audit_streams_client::AuditStreamsClient).delete(request).await?;
-            verbatim_settings::remove_all(vault, call, (VAULT_ENV, &settings_path(path))).await?;
+            verbatim_settings::remove_all(vault, call, VAULT_ENV, &settings_path(path)).await?;
             Ok(Reply::NoContent)
         }
         (Verb::Delete, path) if vault.entry(KIND, path).is_none() => vault.authenticate(call).await.map(|_| Reply::NoContent),
@@ -126,7 +126,7 @@ async fn enable_file(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Re
     client!(call.requester(), audit_streams_client::AuditStreamsClient).put(request).await?;
     let effective = vault.services.view().state.areas().audit_streams.get(path).map(describe_file);
     if let Some(effective) = effective {
-        VerbatimSettings::load(vault, call, (VAULT_ENV, &settings_path(path)), SETTINGS).await?.store(call, effective).await?;
+        VerbatimSettings::load(vault, call, VAULT_ENV, &settings_path(path), SETTINGS).await?.store(call, effective).await?;
     }
     Ok(Reply::NoContent)
 }

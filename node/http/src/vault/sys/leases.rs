@@ -22,9 +22,9 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
     let call = at_root.as_ref().unwrap_or(call);
     if let Some((mount, _)) = vault.mount_of(call, &lease_id) {
         match mount.engine() {
-            Some(DATABASE) => return database::route_leases(vault, call, &mount, (operation, &lease_id)).await,
-            Some(SSH) => return ssh::leases::route(vault, call, &mount, (operation, &lease_id)).await,
-            Some(PKI) => return pki::leases::route(vault, call, &mount, (operation, &lease_id)).await,
+            Some(DATABASE) => return database::route_leases(vault, call, &mount, operation, &lease_id).await,
+            Some(SSH) => return ssh::leases::route(vault, call, &mount, operation, &lease_id).await,
+            Some(PKI) => return pki::leases::route(vault, call, &mount, operation, &lease_id).await,
             _ => {}
         }
     }
@@ -101,7 +101,7 @@ async fn look_up(vault: &Vault, call: &Call, lease: &str) -> Result<Reply, Refus
         tonic::Code::NotFound | tonic::Code::InvalidArgument => invalid(),
         _ => status.into(),
     })?;
-    Ok(Reply::lease(lease, (token.created_at_ms, token.expires_at_ms), is_renewable(&token), call.now))
+    Ok(Reply::lease(lease, token.created_at_ms, token.expires_at_ms, is_renewable(&token), call.now))
 }
 
 /// Revokes every token whose lease id is under `prefix`.

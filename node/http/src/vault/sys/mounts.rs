@@ -269,7 +269,7 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusa
             None => kv::remove_all(vault, call, &mount).await?,
         }
         if !existing.values().any(|other| other.overlaps(&mount)) {
-            verbatim_settings::remove_all(vault, call, (VAULT_ENV, &mount.location.folder)).await?;
+            verbatim_settings::remove_all(vault, call, VAULT_ENV, &mount.location.folder).await?;
         }
     }
     let affected = policies_for_mount(vault, &mount, |_| true);

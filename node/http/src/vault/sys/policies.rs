@@ -191,7 +191,7 @@ pub(in crate::vault) fn entry_with_authors(vault: &Vault, name: &str) -> Entry {
 /// Stores the current text again, and returns the new version. This rejects an unauthorized caller before anything changes.
 pub(in crate::vault) async fn touch_entry(vault: &Vault, call: &Call, name: &str, expected: Option<u64>) -> Result<u64, Refusal> {
     let text = if vault.entry(POLICY_KIND, name).is_some() { stored_text(vault, call, name).await? } else { String::new() };
-    vault.put_entry_if(call, (POLICY_KIND, name), entry_with_authors(vault, name), &text, expected).await
+    vault.put_entry_if(call, POLICY_KIND, name, entry_with_authors(vault, name), &text, expected).await
 }
 
 async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {

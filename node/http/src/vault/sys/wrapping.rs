@@ -43,7 +43,7 @@ pub(in crate::vault) async fn wrap_response(vault: &Vault, call: &Call, reply: R
     // A login request has no other token to wrap with.
     let login_token = body["auth"]["client_token"].as_str().filter(|_| auth::is_login(vault, &call.path));
     let token = login_token.unwrap_or(call.token.as_str());
-    let mut info = wrap(vault, call, token, (&call.path, source), (body.to_string(), ttl_ms)).await?;
+    let mut info = wrap(vault, call, token, &call.path, source, body.to_string(), ttl_ms).await?;
     let secret_id_accessor = body["data"]["secret_id_accessor"].as_str().filter(|_| call.path.starts_with("auth/"));
     if let Some(accessor) = body["auth"]["accessor"].as_str().or(secret_id_accessor) {
         info["wrapped_accessor"] = accessor.into();
@@ -71,8 +71,10 @@ async fn wrap(
     vault: &Vault,
     call: &Call,
     token: &str,
-    (path, source): (&str, Option<Source>),
-    (contents, ttl_ms): (String, u64),
+    path: &str,
+    source: Option<Source>,
+    contents: String,
+    ttl_ms: u64,
 ) -> Result<Value, Refusal> {
     if contents.len() > WRAP_INPUT_BYTES_MAX {
         let why = format!("the answer has {} bytes, at most {WRAP_INPUT_BYTES_MAX} can be wrapped", contents.len());
@@ -80,7 +82,7 @@ async fn wrap(
     }
     let request = v1::WrapRequest { about: format!("{RESPONSE_PREFIX}{path}"), contents: contents.into(), ttl_ms };
     let (caller, request) = vault.services.receive_change(vault.direct_call(call, token, request), Operation::Wrap);
-    let wrapped = vault.services.wrap(&caller, request.about, Contents::Given(request.contents), (ttl_ms, source)).await?;
+    let wrapped = vault.services.wrap(&caller, request.about, Contents::Given(request.contents), ttl_ms, source).await?;
     Ok(json!({
         "token": wrapped.token,
         "accessor": wrapped.accessor,
@@ -122,7 +124,7 @@ async fn rewrap(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let Reply::Unwrapped(contents) = unwrap(vault, call).await? else { return Err(unsupported()) };
     let ttl_ms = found.expires_at_ms.saturating_sub(found.created_at_ms);
     let contents = String::from_utf8(contents.to_vec()).unwrap_or_default();
-    let wrap_info = wrap(vault, call, &call.token, (path, source), (contents, ttl_ms)).await?;
+    let wrap_info = wrap(vault, call, &call.token, path, source, contents, ttl_ms).await?;
     Ok(Envelope { wrap_info, ..Envelope::default() }.into())
 }
 

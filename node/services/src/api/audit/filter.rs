@@ -97,7 +97,7 @@ impl Filter {
         let stamps_us =
             from_ms.saturating_mul(1000)..if to_ms == 0 { u64::MAX } else { to_ms.saturating_add(1).saturating_mul(1000) };
         let archived = from_seq.max(archive.first_seq())..search.retained_from().min(last + 1);
-        Ok((search, ArchiveSearch::new(archive, self.filters, (archived, stamps_us), oldest_first)))
+        Ok((search, ArchiveSearch::new(archive, self.filters, archived, stamps_us, oldest_first)))
     }
 }
 

@@ -69,7 +69,7 @@ pub(super) async fn add_gaps(
     if archive.segment_of(archive.newest()).is_some_and(|segment| segment.stamp.0 >= stamps_us.end) {
         coverage.notes.push("archived records after the period were not searched for moves to this path".to_owned());
     }
-    let mut search = ArchiveSearch::new(services.archive.clone(), vec![filter], (archived, stamps_us), false);
+    let mut search = ArchiveSearch::new(services.archive.clone(), vec![filter], archived, stamps_us, false);
     while let Some(records) = search.next(READ_RECORDS).await.map_err(|why| archive_error(&why))? {
         if !scope.add_all(coverage, &records)? {
             break;
@@ -94,7 +94,7 @@ impl Scope {
             }
             let at = format_utc(at_ms);
             let search = format!("`holdfast audit query --secret-id {id}` finds them");
-            let (times, text) = match self.followed {
+            let ((from_ms, to_ms), text) = match self.followed {
                 Some(followed) if followed == id => {
                     if is_moved_in && coverage.notes.is_empty() {
                         let note =
@@ -122,7 +122,7 @@ impl Scope {
                     .push("more secrets were moved; `holdfast audit query --operation secret.move` lists all".to_owned());
                 return Ok(false);
             }
-            add_gap(coverage, gap("move", times, leaf.seq, text));
+            add_gap(coverage, gap("move", from_ms, to_ms, leaf.seq, text));
         }
         Ok(true)
     }

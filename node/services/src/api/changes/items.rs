@@ -155,7 +155,7 @@ impl Preparer<'_> {
         }
         let (_, old_value) =
             self.services.decrypt_version(view, environment, id, old, Purpose::Comparison.clearance(&old.seal)).await?;
-        Ok(difference((&new.seal, &self.decrypt(new)?), (&old.seal, &old_value)))
+        Ok(difference(&new.seal, &self.decrypt(new)?, &old.seal, &old_value))
     }
 
     fn decrypt(&self, sealed: &Sealed) -> Result<SecretBytes, Rejection> {

@@ -75,21 +75,26 @@ pub(super) fn request(
         approved_by: to_strings(&request.approved_by),
         approvals_needed: state.change_approvals_needed(request),
         closed_by: closure.and_then(|closure| closure.by.as_ref()).map(ToString::to_string).unwrap_or_default(),
-        actions: access.into_iter().flat_map(|access| state.change_actions(access, request)).map(action).collect(),
+        actions: access
+            .into_iter()
+            .flat_map(|access| state.change_actions(access, request))
+            .map(|(name, refusal)| action(name, refusal))
+            .collect(),
         can_reveal: access.is_some_and(|access| state.may_reveal_change(access, request)),
         index,
         ..Default::default()
     };
     match change {
         Change::Secrets { environment, items } => {
-            message.items = items.iter().map(|each| item(state, access, (request, environment), each)).collect();
+            message.items = items.iter().map(|each| item(state, access, request, environment, each)).collect();
         }
         Change::Admin(change) => {
             message.summary.push_str(&admin_requests::logins_of_entity(state, &change.request));
             message.admin = Some(admin_requests::to_proto(&change.request));
         }
         Change::Rule { before, after } => {
-            (message.rule_before, message.rule_after) = (Some(rule(before)), after.as_ref().map(rule))
+            message.rule_before = Some(rule(before));
+            message.rule_after = after.as_ref().map(rule);
         }
     }
     match closure.map(|closure| &closure.outcome) {
@@ -124,7 +129,7 @@ pub(super) fn with_approvers(state: &State, request: &ChangeRequest, mut message
     message
 }
 
-fn action((action, refusal): (&str, Option<Rejection>)) -> v1::RequestAction {
+fn action(action: &str, refusal: Option<Rejection>) -> v1::RequestAction {
     let why_not = refusal.clone().map(|refusal| Refused::from(refusal).to_string()).unwrap_or_default();
     v1::RequestAction { action: action.to_owned(), allowed: refusal.is_none(), why_not }
 }
@@ -132,7 +137,8 @@ fn action((action, refusal): (&str, Option<Rejection>)) -> v1::RequestAction {
 fn item(
     state: &State,
     access: Option<&AccessContext<'_>>,
-    (request, environment): (&ChangeRequest, &EnvironmentName),
+    request: &ChangeRequest,
+    environment: &EnvironmentName,
     item: &ChangeItem,
 ) -> v1::ChangeItem {
     let is_visible = access.is_some_and(|access| {

@@ -188,7 +188,7 @@ impl LoginService {
         let rules = if view.state.proves_mfa(issuer) { self.0.jwt_rules(issuer).await } else { Ok(JwtRules::default()) };
         let verified = verified.and_then(|verified| {
             let groups = groups::from_claims(&view.state, issuer, &claims, false)?;
-            Ok((verified, statement::from_claims(&view.state, (issuer, &rules?), &claims, groups)))
+            Ok((verified, statement::from_claims(&view.state, issuer, &rules?, &claims, groups)))
         });
         Ok(match verified {
             Ok((jwt::VerifiedJwt { subject, id, expires }, statement)) => {
@@ -221,7 +221,7 @@ impl LoginService {
         let keys = match &issuer.keys {
             IssuerKeys::Inline(json) => Arc::new(jwks::parse(json.as_bytes()).map_err(|why| (LoginFailure::Keys, why))?),
             IssuerKeys::Url(url) if url == OWN_KEYS => Arc::new(self.0.authn.own_keys(&self.0.view().state)),
-            IssuerKeys::Url(url) => self.0.authn.key_sets.fetch((url, &rules.ca_pem), key.as_deref(), waiter).await?,
+            IssuerKeys::Url(url) => self.0.authn.key_sets.fetch(url, &rules.ca_pem, key.as_deref(), waiter).await?,
         };
         check_not_stale(text, self.0.authn.clock.now())?;
         let (claims, expires) = jwt::verify_signed(issuer, &rules, text, &keys, self.0.authn.clock.now())?;

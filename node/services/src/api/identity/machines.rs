@@ -195,7 +195,7 @@ impl MachinesService {
         let contents = v1::unwrap_response::Contents::SecretId(response);
         let wrapped = Some(
             self.0
-                .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, contents, (message.wrap_ttl_ms, None))
+                .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, contents, message.wrap_ttl_ms, None)
                 .await?,
         );
         Ok(v1::IssueSecretIdResponse { secret_id: String::new(), details, role_id, wrapped, warnings })

@@ -42,7 +42,7 @@ impl ServiceContext {
             };
             // Anything that the failed leader committed precedes the next record.
             let meta = RequestMeta { request: uuid::Uuid::new_v4().into_bytes(), ..caller.meta.clone() };
-            let next = self.forwarder.submit_for_caller(meta, Command::CatchUp, (caller.deadline, caller.leader_timeout)).await;
+            let next = self.forwarder.submit_for_caller(meta, Command::CatchUp, caller.deadline, caller.leader_timeout).await;
             let Ok((_, after)) = next else { return Err(unknown) };
             let new_records = before.state.revision().0 + 1..after.state.revision().0 + 1;
             if let Some(unwrapped) = after.state.identity().wrapped(&hash).filter(|wrapped| wrapped.unwrapped.is_some())

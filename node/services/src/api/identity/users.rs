@@ -67,7 +67,7 @@ impl UsersService {
         let name = IdentityName::parse(&message.name)?;
         let is_own = caller.token(&self.0.view()).is_ok_and(|token| token.principal.as_str() == name.as_str());
         if !is_own {
-            self.0.authorize(caller, Capability::Identities, (None, name.as_str())).await?;
+            self.0.authorize(caller, Capability::Identities, None, name.as_str()).await?;
         }
         let passwords = &self.0.authn.passwords;
         let waiter = caller.waiter();
@@ -183,7 +183,7 @@ impl UsersService {
         let parse = async || {
             let name = IdentityName::parse(&message.name)?;
             // Hashing is expensive, so the permission is checked first.
-            self.0.authorize(&caller, Capability::Identities, (None, name.as_str())).await?;
+            self.0.authorize(&caller, Capability::Identities, None, name.as_str()).await?;
             let grants = parse_grants(message.grants.as_ref())?;
             let waiter = caller.waiter();
             let password =

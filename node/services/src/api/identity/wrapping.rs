@@ -28,7 +28,8 @@ impl ServiceContext {
         caller: &Caller,
         description: String,
         contents: Contents,
-        (ttl_ms, source): (u64, Option<(EnvironmentName, SecretId, u64)>),
+        ttl_ms: u64,
+        source: Option<(EnvironmentName, SecretId, u64)>,
     ) -> Reply<v1::WrapToken> {
         self.await_system_key(caller).await?;
         let text = new_credential(WRAP_PREFIX, self.barrier.entropy());
@@ -138,7 +139,7 @@ impl WrappingService {
             self.0.submit(&caller, &message, Err(rejection)).await?;
         }
         let v1::WrapRequest { about: description, contents, ttl_ms } = message;
-        self.0.wrap(&caller, describe_supplied(&description), Contents::Given(contents), (ttl_ms, None)).await
+        self.0.wrap(&caller, describe_supplied(&description), Contents::Given(contents), ttl_ms, None).await
     }
 
     async fn wrap_secret(&self, call: Call<v1::WrapSecretRequest>) -> Reply<v1::WrapToken> {
@@ -151,12 +152,7 @@ impl WrappingService {
         }
         let (read, source) = self.0.read_with_source(&caller, &request).await?;
         self.0
-            .wrap(
-                &caller.follow_up().with_operation(Operation::Wrap),
-                description,
-                Contents::Secret(read),
-                (ttl_ms, Some(source)),
-            )
+            .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, Contents::Secret(read), ttl_ms, Some(source))
             .await
     }
 

@@ -49,7 +49,7 @@ pub(super) async fn issue(
         let owner = &caller.token_for_reply(&done.view)?.principal;
         let lease = done.view.state.areas().leases.find_by_request(owner, &caller.meta.request).cloned();
         if let Some(lease) = lease.filter(|lease| lease.beginning.user == login.user) {
-            return activate(services, &done, &lease, (login, started)).await;
+            return activate(services, &done, &lease, login, started).await;
         }
         // Another attempt with this request id created the lease, and only it has the password. Keep that lease, because the
         // client may be using it, and start over with a new request id.
@@ -78,10 +78,11 @@ async fn activate(
     services: &ServiceContext,
     done: &Committed,
     lease: &Lease,
-    (mut login, started): (Login, Instant),
+    mut login: Login,
+    started: Instant,
 ) -> Reply<v1::CreateCredentialsResponse> {
     fault::hold("creds: begun", lease.name.as_str()).await;
-    let target = match create_user(services, done, lease, (&mut login, started)).await {
+    let target = match create_user(services, done, lease, &mut login, started).await {
         Ok(target) => target,
         Err(why) => {
             abandon(services, lease, &why).await;
@@ -121,14 +122,15 @@ async fn create_user(
     services: &ServiceContext,
     done: &Committed,
     lease: &Lease,
-    (login, started): (&mut Login, Instant),
+    login: &mut Login,
+    started: Instant,
 ) -> Result<Box<dyn RotationTarget>, String> {
     let name = &lease.beginning.connection;
     let view = &done.view;
     let connection = view.state.rotation().environment(&lease.environment).connections.get(name);
     let connection = connection.ok_or_else(|| format!("connection {name} does not exist any more"))?;
-    let system = (&lease.environment, &**connection);
-    let target = open_target(&services.engine, view, system, &services.outgoing, &services.authn.clock).await?;
+    let target =
+        open_target(&services.engine, view, &lease.environment, connection, &services.outgoing, &services.authn.clock).await?;
     // If the system does not answer, creating the user fails next and says why.
     if let Ok(Some(policy)) = target.password_policy().await {
         login.password = policy.generate(services.barrier.entropy())?;

@@ -30,9 +30,11 @@ impl CaContext {
     pub(super) async fn new(
         services: &Arc<ServiceContext>,
         caller: &Caller,
-        (environment, authority): &CaId,
-        (operation, path): (Operation, String),
+        ca_id: &CaId,
+        operation: Operation,
+        path: String,
     ) -> Result<CaContext, Rejection> {
+        let CaId { environment, authority } = ca_id;
         if let Some(capability) = operation.capability() {
             services.authorize_in(caller, capability, environment, &format!("{FOLDER}{authority}/{path}")).await?;
         }

@@ -120,17 +120,14 @@ impl PkiService {
     ) -> Result<(CaId, PendingCertificate), Rejection> {
         let job = job.clone()?;
         let ca_id = message.ca_id()?;
-        let ctx = CaContext::new(&self.0, caller, &ca_id, self.policy_path(caller, &ca_id, &job).await?).await?;
+        let (operation, path) = self.policy_path(caller, &ca_id, &job).await?;
+        let ctx = CaContext::new(&self.0, caller, &ca_id, operation, path).await?;
         Ok((ca_id, ctx.offload(move |ctx| job.run(ctx)).await?))
     }
 
     /// Returns the operation to authorize, and its policy path relative to the CA.
-    async fn policy_path(
-        &self,
-        caller: &Caller,
-        (environment, authority): &CaId,
-        job: &SignJob,
-    ) -> Result<(Operation, String), Rejection> {
+    async fn policy_path(&self, caller: &Caller, ca_id: &CaId, job: &SignJob) -> Result<(Operation, String), Rejection> {
+        let CaId { environment, authority } = ca_id;
         let role = job.role.as_ref();
         if job.issuer.is_empty() && (role.is_none() || job.mode.is_role_bound()) {
             return Ok(job.mode.endpoint(role));
@@ -146,7 +143,7 @@ impl PkiService {
     }
 
     fn find_ca<T: super::CaRequest>(&self, message: &T, done: &Committed) -> Result<Arc<Authority>, Refused> {
-        let (environment, authority) = message.ca_id()?;
+        let CaId { environment, authority } = message.ca_id()?;
         Ok(done.view.state.areas().pki.authority(&environment, &authority).cloned().unwrap_or_default())
     }
 }
@@ -197,7 +194,7 @@ impl SignJob {
                 let spec = ctx.apply_mount_ttls(specs::parse(message.wish.as_ref(), key_kind(&limits, message)?)?, limits.ttl_ms);
                 let draft = limits.draft(&spec, ctx.now, not_after_max)?;
                 let key = Key::generate(spec.key).map_err(Rejection::NodeFault)?;
-                let der = sign(&draft, key.pair(), (issuer, &ca_key), &settings, &serial).map_err(Rejection::Invalid)?;
+                let der = sign(&draft, key.pair(), issuer, &ca_key, &settings, &serial).map_err(Rejection::Invalid)?;
                 (spec, draft, der, Some(key))
             }
             KeySource::Supplied(message) => {
@@ -205,7 +202,7 @@ impl SignJob {
                 let spec =
                     ctx.apply_mount_ttls(build_spec(message, &request, self.mode, role.map(|role| &**role))?, limits.ttl_ms);
                 let draft = limits.draft(&spec, ctx.now, not_after_max)?;
-                let der = sign_request(&draft, &request, (issuer, &ca_key), &settings, &serial).map_err(Rejection::Invalid)?;
+                let der = sign_request(&draft, &request, issuer, &ca_key, &settings, &serial).map_err(Rejection::Invalid)?;
                 (spec, draft, der, None)
             }
         };
@@ -244,5 +241,5 @@ fn build_spec(
     if mode == SignMode::Authority {
         params.rank = specs::ca_constraints(message.path_length, &message.domains)?;
     }
-    specs::merge_csr(params, request, mode, (role.filter(|_| mode == SignMode::Requested), message.as_requested))
+    specs::merge_csr(params, request, mode, role.filter(|_| mode == SignMode::Requested), message.as_requested)
 }

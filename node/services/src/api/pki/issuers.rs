@@ -72,7 +72,8 @@ impl PkiService {
     }
 
     async fn context<T: super::CaRequest>(&self, caller: &Caller, message: &T, source: CaSource) -> Result<CaContext, Rejection> {
-        CaContext::new(&self.0, caller, &message.ca_id()?, source.endpoint()).await
+        let (operation, path) = source.endpoint();
+        CaContext::new(&self.0, caller, &message.ca_id()?, operation, path).await
     }
 
     pub(super) async fn import_ca(
@@ -89,7 +90,7 @@ impl PkiService {
         let parsed = match self.context(caller, message, source).await {
             Ok(ctx) => {
                 let text = zeroize::Zeroizing::new(message.bundle.clone());
-                ctx.offload(move |ctx| Ok((import(ctx, (&text, &key_name), source)?, ctx.authority.clone()))).await
+                ctx.offload(move |ctx| Ok((import(ctx, &text, &key_name, source)?, ctx.authority.clone()))).await
             }
             Err(rejection) => Err(rejection),
         };
@@ -175,7 +176,7 @@ fn renew(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<CaMaterial, 
         return Ok(CaMaterial { csr: pem("CERTIFICATE REQUEST", &der).to_string(), ..created });
     }
     let serial = random_serial(ctx.services.barrier.entropy());
-    let der = renew_root(&draft, (&template, &key), &ctx.authority.settings(), &serial).map_err(Rejection::Invalid)?;
+    let der = renew_root(&draft, &template, &key, &ctx.authority.settings(), &serial).map_err(Rejection::Invalid)?;
     Ok(CaMaterial { issuer: Some(parse_issuer(&der, &message.issuer_name).map_err(Rejection::NodeFault)?), ..created })
 }
 
@@ -201,7 +202,7 @@ fn select_key(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<(Key, C
 }
 
 /// Parses a PEM bundle, and checks each certificate against its private key if that is available.
-fn import(ctx: &CaContext, (text, key_name): (&str, &str), source: CaSource) -> Result<(Vec<CaKey>, Vec<Issuer>), Rejection> {
+fn import(ctx: &CaContext, text: &str, key_name: &str, source: CaSource) -> Result<(Vec<CaKey>, Vec<Issuer>), Rejection> {
     let (certificates, keys) = parse_bundle(text).map_err(Rejection::Invalid)?;
     if source == CaSource::Signed && !keys.is_empty() {
         return Err(Rejection::invalid(

@@ -27,7 +27,20 @@ use std::sync::Arc;
 pub(crate) struct PkiService(pub(crate) Arc<ServiceContext>);
 
 /// Identifies a CA by its environment and name.
-type CaId = (EnvironmentName, PkiName);
+pub struct CaId {
+    pub(crate) environment: EnvironmentName,
+    pub(crate) authority: PkiName,
+}
+
+impl CaId {
+    /// Parses both names.
+    ///
+    /// # Errors
+    /// If either name is invalid.
+    pub fn parse(environment: &str, authority: &str) -> Result<CaId, Rejection> {
+        Ok(CaId { environment: EnvironmentName::parse(environment)?, authority: PkiName::parse(authority)? })
+    }
+}
 
 /// A request that targets one CA.
 trait CaRequest: RequestScope + Sync {
@@ -45,7 +58,7 @@ macro_rules! ca_requests {
         }
         impl CaRequest for $message {
             fn ca_id(&self) -> Result<CaId, Rejection> {
-                Ok((EnvironmentName::parse(&self.environment)?, PkiName::parse(&self.authority)?))
+                CaId::parse(&self.environment, &self.authority)
             }
         })*
     };
@@ -67,7 +80,8 @@ impl RequestScope for v1::ListPkiRequest {
     }
 }
 
-fn command((environment, authority): CaId, action: PkiAction) -> Command {
+fn command(ca_id: CaId, action: PkiAction) -> Command {
+    let CaId { environment, authority } = ca_id;
     Command::Area(Box::new(AreaCommand::Pki(PkiCommand::Of { environment, authority, ask: Box::new(action) })))
 }
 
@@ -85,7 +99,7 @@ impl PkiService {
     ) -> Result<(Committed, Arc<Authority>), Refused> {
         let parsed = message.ca_id().and_then(|ca_id| Ok(command(ca_id, action?)));
         let done = self.0.submit(caller, message, parsed).await?;
-        let (environment, authority) = message.ca_id()?;
+        let CaId { environment, authority } = message.ca_id()?;
         let ca = done.view.state.areas().pki.authority(&environment, &authority).cloned();
         Ok((done, ca.unwrap_or_default()))
     }

@@ -10,7 +10,7 @@ use crate::transit::pem;
 use bytes::Bytes;
 use node_domain::Rejection;
 use node_domain::areas::pki::{Authority, Issuer};
-use node_domain::ids::{EnvironmentName, PkiName};
+use node_domain::ids::PkiName;
 use node_domain::state::EnvironmentMetadata;
 use proto::v1;
 use std::sync::Arc;
@@ -27,7 +27,8 @@ pub struct PublicCa {
 
 impl PublicCa {
     /// Looks up the CA in this node's view.
-    pub fn find(services: &Arc<ServiceContext>, (environment, name): &CaId, reference: &str) -> Option<PublicCa> {
+    pub fn find(services: &Arc<ServiceContext>, ca_id: &CaId, reference: &str) -> Option<PublicCa> {
+        let CaId { environment, authority: name } = ca_id;
         let view = services.view();
         let authority = view.state.areas().pki.authority(environment, name)?.clone();
         let env = view.state.environment(environment).ok()?.metadata.clone();
@@ -69,8 +70,8 @@ impl PublicCa {
 
 pub(super) async fn respond(services: &Arc<ServiceContext>, call: Call<v1::PublishedRequest>) -> Reply<v1::PublishedResponse> {
     let message = call.message.clone();
-    let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, PkiName::parse(&message.authority)?));
-    let found = PublicCa::find(services, &parse()?, &message.issuer);
+    let ca_id = CaId::parse(&message.environment, &message.authority)?;
+    let found = PublicCa::find(services, &ca_id, &message.issuer);
     let chain: Vec<String> = found.iter().flat_map(PublicCa::chain).map(|der| certificate_pem(&der)).collect();
     let (Some(found), Some(certificate)) = (found, chain.first().cloned()) else {
         // Unauthenticated clients must not learn which CAs exist.

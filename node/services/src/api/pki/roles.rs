@@ -44,7 +44,8 @@ pub(super) fn parse(message: &v1::PkiRole) -> Result<PkiRole, Rejection> {
     })
 }
 
-pub(crate) fn to_proto((environment, authority): &CaId, role: &PkiRole, index: u64) -> v1::PkiRole {
+pub(crate) fn to_proto(ca_id: &CaId, role: &PkiRole, index: u64) -> v1::PkiRole {
+    let CaId { environment, authority } = ca_id;
     let (key_usages, purposes) = role.usages.names();
     let names = role.names.clone();
     v1::PkiRole {

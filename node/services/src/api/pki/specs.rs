@@ -48,7 +48,8 @@ pub(super) fn merge_csr(
     params: CertificateSpec,
     requested: &ParsedRequest,
     mode: SignMode,
-    (role, as_requested): (Option<&PkiRole>, bool),
+    role: Option<&PkiRole>,
+    as_requested: bool,
 ) -> Result<CertificateSpec, Rejection> {
     let csr = &requested.spec;
     let is_verbatim = matches!(mode, SignMode::Verbatim | SignMode::SelfIssued) || (mode == SignMode::Authority && as_requested);
@@ -108,7 +109,7 @@ mod tests {
             let request = parse_csr(&params.serialize_request(&key).unwrap().pem().unwrap()).unwrap();
             let subject = Subject::from([(SubjectPart::CommonName, "a.example.org".to_owned())]);
             let said = CertificateSpec { subject, ..CertificateSpec::new(request.spec.key) };
-            let wish = merge_csr(said, &request, SignMode::Requested, (Some(&role), false)).unwrap();
+            let wish = merge_csr(said, &request, SignMode::Requested, Some(&role), false).unwrap();
             assert_eq!(wish.subject[&SubjectPart::CommonName], name);
         }
     }

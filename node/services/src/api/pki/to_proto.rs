@@ -16,7 +16,8 @@ pub(super) fn names(state: &State, access: &AccessContext<'_>, environment: &Env
     names.filter(|name| filter.allows(&format!("{FOLDER}{name}"))).map(str::to_owned).collect()
 }
 
-pub(super) fn authority((environment, name): &CaId, ca: &Authority, index: u64) -> v1::PkiAuthority {
+pub(super) fn authority(ca_id: &CaId, ca: &Authority, index: u64) -> v1::PkiAuthority {
+    let CaId { environment, authority: name } = ca_id;
     let settings = ca.settings();
     v1::PkiAuthority {
         environment: environment.to_string(),

@@ -9,7 +9,7 @@ use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::Zeroize;
 
 /// Compares the incoming value with the existing one.
-pub(crate) fn difference((from, new): (&SealRef, &SecretBytes), (to, old): (&SealRef, &SecretBytes)) -> Difference {
+pub(crate) fn difference(from: &SealRef, new: &SecretBytes, to: &SealRef, old: &SecretBytes) -> Difference {
     let mut difference = Difference { from_bytes: from.size_bytes, to_bytes: to.size_bytes, ..Difference::default() };
     let same = from.structured == to.structured && new.expose() == old.expose();
     difference.kind = if same { DifferenceKind::Same } else { DifferenceKind::Changed };
@@ -57,7 +57,7 @@ mod tests {
     fn fields_are_named_and_values_are_not() {
         let new = fields(&[("user", "\"ana\""), ("password", "\"planted-new\""), ("port", "1")]);
         let old = fields(&[("user", "\"ana\""), ("password", "\"planted-old\""), ("host", "\"h\"")]);
-        let found = difference((&seal(10, true), &new), (&seal(12, true), &old));
+        let found = difference(&seal(10, true), &new, &seal(12, true), &old);
         assert_eq!(found.kind, DifferenceKind::Changed);
         assert_eq!((found.added.as_slice(), found.removed.as_slice()), (&["port".to_owned()][..], &["host".to_owned()][..]));
         assert_eq!(found.changed, ["password"]);
@@ -68,9 +68,9 @@ mod tests {
     #[test]
     fn equal_values_are_the_same_and_bytes_are_never_fields() {
         let one = SecretBytes::from(b"value".to_vec());
-        let same = difference((&seal(5, false), &one), (&seal(5, false), &SecretBytes::from(b"value".to_vec())));
+        let same = difference(&seal(5, false), &one, &seal(5, false), &SecretBytes::from(b"value".to_vec()));
         assert_eq!(same.kind, DifferenceKind::Same);
-        let other = difference((&seal(5, false), &one), (&seal(5, true), &SecretBytes::from(b"value".to_vec())));
+        let other = difference(&seal(5, false), &one, &seal(5, true), &SecretBytes::from(b"value".to_vec()));
         assert_eq!(other.kind, DifferenceKind::Changed);
     }
 }

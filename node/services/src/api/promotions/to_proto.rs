@@ -9,7 +9,7 @@ use node_domain::policy::AccessContext;
 use proto::v1;
 
 /// Converts a promotion, masking the differences that the caller may not see.
-pub(super) fn promotion((state, access): (&State, Option<&AccessContext<'_>>), plan: &Promotion, index: u64) -> v1::Promotion {
+pub(super) fn promotion(state: &State, access: Option<&AccessContext<'_>>, plan: &Promotion, index: u64) -> v1::Promotion {
     let needed = state.approvals_needed(plan);
     let (reason, written): (String, &[u64]) = match &plan.state {
         PromotionState::Rejected { by, reason } => (format!("{by}: {reason}"), &[]),
@@ -24,7 +24,7 @@ pub(super) fn promotion((state, access): (&State, Option<&AccessContext<'_>>), p
         id: plan.id,
         from: plan.from.to_string(),
         to: plan.to.to_string(),
-        items: plan.items.iter().enumerate().map(|(at, each)| item((state, access), plan, each, new_version(at))).collect(),
+        items: plan.items.iter().enumerate().map(|(at, each)| item(state, access, plan, each, new_version(at))).collect(),
         requested_by,
         created_at_ms: plan.created.as_ms(),
         expires_at_ms: plan.expires().as_ms(),
@@ -38,7 +38,8 @@ pub(super) fn promotion((state, access): (&State, Option<&AccessContext<'_>>), p
 }
 
 fn item(
-    (state, access): (&State, Option<&AccessContext<'_>>),
+    state: &State,
+    access: Option<&AccessContext<'_>>,
     plan: &Promotion,
     item: &PromotionItem,
     new_version: u64,

@@ -47,7 +47,7 @@ pub(super) async fn mark(
     let end = view.state.revision().0 + 1;
     let mut search = Search::new(services.index.clone(), filter.clone(), first..end, true);
     let archived = first.max(services.archive.first_seq())..search.retained_from().min(end);
-    let mut archive_search = ArchiveSearch::new(services.archive.clone(), vec![filter], (archived, 0..u64::MAX), true);
+    let mut archive_search = ArchiveSearch::new(services.archive.clone(), vec![filter], archived, 0..u64::MAX, true);
     loop {
         let page;
         (search, page) = offload_read(move || search.next_page(PAGE_SIZE).map(|page| (search, page))).await?;

@@ -82,7 +82,8 @@ impl ConnectionsService {
         &self,
         caller: &Caller,
         request: &(dyn RequestScope + Sync),
-        (environment, connection): (&EnvironmentName, &Connection),
+        environment: &EnvironmentName,
+        connection: &Connection,
     ) -> Result<Result<Findings, Rejection>, Refused> {
         let name = connection.name.clone();
         let admin = connection.admin.clone();
@@ -119,7 +120,7 @@ impl ConnectionsService {
         let is_stored = env.connections.get(name).is_some_and(|stored| **stored == *connection);
         let run = readable.as_ref().and_then(|found| env.runs.get(&found.secret));
         let target = if is_stored && run.is_some_and(|run| run.beginning.candidate.is_some()) {
-            open_target(&self.0.engine, &done.view, (environment, connection), &self.0.outgoing, &self.0.authn.clock).await
+            open_target(&self.0.engine, &done.view, environment, connection, &self.0.outgoing, &self.0.authn.clock).await
         } else {
             admin_login(value).and_then(|login| connect(connection, login, &self.0.outgoing, &self.0.authn.clock))
         };
@@ -147,7 +148,7 @@ impl ConnectionsService {
         }
         let mut findings = Findings::default();
         if !message.unchecked {
-            match self.probe(caller, message, (&environment, &connection)).await? {
+            match self.probe(caller, message, &environment, &connection).await? {
                 Ok(found) => findings = found,
                 Err(rejection) => return Ok(Err(rejection)),
             }
@@ -223,7 +224,7 @@ impl ConnectionsService {
         let (caller, message) = self.0.receive(call, Operation::ConnectionCheck);
         let checked = match self.find(&caller, &message).await {
             Ok((environment, connection)) => {
-                let missing = self.probe(&caller, &message, (&environment, &connection)).await?;
+                let missing = self.probe(&caller, &message, &environment, &connection).await?;
                 missing.map(|missing| (environment, connection, missing))
             }
             Err(rejection) => Err(rejection),

@@ -27,7 +27,8 @@ pub(super) struct SeenValues {
 pub(crate) fn for_destroyed(
     caller: &Caller,
     done: &Committed,
-    (environment, path): (&str, &str),
+    environment: &str,
+    path: &str,
     versions: &[u64],
     has_backup: bool,
 ) -> Vec<String> {

@@ -29,7 +29,7 @@ impl RotationsService {
             return Ok(v1::RotateNowResponse { emergency, index: done.index, ..Default::default() });
         }
         let paths = before.map(|before| before.paths.clone()).unwrap_or_default();
-        Ok(build_response(&caller, &done, (&environment, Capability::Approve, true), paths, None))
+        Ok(build_response(&caller, &done, &environment, Capability::Approve, true, paths, None))
     }
 
     pub(super) async fn reject(&self, call: Call<v1::EmergencyRequest>) -> Reply<v1::RejectEmergencyResponse> {

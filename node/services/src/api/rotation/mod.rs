@@ -155,7 +155,7 @@ impl RotationsService {
         })?;
         let environment = convert::environment(&message.environment)?;
         let mut response =
-            build_response(&caller, &done, (&environment, Capability::Update, message.emergency), paths, reads.as_ref());
+            build_response(&caller, &done, &environment, Capability::Update, message.emergency, paths, reads.as_ref());
         response.refused.extend(pinned);
         Ok(emergencies::with_pending(&caller, &done, &environment, response))
     }
@@ -287,7 +287,9 @@ fn redact_user(status: &mut v1::Rotation) {
 fn build_response(
     caller: &Caller,
     done: &Committed,
-    (environment, capability, is_emergency): (&EnvironmentName, Capability, bool),
+    environment: &EnvironmentName,
+    capability: Capability,
+    is_emergency: bool,
     paths: Vec<SecretPath>,
     reads: Option<&SeenValues>,
 ) -> v1::RotateNowResponse {

@@ -100,7 +100,7 @@ pub(super) fn secret_status(view: &View, env: &Environment, secret: &Secret, cal
     let skipped = timed.and_then(|_| view.state.custody(environment, secret).objection(Trigger::Schedule));
     let due = match (run.filter(|run| !run.is_published()), timed.filter(|_| skipped.is_none())) {
         (Some(run), _) => Some(run.beginning.due),
-        (None, Some(schedule)) => next_due((rotation, view.state.areas().posture.expiry()), schedule, secret, calendars),
+        (None, Some(schedule)) => next_due(rotation, view.state.areas().posture.expiry(), schedule, secret, calendars),
         (None, None) => view.state.expiry_rotation(environment, secret),
     };
     let pending = rotation.queued.get(&secret.id);
@@ -164,7 +164,8 @@ fn state_name(run: Option<&Arc<Run>>, is_due: bool) -> &'static str {
 }
 
 fn next_due(
-    (rotation, expiry): (&EnvironmentRotations, &ExpirySettings),
+    rotation: &EnvironmentRotations,
+    expiry: &ExpirySettings,
     schedule: &Schedule,
     secret: &Secret,
     calendars: &mut Calendars,

@@ -105,14 +105,14 @@ impl<'a> Runner<'a> {
         let Transfer { services, caller, .. } = self.transfer;
         let plan = self.plan;
         for item in batch {
-            authorize_promotion(&plan.view, caller, (&plan.from, &item.from), (&plan.to, &item.to))?;
+            authorize_promotion(&plan.view, caller, &plan.from, &item.from, &plan.to, &item.to)?;
         }
         if let Some(open) = self.find_open_promotion(batch) {
             return Ok(open);
         }
         let mut items = Vec::with_capacity(batch.len());
         for item in batch {
-            let compared = services.compare(&plan.view, (&plan.from, item.from.clone()), (&plan.to, item.to.clone())).await?;
+            let compared = services.compare(&plan.view, &plan.from, item.from.clone(), &plan.to, item.to.clone()).await?;
             // Keep the planned version. It is 0 for a target that the caller may not list, so such a target causes a conflict.
             items.push(PromotionItem { to_version: item.to_version, ..compared });
         }

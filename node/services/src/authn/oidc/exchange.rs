@@ -122,7 +122,7 @@ async fn request_tokens(
     let form = encode_form(&form);
     // The id and the secret are form-encoded in the Basic header too (RFC 6749).
     let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-    let response = sets.providers.send((url, client.ca_pem.as_str()), deadline, |http| {
+    let response = sets.providers.send(url, client.ca_pem.as_str(), deadline, |http| {
         let request =
             http.post(url).header("content-type", "application/x-www-form-urlencoded").header("accept", "application/json");
         let request = request.body(form.clone());
@@ -163,7 +163,7 @@ pub(crate) async fn merge_userinfo(
     if url.is_empty() || tokens.access_token.is_empty() || wanted.iter().all(|name| claim(claims, name).is_some()) {
         return true;
     }
-    match fetch_userinfo(sets, (url, &client.ca_pem), &tokens.access_token).await {
+    match fetch_userinfo(sets, url, &client.ca_pem, &tokens.access_token).await {
         // The subjects must match, or another user's access token could have been substituted.
         Ok(mut userinfo) if userinfo.get("sub") == claims.get("sub") => {
             let emails = [&userinfo, &*claims].map(|source| source.get("email").and_then(Value::as_str).map(str::to_lowercase));
@@ -182,15 +182,11 @@ pub(crate) async fn merge_userinfo(
     false
 }
 
-async fn fetch_userinfo(
-    sets: &KeySets,
-    (url, ca_pem): (&str, &str),
-    access_token: &str,
-) -> Result<Map<String, Value>, RequestError> {
+async fn fetch_userinfo(sets: &KeySets, url: &str, ca_pem: &str, access_token: &str) -> Result<Map<String, Value>, RequestError> {
     check_address(url).map_err(RequestError::Failed)?;
     let response = sets
         .providers
-        .send_idempotent((url, ca_pem), Instant::now() + TIMEOUT, |http| http.get(url).bearer_auth(access_token))
+        .send_idempotent(url, ca_pem, Instant::now() + TIMEOUT, |http| http.get(url).bearer_auth(access_token))
         .await?;
     serde_json::from_slice(response.success()?).map_err(|_| RequestError::Failed("its response is not valid JSON".to_owned()))
 }

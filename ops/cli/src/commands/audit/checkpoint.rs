@@ -64,7 +64,7 @@ impl Checkpoint {
         let v1::Checkpoint { first_seq, last_seq, voters, .. } = checkpoint;
         let signers = checkpoint.signers.len();
         let summary = format!("a checkpoint of records {first_seq} to {last_seq}, signed by {signers} of {voters} nodes");
-        write_or_print(session, self.out.as_deref(), (&checkpoint.text, to_json(&checkpoint)), &summary)
+        write_or_print(session, self.out.as_deref(), &checkpoint.text, to_json(&checkpoint), &summary)
     }
 }
 
@@ -73,7 +73,7 @@ impl Keys {
         let keys = fetch_keys(session, &session.client().await?).await?;
         let document = json!({ "text": keys.text, "fingerprint": keys.fingerprint, "missing_nodes": keys.missing_nodes });
         let summary = format!("the cluster's public keys, with the SHA-256 fingerprint {}", keys.fingerprint);
-        write_or_print(session, self.out.as_deref(), (&keys.text, document), &summary)
+        write_or_print(session, self.out.as_deref(), &keys.text, document, &summary)
     }
 }
 
@@ -152,7 +152,8 @@ pub(super) fn to_json(checkpoint: &v1::Checkpoint) -> Value {
 pub(super) fn write_or_print(
     session: &Session,
     out: Option<&Path>,
-    (text, mut document): (&str, Value),
+    text: &str,
+    mut document: Value,
     summary: &str,
 ) -> Result<(), Failure> {
     let Some(path) = out else {

@@ -69,7 +69,7 @@ impl Prove {
             return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why));
         }
         proven.document["text"] = text.as_str().into();
-        write_or_print(session, self.out.as_deref(), (&text, proven.document), &format!("a proof that {}", proven.claim))
+        write_or_print(session, self.out.as_deref(), &text, proven.document, &format!("a proof that {}", proven.claim))
     }
 }
 

@@ -112,7 +112,7 @@ impl Report {
         // Older servers do not know the operations that the approvals check queries.
         if summary.checks_version >= 2 && catalog.has_check(approvals::CHECK) {
             let period_ms = from_ms..self.until.unwrap_or(u64::MAX);
-            summary.checks.push(approvals::fetch(&client, period_ms, (counts.oldest, checkpoint.last_seq)).await?);
+            summary.checks.push(approvals::fetch(&client, period_ms, counts.oldest, checkpoint.last_seq).await?);
         }
         let end_ms = if to_ms < checkpoint.signed_at_ms { to_ms.saturating_sub(1) } else { 0 };
         let mut claims = cluster_state::fetch(session, &summary, end_ms, &mut names).await?;

@@ -28,7 +28,7 @@ pub(super) async fn run(session: &Session, only: Option<&NodeName>) -> Result<()
         (node, health)
     });
     let results: Vec<NodeHealth> = futures::future::join_all(requests).await;
-    let documents: Vec<Value> = results.iter().map(to_json).collect();
+    let documents: Vec<Value> = results.iter().map(|(node, result)| to_json(node, result)).collect();
     session.out.show(&json!({ "nodes": documents }), |out| write_table(out, &results))?;
     let unhealthy =
         results.iter().filter(|(_, results)| !results.as_ref().is_ok_and(|health| health.ready && health.status != "fail"));
@@ -71,7 +71,7 @@ fn problems(health: &v1::HealthResponse) -> String {
     failing.map(|indicator| format!("{}: {}", indicator.name, indicator.says)).collect::<Vec<_>>().join("; ")
 }
 
-fn to_json((node, result): &NodeHealth) -> Value {
+fn to_json(node: &Node, result: &Result<v1::HealthResponse, Failure>) -> Value {
     let address = &node.address;
     let health = match result {
         Ok(health) => health,

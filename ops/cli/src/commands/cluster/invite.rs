@@ -160,7 +160,7 @@ impl Invite {
         super::certificate_check::warn_if_missing(&client, &files, &session.out).await;
         // Create the file first: the ticket is issued only once, and must not be lost to a bad path.
         let out = self.out.as_deref().map(ReservedFile::create).transpose()?;
-        let wrapped = wrap_and_add(&client, &files, &learner, (self.ttl, already_added)).await?;
+        let wrapped = wrap_and_add(&client, &files, &learner, self.ttl, already_added).await?;
         if is_standby {
             super::standby::mark_standby(&client, learner.node_id).await?;
         }
@@ -245,7 +245,8 @@ async fn wrap_and_add(
     client: &Client,
     files: &NodeFiles,
     learner: &v1::AddLearnerRequest,
-    (ttl_ms, already_added): (u64, bool),
+    ttl_ms: u64,
+    already_added: bool,
 ) -> Result<v1::WrapToken, Failure> {
     let id = learner.node_id;
     let request = v1::WrapRequest { about: format!("files of node {id}"), contents: Bytes::from_owner(files.pack()), ttl_ms };

@@ -30,7 +30,9 @@ const KEY_ARGS: [&str; 2] = ["authority", "name"];
 pub(super) fn command(kind: &Kind, base: &Command) -> Command {
     let base_arg = |id: &str| base.get_arguments().find(|argument| argument.get_id() == id);
     let keys = KEY_ARGS.into_iter().filter_map(base_arg).cloned();
-    let flags = kind.flags().flat_map(|flag| arguments(flag, base_arg(flag.0).expect("the table names flags that exist")));
+    let flags = kind
+        .flags()
+        .flat_map(|(id, _, flag_type)| arguments(id, flag_type, base_arg(id).expect("the table names flags that exist")));
     let repeated = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
     let unset = repeated("unset").value_name("FLAG").value_delimiter(',').help("Remove what this flag has set");
     let set = repeated("set").value_name("FIELD=VALUE").help("Set a field of the API that has no flag; repeat it for a list");
@@ -69,7 +71,7 @@ fn actions(flag_type: FlagType) -> &'static [&'static str] {
     }
 }
 
-fn arguments((id, _, flag_type): Flag, base: &Arg) -> impl Iterator<Item = Arg> {
+fn arguments(id: &'static str, flag_type: FlagType, base: &Arg) -> impl Iterator<Item = Arg> {
     // clap requires `'static` names.
     let leak = |text: String| -> &'static str { text.leak() };
     actions(flag_type).iter().map(move |action| {
@@ -142,7 +144,7 @@ impl Update {
         }
         for name in self.values("unset") {
             let field = match self.names.get(name.trim_start_matches('-')) {
-                Some(flag) => self.field(&client, *flag).await?,
+                Some(&(_, field, flag_type)) => self.field(&client, field, flag_type).await?,
                 None if self.kind.has_more_fields => name.as_str(),
                 None => {
                     return Err(self.usage_error(format!(
@@ -221,7 +223,7 @@ impl Update {
             _ => self.values(&argument),
         };
         let Some(first) = values.first().cloned() else { return Ok(Vec::new()) };
-        let field = self.field(client, flag).await?;
+        let field = self.field(client, flag.1, flag.2).await?;
         // An empty value is usually an unset shell variable, and would drop a restriction.
         if values.iter().any(|value| value.trim().is_empty()) {
             return Err(self.usage_error(format!("a value for {field} is empty; to remove it, use --unset")));
@@ -275,7 +277,7 @@ impl Update {
     }
 
     /// Returns the API field of a flag. For an alert sink's credential, it depends on the kind of sink.
-    async fn field(&self, client: &Client, (_, field, flag_type): Flag) -> Result<&'static str, Failure> {
+    async fn field(&self, client: &Client, field: &'static str, flag_type: FlagType) -> Result<&'static str, Failure> {
         if flag_type != FlagType::Credential || !field.is_empty() {
             return Ok(field);
         }

@@ -84,7 +84,8 @@ impl DryRun {
         import: &FileImport,
         session: &Session,
         client: &Client,
-        (environment, folder): (&str, &str),
+        environment: &str,
+        folder: &str,
         entries: Vec<Entry>,
     ) -> Result<DryRun, Failure> {
         let existing = find_existing(session, client, environment, folder, &entries, import.overwrite).await?;

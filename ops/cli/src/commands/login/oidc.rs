@@ -89,7 +89,7 @@ impl<'a> Flow<'a> {
                 return Err(failure.hint(format!("try again; if the provider shows an error, check that it allows the redirect URI {uri}")));
             }
         };
-        let outcome = Self::exchange_code((self.api, self.mount), &self.nonce, &redirect, &state).await;
+        let outcome = Self::exchange_code(self.api, self.mount, &self.nonce, &redirect, &state).await;
         let page = match &outcome {
             Ok(_) => "You are logged in to Holdfast. You can close this tab.".to_owned(),
             Err(failure) => failure.to_string(),
@@ -135,7 +135,8 @@ impl<'a> Flow<'a> {
     }
 
     async fn exchange_code(
-        (api, mount): (&VaultApi, &str),
+        api: &VaultApi,
+        mount: &str,
         nonce: &str,
         redirect: &Redirect,
         state: &str,

@@ -68,7 +68,7 @@ impl Deploy {
         let mut signals = Signals::listen()?;
         let run = OpenRun::for_step(session, &self.pipeline_name()?, &self.identity).await?;
         let mut outcome = "failed";
-        let result = self.deploy(&run, items, selection, (&mut signals, &mut outcome)).await;
+        let result = self.deploy(&run, items, selection, &mut signals, &mut outcome).await;
         run.finish(outcome).await;
         result
     }
@@ -78,7 +78,8 @@ impl Deploy {
         run: &OpenRun,
         mut items: Vec<Item>,
         selection: Selection,
-        (signals, outcome): (&mut Signals, &mut &'static str),
+        signals: &mut Signals,
+        outcome: &mut &'static str,
     ) -> Result<(), Failure> {
         for item in &mut items {
             item.path =
@@ -129,7 +130,7 @@ impl Deploy {
             secrets.masked.extend(values_to_mask(plain, &[]));
         }
         let argv = ["sh", "-c", &self.verify].map(OsString::from);
-        step::execute(run, (&argv, Purpose::Verification), &secrets, signals).await
+        step::execute(run, &argv, Purpose::Verification, &secrets, signals).await
     }
 
     fn read_items(&self, session: &Session) -> Result<Vec<Item>, Failure> {

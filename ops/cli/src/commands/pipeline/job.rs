@@ -107,7 +107,7 @@ impl Run {
         let masking = (!self.no_mask).then_some(if self.mask { Scope::All } else { Scope::Logs });
         let purpose = Purpose::Step { passes_token: self.pass_token, masking };
         let finished = match self.variables.read(selection, &run).await {
-            Ok(secrets) => step::execute(&run, (&self.command, purpose), &secrets, &mut signals).await,
+            Ok(secrets) => step::execute(&run, &self.command, purpose, &secrets, &mut signals).await,
             Err(failure) => Err(failure),
         };
         run.finish(finished.as_ref().map_or("failed", StepExit::outcome)).await;

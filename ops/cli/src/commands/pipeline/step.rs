@@ -108,7 +108,8 @@ impl StepExit {
 /// Runs a program to its end, with its output masked, and passes signals on to it.
 pub(super) async fn execute(
     run: &OpenRun,
-    (argv, purpose): (&[OsString], Purpose),
+    argv: &[OsString],
+    purpose: Purpose,
     secrets: &Secrets,
     signals: &mut Signals,
 ) -> Result<StepExit, Failure> {

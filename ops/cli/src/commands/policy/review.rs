@@ -78,7 +78,7 @@ async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) 
     let (proposal, simulated) = simulation;
     let name = &proposal.policy;
     let mut preview = Vec::new();
-    write_proposal(&mut preview, simulation)?;
+    write_proposal(&mut preview, proposal, simulated)?;
     output::to_stderr(String::from_utf8_lossy(&preview).trim_end());
     if simulated.denied > 0 {
         let why = format!("the proposal would deny {} recent requests", simulated.denied);
@@ -94,7 +94,7 @@ async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) 
         }
         stored => stored.context(|| format!("put the policy {name}"))?.version,
     };
-    let body = json!({ "name": name, "changed": true, "version": version, "proposal": proposal_to_json(simulation) });
+    let body = json!({ "name": name, "changed": true, "version": version, "proposal": proposal_to_json(proposal, simulated) });
     session.out.done(&body, &format!("the policy {name} is at v{version}"))
 }
 
@@ -112,11 +112,11 @@ fn write_review(out: &mut dyn Write, review: &v1::AccessReview, simulations: &[S
     });
     writeln!(out, "permissions that were not used since {}:", time::local(review.counted_from_ms))?;
     table::rows(out, &["PRINCIPAL", "REQUESTS", "POLICY", "ENVIRONMENT", "PATH", "UNUSED"], rows)?;
-    for simulation in simulations {
+    for (proposal, simulated) in simulations {
         writeln!(out)?;
-        write_proposal(out, simulation)?;
-        if simulation.1.denied == 0 {
-            writeln!(out, "to store it: holdfast policy review {} --apply", simulation.0.policy)?;
+        write_proposal(out, proposal, simulated)?;
+        if simulated.denied == 0 {
+            writeln!(out, "to store it: holdfast policy review {} --apply", proposal.policy)?;
         }
     }
     if review.omitted > 0 {
@@ -125,7 +125,7 @@ fn write_review(out: &mut dyn Write, review: &v1::AccessReview, simulations: &[S
     Ok(())
 }
 
-fn write_proposal(out: &mut dyn Write, (proposal, simulated): &Simulation<'_>) -> io::Result<()> {
+fn write_proposal(out: &mut dyn Write, proposal: &v1::PolicyProposal, simulated: &v1::SimulatePolicyResponse) -> io::Result<()> {
     writeln!(out, "proposal for {} v{} (holders: {}):", proposal.policy, proposal.version, proposal.holders)?;
     let marked = |mark: &str, rule: &v1::Rule| std::iter::once(mark.to_owned()).chain(rule::cells(rule));
     let current = proposal
@@ -150,7 +150,7 @@ fn to_json(review: &v1::AccessReview, simulations: &[Simulation<'_>]) -> Value {
         "counted_from": time::utc(review.counted_from_ms),
         "coverage": coverage::to_json(review.coverage.as_ref()),
         "principals": review.principals.iter().map(principal).collect::<Vec<_>>(),
-        "proposals": simulations.iter().map(proposal_to_json).collect::<Vec<_>>(),
+        "proposals": simulations.iter().map(|(proposal, simulated)| proposal_to_json(proposal, simulated)).collect::<Vec<_>>(),
         "omitted": review.omitted,
         "unattributed": review.unattributed,
         "index": review.index,
@@ -158,7 +158,7 @@ fn to_json(review: &v1::AccessReview, simulations: &[Simulation<'_>]) -> Value {
     display_names::with_names(document, &review.display_names)
 }
 
-fn proposal_to_json((proposal, simulated): &Simulation<'_>) -> Value {
+fn proposal_to_json(proposal: &v1::PolicyProposal, simulated: &v1::SimulatePolicyResponse) -> Value {
     json!({
         "policy": proposal.policy,
         "version": proposal.version,

@@ -78,7 +78,7 @@ impl Compare {
             "same": same.len(),
             "differences": Vec::from_iter(rows.iter().map(|(name, verdict)| verdict.to_json(name, self.reveal))),
         });
-        session.out.show(&document, |out| self.write(out, (from.as_str(), to.as_str()), &rows, same.len()))?;
+        session.out.show(&document, |out| self.write(out, from.as_str(), to.as_str(), &rows, same.len()))?;
         if self.exit_code && !rows.is_empty() { Err(Failure::silent(Exit::Conflict)) } else { Ok(()) }
     }
 
@@ -97,9 +97,9 @@ impl Compare {
         // Version 0 is the newest.
         let versions = match operands {
             (Stored(from), Some(Stored(to))) => return self.compare_locations(session, client, from, to).await,
-            (File(file, form), None) => return self.compare_file(session, client, (file, form), None).await,
+            (File(file, form), None) => return self.compare_file(session, client, file, form, None).await,
             (File(file, form), Some(Stored(folder))) | (Stored(folder), Some(File(file, form))) => {
-                return self.compare_file(session, client, (file, form), Some(folder)).await;
+                return self.compare_file(session, client, file, form, Some(folder)).await;
             }
             (File(..), _) | (_, Some(File(..))) => {
                 return usage_error("a file can be compared only with a folder or an environment");
@@ -153,8 +153,8 @@ impl Compare {
             shared.iter().filter(|_| !self.names_only).map(|name| bulk::listed_version(&listing[*name])).collect()
         };
         let (mut verdicts, only_in_to, before, after) = try_join4(
-            find_missing(client, &left, (&to, &right), || Verdict::OnlyInFrom),
-            find_missing(client, &right, (&from, &left), || Verdict::OnlyInTo),
+            find_missing(client, &left, &to, &right, || Verdict::OnlyInFrom),
+            find_missing(client, &right, &from, &left, || Verdict::OnlyInTo),
             bulk::read_permitted(session, client, &from.environment, items(&left)),
             bulk::read_permitted(session, client, &to.environment, items(&right)),
         )
@@ -176,7 +176,8 @@ impl Compare {
         &self,
         session: &Session,
         client: &Client,
-        (file, form): (&str, FileFormat),
+        file: &str,
+        form: FileFormat,
         folder: Option<&str>,
     ) -> Result<Comparison, Failure> {
         let location = match folder {
@@ -190,7 +191,7 @@ impl Compare {
         let local = read_file(session, file, form, &stored)?;
         let is_first = file == self.from;
         let (only_local, only_stored) = ordered::<fn() -> Verdict>(is_first, || Verdict::OnlyInFrom, || Verdict::OnlyInTo);
-        let mut verdicts = find_missing(client, &local, (&location, &stored), only_local).await?;
+        let mut verdicts = find_missing(client, &local, &location, &stored, only_local).await?;
         for name in stored.keys() {
             verdicts.insert(name.clone(), if local.contains_key(name) { Verdict::Same } else { only_stored() });
         }
@@ -206,9 +207,13 @@ impl Compare {
         Ok(Comparison { from, to, verdicts })
     }
 
-    fn write(&self, out: &mut dyn Write, sides: (&str, &str), rows: &[(String, Verdict)], same: usize) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, from: &str, to: &str, rows: &[(String, Verdict)], same: usize) -> io::Result<()> {
         if !rows.is_empty() {
-            table::rows(out, &["SECRET", "DIFFERENCE"], rows.iter().map(|(name, verdict)| [name.clone(), verdict.text(sides)]))?;
+            table::rows(
+                out,
+                &["SECRET", "DIFFERENCE"],
+                rows.iter().map(|(name, verdict)| [name.clone(), verdict.text(from, to)]),
+            )?;
         }
         for (name, verdict) in rows.iter().filter(|_| self.reveal) {
             if let Verdict::Differs(changes) = verdict {
@@ -233,7 +238,7 @@ async fn compare_versions(
 ) -> Result<Comparison, Failure> {
     let from = resolve_existing(session, client, from).await?;
     let to = resolve_existing(session, client, to).await?;
-    let (before, after) = join(read_version(client, &from, old), read_version(client, &to, new)).await;
+    let (before, after) = join(read_version(client, &from.0, &from.1, old), read_version(client, &to.0, &to.1, new)).await;
     let (old, before) = before?;
     let (new, after) = after?;
     let name = |(environment, path): &(String, String), version: u64| format!("{environment}:{path}@v{version}");
@@ -246,7 +251,8 @@ async fn compare_versions(
 async fn find_missing<T>(
     client: &Client,
     listing: &BTreeMap<String, T>,
-    (other, other_listing): (&Location, &Listing),
+    other: &Location,
+    other_listing: &Listing,
     missing: fn() -> Verdict,
 ) -> Result<BTreeMap<String, Verdict>, Failure> {
     let names: Vec<String> = listing.keys().filter(|name| !other_listing.contains_key(*name)).cloned().collect();
@@ -266,7 +272,7 @@ impl Verdict {
         }
     }
 
-    fn text(&self, (from, to): (&str, &str)) -> String {
+    fn text(&self, from: &str, to: &str) -> String {
         match self {
             Verdict::Same => "none".to_owned(),
             Verdict::OnlyInFrom => format!("only in {from}"),

@@ -149,7 +149,7 @@ impl Transfer {
         }
         match &response.written {
             Some(written) => report_write(&session, &to.path, &to.environment, written),
-            None => self.report(&session, if request.is_move { "moved" } else { "copied" }, (&from, &to), &response),
+            None => self.report(&session, if request.is_move { "moved" } else { "copied" }, &from, &to, &response),
         }
     }
 
@@ -157,7 +157,8 @@ impl Transfer {
         &self,
         session: &Session,
         verb: &str,
-        (from, to): (&Location, &Location),
+        from: &Location,
+        to: &Location,
         response: &v1::TransferResponse,
     ) -> Result<(), Failure> {
         let v1::TransferResponse { items, unchanged, .. } = response;

@@ -55,7 +55,8 @@ impl Versions {
     fn report(
         &self,
         session: &Session,
-        (verb, past_tense): (&str, &str),
+        verb: &str,
+        past_tense: &str,
         path: &str,
         response: Result<v1::VersionsResponse, ClientError>,
     ) -> Result<(), Failure> {
@@ -145,7 +146,7 @@ impl Delete {
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let response = client.secrets().delete(self.versions.request(&environment, &path)).await;
-        let deleted = self.versions.report(session, ("delete", "deleted"), &path, response);
+        let deleted = self.versions.report(session, "delete", "deleted", &path, response);
         let next = "run `holdfast ls` to see what exists; to delete a folder, add -r";
         deleted.map_err(|failure| failure.hint_for(&Cause::Missing("secret".into()), next))
     }
@@ -177,7 +178,7 @@ impl Undelete {
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let response = client.secrets().undelete(self.versions.request(&environment, &path)).await;
-        self.versions.report(session, ("undelete", "undeleted"), &path, response)
+        self.versions.report(session, "undelete", "undeleted", &path, response)
     }
 }
 
@@ -216,6 +217,6 @@ impl Destroy {
         let request = self.versions.request(&environment, &path);
         confirm(session, &format!("Permanently destroy {} in {environment}?", self.versions.describe(&path)))?;
         let response = client.secrets().destroy(request).await;
-        self.versions.report(session, ("destroy", "destroyed"), &path, response)
+        self.versions.report(session, "destroy", "destroyed", &path, response)
     }
 }

@@ -40,14 +40,14 @@ pub(crate) struct Diff {
 impl Diff {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let location = resolve_existing(session, &client, &self.path).await?;
-        let (to, after) = read_version(&client, &location, self.to.unwrap_or(0)).await?;
+        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
+        let (to, after) = read_version(&client, &environment, &path, self.to.unwrap_or(0)).await?;
         let no_previous = || {
             let why = format!("{} has only one version", self.path);
             Failure::new(Exit::NotFound, "there is nothing to compare with", why).hint("`holdfast secret history` shows versions")
         };
         let from = self.from.or(to.checked_sub(1).filter(|version| *version > 0)).ok_or_else(no_previous)?;
-        let (from, before) = read_version(&client, &location, from).await?;
+        let (from, before) = read_version(&client, &environment, &path, from).await?;
         let changes = changes(&before, &after);
         let documents: Vec<_> = changes.iter().map(|change| change.to_json(self.reveal)).collect();
         let document = json!({ "path": self.path, "from": from, "to": to, "changes": documents });
@@ -58,12 +58,8 @@ impl Diff {
     }
 }
 
-pub(super) async fn read_version(
-    client: &Client,
-    (environment, path): &(String, String),
-    version: u64,
-) -> Result<(u64, Plain), Failure> {
-    let request = v1::GetRequest { environment: environment.clone(), path: path.clone(), version };
+pub(super) async fn read_version(client: &Client, environment: &str, path: &str, version: u64) -> Result<(u64, Plain), Failure> {
+    let request = v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version };
     let response = client.secrets().get(request).await.context(|| format!("read {path}"))?;
     Ok((response.version.unwrap_or_default().version, Plain::from(response.value)))
 }

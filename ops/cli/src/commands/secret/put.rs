@@ -67,7 +67,6 @@ impl Put {
         let has_source = !self.sources.is_empty() || self.generate.is_some() || !self.remove.is_empty();
         let purpose = if self.patch && !has_source { Purpose::Prompt } else { purpose_of_write(has_source) };
         let (environment, path) = resolver::resolve(session, &client, &self.path, purpose).await?;
-        let location = (environment.clone(), path.clone());
         if self.proposal.propose {
             let item = if self.patch {
                 let patch = v1::ProposedPatch { set: Some(self.fields_to_set(session)?), remove: self.remove.clone() };
@@ -78,8 +77,8 @@ impl Put {
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let response = match self.patch {
-            true => self.patch(session, &client, location).await?,
-            false => self.put(session, &client, location).await?,
+            true => self.patch(session, &client, environment.clone(), path.clone()).await?,
+            false => self.put(session, &client, environment.clone(), path.clone()).await?,
         };
         if let Some(generate) = self.generate {
             let environment = environment.clone();
@@ -109,7 +108,8 @@ impl Put {
         &self,
         session: &Session,
         client: &Client,
-        (environment, path): (String, String),
+        environment: String,
+        path: String,
     ) -> Result<v1::PutResponse, Failure> {
         let plain = self.value(session)?;
         let request = v1::PutRequest {
@@ -130,7 +130,8 @@ impl Put {
         &self,
         session: &Session,
         client: &Client,
-        (environment, path): (String, String),
+        environment: String,
+        path: String,
     ) -> Result<v1::PutResponse, Failure> {
         let set = Some(self.fields_to_set(session)?);
         let request = v1::PatchRequest { environment, path, set, remove: self.remove.clone(), expect: self.expect.to_proto() };

@@ -18,7 +18,7 @@ pub(super) fn expiring(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Fi
         if viewer.is_auditor() || viewer.may(Capability::Read, Some(environment), &format!("pki/{name}/config")) {
             let issuers =
                 authority.issuers.values().filter(|issuer| issuer.revoked.is_none() && authority.keys.contains_key(&issuer.key));
-            findings.extend(issuers.filter_map(|issuer| finding(viewer, (environment, name), authority, issuer)));
+            findings.extend(issuers.filter_map(|issuer| finding(viewer, environment, name, authority, issuer)));
         }
     }
     findings
@@ -28,7 +28,8 @@ pub(super) fn expiring(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Fi
 /// role.
 fn finding(
     viewer: &Viewer,
-    (environment, name): (&EnvironmentName, &PkiName),
+    environment: &EnvironmentName,
+    name: &PkiName,
     authority: &Authority,
     issuer: &Issuer,
 ) -> Option<Finding> {

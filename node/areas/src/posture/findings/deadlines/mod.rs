@@ -11,16 +11,16 @@ use node_domain::policy::Capability;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let viewer = inputs.viewer;
-    if begin_section(inputs, &[Kind::TokenExpiring], ("tokens", Capability::Tokens), survey) {
+    if begin_section(inputs, &[Kind::TokenExpiring], "tokens", Capability::Tokens, survey) {
         survey.findings.extend(clients::tokens(viewer));
     }
-    if begin_section(inputs, &[Kind::SecretIdExpiring], ("logins", Capability::Identities), survey) {
+    if begin_section(inputs, &[Kind::SecretIdExpiring], "logins", Capability::Identities, survey) {
         survey.findings.extend(clients::secret_ids(viewer));
     }
-    if begin_section(inputs, &[Kind::Credential], ("logins", Capability::Identities), survey) {
+    if begin_section(inputs, &[Kind::Credential], "logins", Capability::Identities, survey) {
         survey.findings.extend(external::credentials(viewer));
     }
-    if begin_section(inputs, &[Kind::CaExpiring], ("CAs", Capability::Audit), survey) {
+    if begin_section(inputs, &[Kind::CaExpiring], "CAs", Capability::Audit, survey) {
         survey.findings.extend(external::login_authorities(viewer));
         for env in viewer.state().environments() {
             survey.findings.extend(authorities::expiring(viewer, &env.metadata.name));

@@ -76,7 +76,7 @@ pub(super) fn approve(
     let mut events = vec![step_event(id, Step::Approved { approval, is_enough })];
     events.extend(alerts::request_alert(state, request, Severity::Warning, &format!("approved by {who}"), &text));
     let what = format!("break-glass request {id}");
-    events.extend(ctx.same_person_alert((AlertKind::BreakGlass, &what), (&request.requester, &request.makers), &earlier));
+    events.extend(ctx.same_person_alert(AlertKind::BreakGlass, &what, &request.requester, &request.makers, &earlier));
     Ok((events, CommandReply::Done))
 }
 
@@ -97,7 +97,7 @@ pub(super) fn check_approve<'a>(ctx: &RequestContext<'_>, incident: &'a Incident
         .map(str::to_owned)
         .or_else(|| readiness::why_ineligible(state, &request.profile, approver, Some(&request.requester)))
         .or_else(|| {
-            ctx.why_not_independent("emergency access", (&request.requester, &request.makers, request.requested), &earlier)
+            ctx.why_not_independent("emergency access", &request.requester, &request.makers, request.requested, &earlier)
         });
     if let Some(why) = why {
         return Err(denied(why));

@@ -50,7 +50,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &BreakGlassCommand) -> D
         // The node that answers shows each caller only what they may see.
         C::ListProfiles | C::List | C::ListApprovals => observed(),
         C::Request { profile, reason, ttl_ms, is_drill, nonce } => {
-            requests::create(ctx, profile, reason, (*ttl_ms, *is_drill), *nonce)
+            requests::create(ctx, profile, reason, *ttl_ms, *is_drill, *nonce)
         }
         C::Withdraw { id, reason } => requests::withdraw(ctx, people::find_visible(ctx, *id)?, reason),
         C::Approve { id, comment, signature } => {

@@ -24,7 +24,8 @@ pub(super) fn create(
     ctx: &RequestContext<'_>,
     name: &IdentityName,
     reason: &str,
-    (ttl_ms, is_drill): (u64, bool),
+    ttl_ms: u64,
+    is_drill: bool,
     nonce: [u8; 16],
 ) -> DecideResult {
     let state = ctx.state;

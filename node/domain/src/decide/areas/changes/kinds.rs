@@ -62,7 +62,7 @@ pub(super) fn could_approve(state: &State, request: &ChangeRequest, who: &Princi
     match &request.change {
         Change::Secrets { environment, items } => {
             let paths: Vec<_> = items.iter().flat_map(ChangeItem::changed_paths).map(SecretPath::as_str).collect();
-            state.could_approve(who, (environment, paths.as_slice()), now)
+            state.could_approve(who, environment, paths.as_slice(), now)
         }
         Change::Admin(change) => admin::could_approve(state, change, request, who, now),
         Change::Rule { before, .. } => rules::could_approve(state, before, who, now),

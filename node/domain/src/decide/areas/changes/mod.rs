@@ -104,7 +104,7 @@ pub(super) fn system_command(state: &State, context: &Context, system_command: &
     };
     let mut events = vec![to_event(event)];
     if matches!(system_command, ChangesSystemCommand::Expire { .. }) {
-        events.extend(alerts::approval_outcome(state, ("change", *id, &found.requested_by), "expired", None, ""));
+        events.extend(alerts::approval_outcome(state, "change", *id, &found.requested_by, "expired", None, ""));
     }
     Ok((events, CommandReply::Done))
 }

@@ -47,7 +47,7 @@ pub(super) fn approve(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Resu
     if who != requested_by {
         kinds::permit_approval(ctx, request)?;
     }
-    let same_person = ctx.why_not_independent("a change", (requested_by, creators, *created), approved_by);
+    let same_person = ctx.why_not_independent("a change", requested_by, creators, *created, approved_by);
     if let Some(why) = same_person.or_else(|| kinds::why_dependent(ctx, request)) {
         return Err(denied(ctx, request, "approve", &why));
     }
@@ -63,7 +63,7 @@ pub(super) fn approve(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Resu
     kinds::check_fresh(ctx.state, &request.change)?;
     let mut events = vec![to_event(ChangesEvent::Approved { request: RequestRef::to(request) })];
     events.extend(notify(ctx, request, "approved", "").filter(|_| lacks_one_approval(ctx, request)));
-    events.extend(ctx.same_person_alert((AlertKind::Governance, request.name().as_str()), (requested_by, creators), approved_by));
+    events.extend(ctx.same_person_alert(AlertKind::Governance, request.name().as_str(), requested_by, creators, approved_by));
     Ok(events)
 }
 
@@ -160,13 +160,7 @@ fn lacks_one_approval(ctx: &RequestContext<'_>, request: &ChangeRequest) -> bool
 }
 
 fn notify(ctx: &RequestContext<'_>, request: &ChangeRequest, outcome: &str, reason: &str) -> Option<Event> {
-    alerts::approval_outcome(
-        ctx.state,
-        ("change", request.id, &request.requested_by),
-        outcome,
-        Some(&ctx.token.principal),
-        reason,
-    )
+    alerts::approval_outcome(ctx.state, "change", request.id, &request.requested_by, outcome, Some(&ctx.token.principal), reason)
 }
 
 fn check_reason(reason: &str) -> Result<(), Rejection> {

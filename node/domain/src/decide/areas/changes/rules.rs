@@ -85,7 +85,7 @@ pub(super) fn permit(ctx: &RequestContext<'_>, capability: Capability, rule: &Ch
 }
 
 pub(super) fn could_approve(state: &State, rule: &ChangeRule, who: &PrincipalName, now: Stamp) -> bool {
-    state.could_approve(who, (&rule.environment, [any_path(rule).as_str()].as_slice()), now)
+    state.could_approve(who, &rule.environment, [any_path(rule).as_str()].as_slice(), now)
 }
 
 /// A path that represents the whole folder: no secret has this name, so only a wildcard matches it.

@@ -149,7 +149,7 @@ impl Approvers<'_> {
         let path = rules::any_path(rule);
         let (people, _) = self.state.different_people(self.of_rule(rule), approvals + 1);
         let one_writes = people.iter().any(|name| {
-            self.state.could_access(name, Capability::Update, (&rule.environment, [path.as_str()].as_slice()), self.now)
+            self.state.could_access(name, Capability::Update, &rule.environment, [path.as_str()].as_slice(), self.now)
         });
         Headcount { people: people.len(), needed: approvals + usize::from(one_writes) }
     }

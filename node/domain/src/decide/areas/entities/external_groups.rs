@@ -5,7 +5,7 @@
 
 use super::logins::link_login;
 use super::{apply_changes, changed_result};
-use crate::areas::entities::{AliasLogin, Change, Entities, EntityId, EntryAndBody, EntryBody, Group, GroupSync};
+use crate::areas::entities::{AliasLogin, Change, Entities, EntityId, Entry, EntryBody, Group, GroupSync};
 use crate::decide::{Context, DecideResult};
 use crate::identity::{Issuer, LoginSource};
 use crate::ids::PrincipalName;
@@ -41,7 +41,7 @@ impl State {
         let mut changes = self.plan_entity(sync, !reported.is_empty())?;
         let mut after = entities.clone();
         after.apply(&changes, self.stamp(), &mut Digest::default()).map_err(Rejection::invalid)?;
-        changes.extend(self.plan_memberships(&after, (issuer, &sync.principal), &reported, sync.groups.is_some()));
+        changes.extend(self.plan_memberships(&after, issuer, &sync.principal, &reported, sync.groups.is_some()));
         Ok(changes)
     }
 
@@ -50,7 +50,8 @@ impl State {
     pub(super) fn plan_memberships(
         &self,
         after: &Entities,
-        (issuer, principal): (&Issuer, &PrincipalName),
+        issuer: &Issuer,
+        principal: &PrincipalName,
         reported: &BTreeSet<EntityId>,
         lists_groups: bool,
     ) -> Vec<Change> {
@@ -62,12 +63,12 @@ impl State {
         let must_stay = |id: EntityId| !lists_groups && after.policies_of(id).iter().any(|name| self.has_denials(name));
         for (entry, group) in after.groups_of(entity.id) {
             if is_of_provider(entry.id) && !reported.contains(&entry.id) && !must_stay(entry.id) {
-                changes.push(with_members((entry, group), group.entities.iter().copied().filter(|id| *id != entity.id)));
+                changes.push(with_members(entry, group, group.entities.iter().copied().filter(|id| *id != entity.id)));
             }
         }
         for (entry, group) in reported.iter().filter_map(|id| after.group(*id)) {
             if !group.entities.contains(&entity.id) {
-                changes.push(with_members((entry, group), group.entities.iter().copied().chain([entity.id])));
+                changes.push(with_members(entry, group, group.entities.iter().copied().chain([entity.id])));
             }
         }
         changes
@@ -120,10 +121,10 @@ pub(super) fn remove_stale_members(before: &Entities, after: &Entities, changes:
     stale
         .filter_map(|id| after.group(id))
         .filter(|(_, group)| !group.entities.is_empty())
-        .map(|group| with_members(group, []))
+        .map(|(entry, group)| with_members(entry, group, []))
         .collect()
 }
 
-pub(super) fn with_members((entry, group): EntryAndBody<'_, Group>, entities: impl IntoIterator<Item = EntityId>) -> Change {
+pub(super) fn with_members(entry: &Entry, group: &Group, entities: impl IntoIterator<Item = EntityId>) -> Change {
     Change::update(entry, EntryBody::Group(Group { entities: entities.into_iter().collect(), ..group.clone() }))
 }

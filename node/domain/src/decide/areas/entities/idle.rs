@@ -66,7 +66,7 @@ pub(super) fn remove_members(state: &State, context: &Context, group: EntityId, 
     if idle.is_empty() {
         return Err(no_longer_idle());
     }
-    let change = with_members((entry, group), group.entities.iter().copied().filter(|id| !idle.contains(id)));
+    let change = with_members(entry, group, group.entities.iter().copied().filter(|id| !idle.contains(id)));
     changed_result(Operation::GroupSync, &format!("group/{}", group.name), vec![change])
 }
 

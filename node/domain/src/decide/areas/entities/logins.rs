@@ -3,7 +3,7 @@
 use data_encoding::HEXLOWER;
 
 use super::{apply_changes, changed_result, is_federated, principal_exists};
-use crate::areas::entities::{Alias, AliasLogin, Change, Entities, Entity, EntityId, Entry, EntryAndBody, EntryBody};
+use crate::areas::entities::{Alias, AliasLogin, Change, Entities, Entity, EntityId, Entry, EntryBody};
 use crate::decide::{Context, DecideResult};
 use crate::identity::{CertRole, IdentityState, LoginSource, SIGNED_BY, jwt_principal, normalize_case};
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName};
@@ -36,10 +36,10 @@ pub(super) fn link_login(state: &State, login: &AliasLogin) -> Result<Vec<Change
         }
         (Some(own), Some(wanted)) => {
             check_entity_switch(state, own.1.of, wanted.1.of)?;
-            Ok(vec![remove_principal(own, principal), add_principal(state, wanted, login)?])
+            Ok(vec![remove_principal(own.0, own.1, principal), add_principal(state, wanted.0, wanted.1, login)?])
         }
-        (Some(own), None) => Ok(vec![rename_alias(entities, own, login)?]),
-        (None, Some(wanted)) => Ok(vec![add_principal(state, wanted, login)?]),
+        (Some((entry, alias)), None) => Ok(vec![rename_alias(entities, entry, alias, login)?]),
+        (None, Some((entry, alias))) => Ok(vec![add_principal(state, entry, alias, login)?]),
         (None, None) => Ok(create_entity(state, login)),
     }
 }
@@ -62,7 +62,7 @@ fn check_entity_switch(state: &State, own: EntityId, wanted: EntityId) -> Result
     Ok(())
 }
 
-fn remove_principal((entry, alias): EntryAndBody<'_, Alias>, principal: &PrincipalName) -> Change {
+fn remove_principal(entry: &Entry, alias: &Alias, principal: &PrincipalName) -> Change {
     let mut alias = alias.clone();
     alias.principals.retain(|other| other != principal);
     put(entry, alias)
@@ -72,7 +72,7 @@ fn remove_principal((entry, alias): EntryAndBody<'_, Alias>, principal: &Princip
 ///
 /// An alias that grants policies accepts only principals authenticated by an issuer or a CA, because configuring those required
 /// holding the policies. A machine, in contrast, can be given any role id.
-fn add_principal(state: &State, (entry, alias): EntryAndBody<'_, Alias>, login: &AliasLogin) -> Result<Change, Rejection> {
+fn add_principal(state: &State, entry: &Entry, alias: &Alias, login: &AliasLogin) -> Result<Change, Rejection> {
     let entities = &state.areas.entities;
     let identity = &state.identity;
     let principal = &login.principal;
@@ -152,7 +152,7 @@ fn authorities_of(role: &CertRole) -> Vec<String> {
 }
 
 /// Renames a principal's alias, for example after its role id or email address has changed.
-fn rename_alias(entities: &Entities, (entry, alias): EntryAndBody<'_, Alias>, login: &AliasLogin) -> Result<Change, Rejection> {
+fn rename_alias(entities: &Entities, entry: &Entry, alias: &Alias, login: &AliasLogin) -> Result<Change, Rejection> {
     let AliasLogin { mount, name, .. } = login;
     let mut others = entities.aliases_of(alias.of).filter(|(other, _)| other.id != entry.id);
     if let Some((_, other)) = others.find(|(_, other)| other.mount == *mount) {

@@ -116,7 +116,7 @@ fn merge(ctx: &RequestContext<'_>, target: EntryAndBody<'_, Entity>, sources: &[
         return Err(Rejection::invalid(format!("name one or more other entities to merge into {}", target.1.name)));
     }
     let sources: Vec<_> = ids.into_iter().filter_map(|id| entities.entity(id)).collect();
-    entities.plan_merge(target, &sources, &[]).map_err(|_| {
+    entities.plan_merge(target.0, target.1, &sources, &[]).map_err(|_| {
         Rejection::invalid("two of these entities have a login at the same auth mount: unlink one of these logins first")
     })
 }

@@ -49,7 +49,7 @@ impl AuthenticatedUser<'_> {
         if linked.is_disabled(self.principal) {
             return Err(refused("their entity is disabled"));
         }
-        let memberships = state.plan_memberships(&linked, (self.issuer, self.principal), &reported, groups.is_some());
+        let memberships = state.plan_memberships(&linked, self.issuer, self.principal, &reported, groups.is_some());
         apply_changes(&linked, &memberships, context)?;
         let records = [(Operation::EntityMet, link), (Operation::GroupSync, memberships)].into_iter();
         let records = records.filter(|(_, changes)| !changes.is_empty());

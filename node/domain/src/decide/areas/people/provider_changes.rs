@@ -40,7 +40,9 @@ pub(in crate::decide) fn provider_records(state: &State, token: &Token, event: &
         Event::Identity(IdentityEvent::IssuerPut { issuer } | IdentityEvent::IssuerUpdated { issuer }) => issuer.is_interactive(),
         other => !matches!(other, Event::Identity(_)),
     };
-    obsolete.chain(writes.into_iter().filter_map(|write| record_of(state, token, write, is_for_people, now))).collect()
+    obsolete
+        .chain(writes.into_iter().filter_map(|(role, after)| record_of(state, token, role, after, is_for_people, now)))
+        .collect()
 }
 
 /// Confirms a role's provider, also for the other roles that have it.
@@ -108,7 +110,14 @@ fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {
     }
 }
 
-fn record_of(state: &State, token: &Token, (role, after): RoleWrite, is_for_people: bool, now: Stamp) -> Option<Event> {
+fn record_of(
+    state: &State,
+    token: &Token,
+    role: Grantee,
+    after: Option<[u8; 32]>,
+    is_for_people: bool,
+    now: Stamp,
+) -> Option<Event> {
     let stored = state.areas.people.provider_change(&role);
     let before = state.provider_fingerprint(&role);
     let mut authors = state.person(&token.principal).with_ancestors(state.lineage_principals(token)).possible_users();

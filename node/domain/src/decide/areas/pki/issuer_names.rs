@@ -34,10 +34,10 @@ pub(super) fn check_signer(
     ctx: &RequestContext<'_>,
     target: &PkiTarget,
     ca: &Authority,
-    (signing, issuer): (SignMode, &str),
+    signing: SignMode,
+    issuer: &str,
 ) -> Result<(), Rejection> {
-    let named =
-        PkiTarget::new(&target.environment, &target.authority, (target.operation, signing.issuer_path(ca, None, issuer)))?;
+    let named = PkiTarget::new(&target.environment, &target.authority, target.operation, signing.issuer_path(ca, None, issuer))?;
     let verdict = ctx.state.evaluate(&ctx.access(), Capability::Update, Some(&target.environment), named.subject.as_str());
     if !matches!(verdict, Verdict::Denied(_)) {
         return Ok(());
@@ -63,7 +63,8 @@ pub(super) fn permit_renaming(
     ctx: &RequestContext<'_>,
     target: &PkiTarget,
     ca: &Authority,
-    (issuer, name): (&Issuer, &str),
+    issuer: &Issuer,
+    name: &str,
 ) -> Result<(), Rejection> {
     if issuer.name == name {
         return Ok(());
@@ -74,7 +75,7 @@ pub(super) fn permit_renaming(
 
 /// Rejects renaming a key if a rule denies the caller `read`, `update` or `destroy` under its old or new name.
 pub(super) fn permit_renaming_key(ctx: &RequestContext<'_>, key: &PkiTarget, name: &str) -> Result<(), Rejection> {
-    let renamed = PkiTarget::new(&key.environment, &key.authority, (key.operation, format!("key/{name}"))).ok();
+    let renamed = PkiTarget::new(&key.environment, &key.authority, key.operation, format!("key/{name}")).ok();
     for subject in renamed.iter().chain([key]).map(|target| &target.subject) {
         for capability in [Capability::Read, Capability::Update, Capability::Destroy] {
             if let Verdict::Denied(_) = ctx.state.evaluate(&ctx.access(), capability, Some(&key.environment), subject.as_str()) {

@@ -63,7 +63,7 @@ impl State {
 
     /// Whether a notice must wait, because it would only increment an earlier alert's count and reach no sink.
     #[must_use]
-    pub fn is_notice_too_soon(&self, environment: &EnvironmentName, (owner, stage): (&str, Stage), now: Stamp) -> bool {
+    pub fn is_notice_too_soon(&self, environment: &EnvironmentName, owner: &str, stage: Stage, now: Stamp) -> bool {
         self.guard.outbox.find_duplicate(AlertKind::Expiry, &notice_subject(environment, owner, stage), now).is_some()
     }
 }
@@ -93,18 +93,19 @@ pub(super) fn notify(
     state: &State,
     context: &Context,
     environment: &EnvironmentName,
-    (owner, stage): (&str, Stage),
+    owner: &str,
+    stage: Stage,
     secrets: &BTreeSet<SecretId>,
 ) -> DecideResult {
     let mut due = still_due(state, context, environment, secrets, ExpiryStep::Notify(stage))?;
     due.retain(|secret| secret.about.owner == owner);
     due.truncate(NOTICE_SECRETS_MAX);
-    if due.is_empty() || state.is_notice_too_soon(environment, (owner, stage), context.stamp) {
+    if due.is_empty() || state.is_notice_too_soon(environment, owner, stage, context.stamp) {
         return Err(Rejection::not_found("due expiry notice in", environment));
     }
     let versions = due.iter().map(|secret| (secret.id, secret.newest)).collect();
     let notified = to_event(PostureEvent::Notified { environment: environment.clone(), stage, versions });
-    let text = notice_text(state, environment, (owner, stage), &due);
+    let text = notice_text(state, environment, owner, stage, &due);
     let raised = alert(state, AlertKind::Expiry, Severity::Warning, &notice_subject(environment, owner, stage), text);
     Ok((std::iter::once(notified).chain(raised).collect(), CommandReply::Done))
 }
@@ -136,7 +137,7 @@ fn owner_label(owner: &str) -> String {
     format!("owner {}", limits::truncate(label, OWNER_BYTES_MAX))
 }
 
-fn notice_text(state: &State, environment: &EnvironmentName, (owner, stage): (&str, Stage), due: &[&Secret]) -> String {
+fn notice_text(state: &State, environment: &EnvironmentName, owner: &str, stage: Stage, due: &[&Secret]) -> String {
     let names: Vec<&str> = due.iter().take(NAMED_MAX).map(|secret| secret.path.as_str()).collect();
     let names = limits::truncate(names.join(", "), NAMES_BYTES_MAX);
     let more = if due.len() > NAMED_MAX { format!(" and {} more", due.len() - NAMED_MAX) } else { String::new() };

@@ -9,7 +9,7 @@ use crate::guard::{AlertKind, Severity};
 use crate::ids::Stamp;
 use crate::rejection::Rejection;
 
-pub(super) fn announce(ctx: &RequestContext<'_>, text: &str, (starts, duration_ms): (Stamp, u64), when: &str) -> DecideResult {
+pub(super) fn announce(ctx: &RequestContext<'_>, text: &str, starts: Stamp, duration_ms: u64, when: &str) -> DecideResult {
     let posture = &ctx.state.areas.posture;
     let now = ctx.context.clock.as_stamp();
     let text = text.trim();
@@ -31,7 +31,7 @@ pub(super) fn announce(ctx: &RequestContext<'_>, text: &str, (starts, duration_m
     let obsolete = posture.windows().filter(|window| window.ends <= ended_by || (is_full && window.is_cancelled));
     let window = MaintenanceWindow { id: ctx.seq(0).0, text: text.to_owned(), starts, ends, is_cancelled: false };
     let reply = CommandReply::Written { version: window.id, expires: None };
-    Ok((records(ctx, ("announced", when), window, obsolete.map(|window| window.id).collect()), reply))
+    Ok((records(ctx, "announced", when, window, obsolete.map(|window| window.id).collect()), reply))
 }
 
 pub(super) fn cancel(ctx: &RequestContext<'_>, id: u64) -> DecideResult {
@@ -39,12 +39,12 @@ pub(super) fn cancel(ctx: &RequestContext<'_>, id: u64) -> DecideResult {
         ctx.state.areas.posture.window(id).filter(|window| !window.is_cancelled && window.ends > ctx.context.clock.as_stamp());
     let window = window.ok_or_else(|| Rejection::not_found("planned maintenance", id))?;
     Ok((
-        records(ctx, ("cancelled", &id.to_string()), MaintenanceWindow { is_cancelled: true, ..window.clone() }, Vec::new()),
+        records(ctx, "cancelled", &id.to_string(), MaintenanceWindow { is_cancelled: true, ..window.clone() }, Vec::new()),
         CommandReply::Done,
     ))
 }
 
-fn records(ctx: &RequestContext<'_>, (verb, which): (&str, &str), window: MaintenanceWindow, replaces: Vec<u64>) -> Vec<Event> {
+fn records(ctx: &RequestContext<'_>, verb: &str, which: &str, window: MaintenanceWindow, replaces: Vec<u64>) -> Vec<Event> {
     let id = window.id;
     let who = &ctx.token.principal;
     let text = format!("{who} {verb} maintenance {which}: {}", window.text);

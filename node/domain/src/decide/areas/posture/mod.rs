@@ -40,7 +40,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PostureCommand) -> Deci
         C::SetPdca(change) => return changed(PostureEvent::PdcaSet(Arc::new(posture.pdca().with_change(change)?))),
         C::Cycle(step) => return cycle::advance(state, ctx.context, Some(&ctx.token.principal), step),
         C::Announce { text, starts, duration_ms, when } => {
-            return maintenance::announce(ctx, text, (*starts, *duration_ms), when);
+            return maintenance::announce(ctx, text, *starts, *duration_ms, when);
         }
         C::CancelMaintenance { id } => return maintenance::cancel(ctx, *id),
         C::Report { environment } | C::ExpiryStatus { environment } => environment.clone(),
@@ -61,7 +61,7 @@ pub(super) fn system_command(state: &State, context: &Context, system_command: &
     match system_command {
         PostureSystemCommand::RotateExpiring { environment, secrets } => expiry::rotate(state, context, environment, secrets),
         PostureSystemCommand::Notify { environment, owner, stage, secrets } => {
-            expiry::notify(state, context, environment, (owner, *stage), secrets)
+            expiry::notify(state, context, environment, owner, *stage, secrets)
         }
         PostureSystemCommand::Cycle(step) => cycle::advance(state, context, None, step),
     }

@@ -38,7 +38,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &ProtectionCommand) -> D
     let events = match command {
         C::SetRule { rule, change } => settings::set_rule(ctx, *rule, change)?,
         C::Silence { rule, principal, secrets, duration_ms, reason } => {
-            settings::silence(ctx, *rule, (principal, secrets), *duration_ms, reason)?
+            settings::silence(ctx, *rule, principal, secrets, *duration_ms, reason)?
         }
         C::Unsilence { id } => settings::unsilence(ctx, *id)?,
         C::AddCanary { environment, path } => settings::add_canary(ctx, environment, path)?,

@@ -52,7 +52,7 @@ impl<'a> ReadBudget<'a> {
         // Deny forwarding a canary outright: a route would keep exporting the rest of its folder even after a measure has stopped
         // its author.
         if matches!(event, Event::SecretForwarded { .. })
-            && trips_canary(self.state, who, (secret, (environment.as_str(), path.as_str())), self.now)
+            && trips_canary(self.state, who, secret, environment.as_str(), path.as_str(), self.now)
             && !protection.rule(RuleKind::Canary).actions.is_empty()
             && !self.state.is_break_glass(self.token)
         {
@@ -73,7 +73,7 @@ impl<'a> ReadBudget<'a> {
         if let Some(rule) = self.limit
             && !protection.counts().contains(who, secret, self.now)
             && !self.added.contains(&secret)
-            && !protection.is_silenced(rule.kind, who, (environment.as_str(), path.as_str()), self.now)
+            && !protection.is_silenced(rule.kind, who, environment.as_str(), path.as_str(), self.now)
         {
             if protection.counts().has_reached(who, (rule.threshold as usize).saturating_sub(self.added.len()), self.now) {
                 let opening = Restriction::LimitReached.message_prefix();
@@ -132,30 +132,31 @@ pub(crate) fn accompanying_records(state: &State, context: &Context, token: &Tok
     records
 }
 
-fn trips_canary(state: &State, who: &str, (secret, location): (SecretId, (&str, &str)), now: Stamp) -> bool {
+fn trips_canary(state: &State, who: &str, secret: SecretId, environment: &str, path: &str, now: Stamp) -> bool {
     let protection = &state.areas.protection;
     protection.is_canary(secret)
         && protection.rule(RuleKind::Canary).enabled
-        && !protection.is_silenced(RuleKind::Canary, who, location, now)
+        && !protection.is_silenced(RuleKind::Canary, who, environment, path, now)
 }
 
 fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
     let who = token.principal.as_str();
     let mut reads = events.iter().enumerate().filter_map(|(index, event)| {
         if let Event::Refused { rejection: Rejection::Denied { environment, subject, why, .. }, .. } = event {
-            return why.starts_with(FORWARDS_CANARY).then_some((index, (environment.as_str(), subject.as_str())));
+            return why.starts_with(FORWARDS_CANARY).then_some((index, environment.as_str(), subject.as_str()));
         }
         let (environment, path, secret, _) = event.disclosed()?;
-        let location = (environment.as_str(), path.as_str());
-        trips_canary(state, who, (secret, location), context.stamp).then_some((index, location))
+        let environment = environment.as_str();
+        let path = path.as_str();
+        trips_canary(state, who, secret, environment, path, context.stamp).then_some((index, environment, path))
     });
-    let (index, location) = reads.next()?;
+    let (index, environment, path) = reads.next()?;
     let from = context.address.map_or_else(|| "an unknown address".to_owned(), |address| address.to_string());
     let others = match reads.count() {
         0 => String::new(),
         count => format!(". The same request read {count} more canaries"),
     };
-    let name = format!("{}:{}", location.0, location.1);
+    let name = format!("{environment}:{path}");
     let (verb, what) = match &events[index] {
         Event::SecretForwarded { destination, .. } => {
             ("forwarded", format!("{who} sent the canary {name} to {destination}, from {from}"))
@@ -163,11 +164,11 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
         Event::Refused { .. } => {
             ("tried to forward", format!("{who} was denied sending the canary {name} elsewhere, from {from}"))
         }
-        _ => ("read", Finding::canary_text(who, location, &from)),
+        _ => ("read", Finding::canary_text(who, environment, path, &from)),
     };
     let subject = format!("{who} {verb} {name}");
     let text = format!("{what} (token {}){others}", token.accessor);
-    Some(Finding { subject, text, ..finding(RuleKind::Canary, state, context, token, (index, location.0)) })
+    Some(Finding { subject, text, ..finding(RuleKind::Canary, state, context, token, index, environment) })
 }
 
 fn limit_reached(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
@@ -176,13 +177,13 @@ fn limit_reached(state: &State, context: &Context, token: &Token, events: &[Even
         let Event::Refused { rejection: rejection @ Rejection::Denied { environment, .. }, .. } = event else { return None };
         (Restriction::from_rejection(rejection) == Some(Restriction::LimitReached)).then(|| Finding {
             text: Finding::limit_text(token.principal.as_str(), environment, rule),
-            ..finding(rule.kind, state, context, token, (index, environment))
+            ..finding(rule.kind, state, context, token, index, environment)
         })
     })
 }
 
 /// A finding at one event of this decision, without its text.
-fn finding(rule: RuleKind, state: &State, context: &Context, token: &Token, (index, environment): (usize, &str)) -> Finding {
+fn finding(rule: RuleKind, state: &State, context: &Context, token: &Token, index: usize, environment: &str) -> Finding {
     Finding {
         rule,
         record: state.revision.0 + 1 + index as u64,

@@ -32,7 +32,8 @@ pub(super) fn set_rule(ctx: &RequestContext<'_>, kind: RuleKind, change: &RuleCh
 pub(super) fn silence(
     ctx: &RequestContext<'_>,
     rule: RuleKind,
-    (principal, secrets): (&str, &str),
+    principal: &str,
+    secrets: &str,
     duration_ms: u64,
     reason: &str,
 ) -> Events {

@@ -50,7 +50,8 @@ pub(in crate::decide) fn check_not_pulled(
 pub(in crate::decide) fn check_fresh(
     state: &State,
     environment: &EnvironmentName,
-    (path, version): (&SecretPath, u64),
+    path: &SecretPath,
+    version: u64,
     now: Stamp,
 ) -> Result<(), Rejection> {
     let freshness = state.areas.stores.of(environment).freshness(path, now);

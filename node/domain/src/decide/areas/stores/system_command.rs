@@ -42,7 +42,7 @@ pub(in crate::decide::areas) fn system_command(
             let route = state.areas.stores.of(environment).routes.get(route).filter(|route| route.version == *version);
             let route =
                 route.filter(|route| route.uses(store)).ok_or_else(|| conflict("the route", "changed", "as it was scanned"))?;
-            scan_records(state, context.stamp, (environment, route, store), scan, *is_complete)
+            scan_records(state, context.stamp, environment, route, store, scan, *is_complete)
         }
         StoresSystemCommand::Removed { environment, route: name } => {
             let env = state.areas.stores.of(environment);
@@ -140,7 +140,9 @@ fn failover_records(
 fn scan_records(
     state: &State,
     now: Stamp,
-    (environment, route, store): (&EnvironmentName, &Route, &IdentityName),
+    environment: &EnvironmentName,
+    route: &Route,
+    store: &IdentityName,
     scan: &Scan,
     is_complete: bool,
 ) -> Vec<Event> {

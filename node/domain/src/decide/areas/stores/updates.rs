@@ -91,7 +91,8 @@ impl Batch<'_> {
                 self.events.push(Event::SecretVersionsDeleted { environment, path, secret: secret.id, versions });
             }
             (CopyStep::RotationStarted, _) => {
-                (copy.rotation.is_wanted, copy.rotation.started) = (false, Some((copy.turn, self.now)))
+                copy.rotation.is_wanted = false;
+                copy.rotation.started = Some((copy.turn, self.now));
             }
             (CopyStep::Confirmed | CopyStep::Pulled | CopyStep::Resolved, _) => copy.synced = self.now,
             _ => {}
@@ -193,7 +194,7 @@ impl Batch<'_> {
             let last = old.map_or(Stamp(0), |old| old.synced);
             copy.synced = if old.is_some_and(StoreCopy::has_problem) { last } else { last.max(route.status.confirmed) };
         }
-        if let Some((topic, severity, text)) = self.alert_for((step, route), old, &copy) {
+        if let Some((topic, severity, text)) = self.alert_for(step, route, old, &copy) {
             let is_one_of_many = self.stores.problem_count() + self.alerts.len() >= limits::COPY_ALERTS_MAX;
             let concerns = if is_one_of_many { format!("routes/{}", route.name) } else { copy.path.to_string() };
             let subject = format!("{topic} in {}: {}:{concerns}", self.store.name, self.name);
@@ -205,7 +206,8 @@ impl Batch<'_> {
     /// The topic, severity and message of the alert for a step, if it needs one.
     fn alert_for(
         &self,
-        (step, route): (CopyStep, &Route),
+        step: CopyStep,
+        route: &Route,
         old: Option<&StoreCopy>,
         copy: &StoreCopy,
     ) -> Option<(&'static str, Severity, String)> {

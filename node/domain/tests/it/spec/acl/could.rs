@@ -33,7 +33,7 @@ fn logged_in(mut world: World) -> World {
 }
 
 fn could(world: &World, capability: Capability, at: &str) -> bool {
-    world.state.could_access(&principal("ana"), capability, (&environment(HOME), &[at]), world.now)
+    world.state.could_access(&principal("ana"), capability, &environment(HOME), &[at], world.now)
 }
 
 fn native_rules(dice: &mut Dice) -> Vec<Rule> {

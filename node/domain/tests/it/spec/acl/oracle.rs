@@ -53,7 +53,16 @@ impl Oracle {
         };
         let deciding =
             spellings.into_iter().flatten().find_map(exact).or_else(|| spellings.into_iter().flatten().find_map(wild))?;
-        self.rules.iter().filter(|(_, rule, _)| rule.pattern == deciding).cloned().reduce(merged)
+        self.rules.iter().filter(|(_, rule, _)| rule.pattern == deciding).cloned().reduce(
+            |(mut policy, mut rule, is_built_in), (other_policy, other, is_other_built_in)| {
+                if !rule.capabilities.is_deny() && (other.capabilities.is_deny() || policy.rsplit('/').next() == Some("default"))
+                {
+                    policy = other_policy;
+                }
+                merge_into(&mut rule, other);
+                (policy, rule, is_built_in && is_other_built_in)
+            },
+        )
     }
 
     pub(super) fn below(&self, prefix: &str, operation: AclCapability) -> Option<FoundRule> {
@@ -128,13 +137,9 @@ fn fill(pattern: &str, values: &[(&str, String)]) -> Result<String, Unfilled> {
 }
 
 /// Of the constraints, it knows only lists of allowed values.
-fn merged((mut policy, mut rule, is_built_in): FoundRule, (other_policy, other, is_other_built_in): FoundRule) -> FoundRule {
-    if !rule.capabilities.is_deny() && (other.capabilities.is_deny() || policy.rsplit('/').next() == Some("default")) {
-        policy = other_policy;
-    }
-    rule.capabilities = rule.capabilities.union(other.capabilities);
+fn merge_into(merged: &mut AclRule, other: AclRule) {
+    merged.capabilities = merged.capabilities.union(other.capabilities);
     for (name, values) in other.constraints.allowed {
-        rule.constraints.allowed.entry(name).or_default().extend(values);
+        merged.constraints.allowed.entry(name).or_default().extend(values);
     }
-    (policy, rule, is_built_in && is_other_built_in)
 }

@@ -146,13 +146,12 @@ fn a_drill_grants_nothing_and_needs_no_review() {
 
 #[test]
 fn a_retried_request_returns_the_same_id_and_a_retried_activation_starts_nothing() {
-    let world = with_profile(profile()).when_under((1, 1), "ana", request()).then_is_done();
+    let world = with_profile(profile()).when_under(1, 1, "ana", request()).then_is_done();
     let id = newest(&world).id();
-    let world =
-        world.when_under((1, 1), "ana", request()).then_answers(CommandReply::Written { version: id, expires: None }).world;
-    let world = world.and(by("ben", approve())).and(by("cat", approve())).when_under((2, 2), "ana", activate()).then_is_done();
+    let world = world.when_under(1, 1, "ana", request()).then_answers(CommandReply::Written { version: id, expires: None }).world;
+    let world = world.and(by("ben", approve())).and(by("cat", approve())).when_under(2, 2, "ana", activate()).then_is_done();
     let grant = newest(&world).grant.clone();
     let tokens = world.state.token_count();
-    let world = world.when_under((2, 2), "ana", activate()).then_is_done();
+    let world = world.when_under(2, 2, "ana", activate()).then_is_done();
     assert_eq!((&newest(&world).grant, world.state.token_count()), (&grant, tokens));
 }

@@ -69,8 +69,8 @@ fn a_request_does_not_exist_for_callers_whom_it_does_not_concern() {
 
 #[test]
 fn a_retry_shows_nothing_to_a_caller_who_has_lost_the_permission() {
-    let world = active().and(granted("gus", "governance", "*")).when_under((1, 1), "gus", end()).then_is_done();
-    world.and(denied("gus", "governance", "*")).when_under((1, 1), "gus", end()).then_fails_with("does not exist");
+    let world = active().and(granted("gus", "governance", "*")).when_under(1, 1, "gus", end()).then_is_done();
+    world.and(denied("gus", "governance", "*")).when_under(1, 1, "gus", end()).then_fails_with("does not exist");
 }
 
 #[test]

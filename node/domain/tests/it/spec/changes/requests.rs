@@ -25,7 +25,7 @@ fn a_request_needs_different_people_and_is_applied_once() {
     let world = world.when("paul", apply()).then_fails_with("1 of 2 approvals").and(by("bo", approve()));
     assert_eq!((allowed(&world, "paul"), allowed(&world, "bea")), (vec!["cancel", "apply"], vec!["reject"]));
     let world = world.when("bea", apply()).then_fails_with("may not write");
-    let world = world.when_under((1, 1), "paul", apply()).when_under((1, 1), "paul", apply()).then_is_done();
+    let world = world.when_under(1, 1, "paul", apply()).when_under(1, 1, "paul", apply()).then_is_done();
     let world = world.when("paul", apply()).then_fails_with("applied");
     assert_eq!((world.secret("pay/key").newest, has_value(&world)), (2, false));
 }
@@ -40,9 +40,9 @@ fn a_second_token_of_the_requester_does_not_approve() {
 
 #[test]
 fn a_repeated_proposal_returns_the_same_request() {
-    let first = protected(1).when_under((1, 1), "paul", propose_put("pay/key"));
+    let first = protected(1).when_under(1, 1, "paul", propose_put("pay/key"));
     let answer = first.answer.clone().unwrap();
-    let again = first.when_under((1, 1), "paul", propose_put("pay/key")).then_answers(answer);
+    let again = first.when_under(1, 1, "paul", propose_put("pay/key")).then_answers(answer);
     assert_eq!(again.world.state.areas().changes.requests().count(), 1);
 }
 
@@ -58,9 +58,9 @@ fn any_change_of_the_reviewed_secret_makes_it_stale() {
 
 #[test]
 fn an_approver_who_loses_the_permission_neither_counts_nor_sees_it() {
-    let world = pending(1).when_under((1, 1), "bea", approve()).and(denied("bea", "approve", "*"));
+    let world = pending(1).when_under(1, 1, "bea", approve()).and(denied("bea", "approve", "*"));
     let world = world.when("paul", apply()).then_fails_with("no longer has permission");
-    world.when_under((1, 1), "bea", approve()).then_fails_with("does not exist");
+    world.when_under(1, 1, "bea", approve()).then_fails_with("does not exist");
 }
 
 #[test]

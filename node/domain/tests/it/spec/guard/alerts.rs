@@ -131,8 +131,8 @@ fn replicas_beyond_the_remembered_addresses_write_no_extra_records_and_a_new_net
 #[test]
 fn a_read_from_a_new_address_may_be_asked_again_and_is_still_a_read() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
-    let world = world.when_under_from("192.0.2.1", (9, 0), "ana", read("a")).world;
-    let asked = world.when_under_from("192.0.2.9", (9, 0), "ana", read("a"));
+    let world = world.when_under_from("192.0.2.1", 9, 0, "ana", read("a")).world;
+    let asked = world.when_under_from("192.0.2.9", 9, 0, "ana", read("a"));
     assert!(matches!(asked.answer, Ok(CommandReply::Readable(_))), "{:?}", asked.answer);
 }
 

@@ -138,8 +138,8 @@ fn what_a_door_found_to_be_denied_is_a_violation_too() {
 #[test]
 fn a_violation_asked_again_under_the_same_id_is_a_violation_again() {
     given([granted_in("staging", "ana", "create", "*")])
-        .when_under((9, 1), "ana", put("db/password"))
-        .when_under((9, 1), "ana", put("db/password"))
+        .when_under(9, 1, "ana", put("db/password"))
+        .when_under(9, 1, "ana", put("db/password"))
         .then_denies("ana has no business in production (db/password): this attempt is recorded as a violation");
 }
 

@@ -133,8 +133,8 @@ fn a_plan_that_a_rule_refuses_is_recorded_as_reads_of_all_up_to_the_one_refused(
 #[test]
 fn whoever_lost_the_right_to_a_promotion_is_not_shown_it_by_approving_it_again() {
     let (world, id) = planned();
-    let world = world.when_under((1, 1), "bob", approve(id)).when_under((1, 1), "bob", approve(id)).then_is_done();
-    let asked = world.and(denied("bob", "approve", "*")).when_under((1, 1), "bob", approve(id));
+    let world = world.when_under(1, 1, "bob", approve(id)).when_under(1, 1, "bob", approve(id)).then_is_done();
+    let asked = world.and(denied("bob", "approve", "*")).when_under(1, 1, "bob", approve(id));
     asked.then_refuses(&format!("promotion {id} does not exist"));
 }
 
@@ -544,9 +544,9 @@ fn promotions_are_bounded_and_those_that_are_over_make_room() {
 
 #[test]
 fn a_plan_asked_for_twice_under_one_id_is_one_plan() {
-    let asked = world().when_under((7, 7), "ana", plan(&[("app/db", "app/db")]));
+    let asked = world().when_under(7, 7, "ana", plan(&[("app/db", "app/db")]));
     let Ok(node_domain::CommandReply::Versions(first)) = asked.answer.clone() else { panic!("{:?}", asked.answer) };
-    let again = asked.when_under((7, 7), "ana", plan(&[("app/db", "app/db")]));
+    let again = asked.when_under(7, 7, "ana", plan(&[("app/db", "app/db")]));
     assert_eq!(again.answer, Ok(node_domain::CommandReply::Versions(first)));
     assert_eq!(again.world.state.guard().promotions.plans().count(), 1);
 }

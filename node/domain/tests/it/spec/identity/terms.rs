@@ -33,7 +33,15 @@ fn from(world: World, who: &str, address: Option<&str>, command: Command) -> Ask
 
 #[test]
 fn a_renewal_counts_from_now_and_never_beyond_the_latest_end() {
-    let world = given([]).when("root", wish("ana", |wish| (wish.renewal_ms, wish.ttl_ms_max) = (60_000, 150_000))).then_is_done();
+    let world = given([])
+        .when(
+            "root",
+            wish("ana", |wish| {
+                wish.renewal_ms = 60_000;
+                wish.ttl_ms_max = 150_000;
+            }),
+        )
+        .then_is_done();
     let made = world.state.token_by_accessor(&world.accessor("ana")).unwrap().created;
     assert_eq!(world.end_of_token("ana"), Some(made.plus_ms(60_000)));
     let asked = world.and(later_ms(30_000)).when("ana", renew_own(0)).recording(["token.renew - ana done"]).by("ana");
@@ -74,8 +82,8 @@ fn whoever_lost_the_right_to_a_token_is_not_shown_it_by_renewing_it_again() {
     let world = given([granted("bob", "tokens", "*")]).when("root", renewable).then_is_done();
     let accessor = Some(world.accessor("ana"));
     let of_ana = || asks(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
-    let world = world.when_under((1, 1), "bob", of_ana()).when_under((1, 1), "bob", of_ana()).then_is_done();
-    let asked = world.and(denied("bob", "tokens", "*")).when_under((1, 1), "bob", of_ana());
+    let world = world.when_under(1, 1, "bob", of_ana()).when_under(1, 1, "bob", of_ana()).then_is_done();
+    let asked = world.and(denied("bob", "tokens", "*")).when_under(1, 1, "bob", of_ana());
     assert!(asked.rejection().is_denial());
 }
 
@@ -163,7 +171,10 @@ fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
 
 #[test]
 fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywhere() {
-    let bound = wish("ana", |wish| (wish.networks, wish.policies) = (vec!["10.0.0.0/8".parse().unwrap()], vec![policy("all")]));
+    let bound = wish("ana", |wish| {
+        wish.networks = vec!["10.0.0.0/8".parse().unwrap()];
+        wish.policies = vec![policy("all")];
+    });
     let all = put_policy("all", vec![rule("create update identities", "*")]);
     // The role has no entry of its own, and counts all the same.
     let world = given([done(create_environment("vault")), done(all)]);
@@ -272,8 +283,8 @@ fn a_lookup_by_accessor_needs_the_capability_and_tells_nothing_without() {
 #[test]
 fn a_use_that_is_counted_makes_no_receipt() {
     let world = given([added("a", 1)]).when("root", wish("ana", |wish| wish.uses_max = 9)).then_is_done();
-    let asked = world.when_under((7, 7), "ana", read("a")).then_reads(["a v1"]);
-    let asked = asked.when_under((7, 7), "ana", read("a")).then_reads(["a v1"]);
+    let asked = world.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
+    let asked = asked.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
     assert!(!asked.decision.events.iter().any(|event| matches!(event, Event::AnsweredAgain { .. })));
 }
 

@@ -113,7 +113,7 @@ impl Walk {
                 asked.world
             }
             Step::Make { maker, whose, ttl_s, uses, renewal_s } => {
-                Self::make(world, &mut model, (maker, whose), (ttl_s, uses, renewal_s))
+                Self::make(world, &mut model, maker, whose, (ttl_s, uses, renewal_s))
             }
         };
         Walk { world, model }
@@ -146,7 +146,7 @@ impl Walk {
         asked.world
     }
 
-    fn make(mut world: World, model: &mut Model, (maker, whose): (usize, usize), terms: (u64, u32, u64)) -> World {
+    fn make(mut world: World, model: &mut Model, maker: usize, whose: usize, terms: (u64, u32, u64)) -> World {
         let (ttl_s, uses, renewal_s) = terms;
         let hash = world.draw_hash();
         let plain = TokenSpec::plain(hash, principal(NAMES[whose]), vec![policy("root")], ttl_s * 1000);

@@ -157,7 +157,7 @@ samples! {
     VersionsReserved => Offline,
     StandbyPromote => Offline,
     BranchUpload => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::UploadBranch))),
-    BranchKept => Itself(recovery::failback::promoted(recovery::upkeep(RecoverySystemCommand::KeepBranch(recovery::failback::branch(1, (3, 30)))))),
+    BranchKept => Itself(recovery::failback::promoted(recovery::upkeep(RecoverySystemCommand::KeepBranch(recovery::failback::branch(1, 3, 30))))),
     BranchClose => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::CloseBranch { epoch: 1 }))),
     SealInit => Beside(Box::new(newborn()), Box::new(|_| {
         let keys = BootstrapKeys { system_key: wrapped_key("system"), seal: SealMetadata::default() };

@@ -170,10 +170,10 @@ fn only_a_caller_who_could_take_an_action_everywhere_may_allow_it() {
 
 #[test]
 fn phases_are_recorded_in_order_and_a_repeated_plan_opens_no_second_cycle() {
-    let asked = given([current()]).when_under((1, 1), "root", plan(false, &[], |_| Vec::new()));
+    let asked = given([current()]).when_under(1, 1, "root", plan(false, &[], |_| Vec::new()));
     let id = newest(&asked.world).id;
     let asked = asked
-        .when_under((1, 1), "root", plan(false, &[], |_| Vec::new()))
+        .when_under(1, 1, "root", plan(false, &[], |_| Vec::new()))
         .then_answers(CommandReply::Written { version: id, expires: None });
     let mut world = asked.when("root", act()).then_fails_with("is at phase plan, not the phase before act");
     for (request, word) in [(carry_out(&[]), "do"), (check(), "check"), (check(), "check"), (act(), "act")] {

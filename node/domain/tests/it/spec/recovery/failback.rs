@@ -9,7 +9,7 @@ pub(super) fn promotion() -> RecoveryEvent {
     RecoveryEvent::StandbyPromoted(Box::new(Failover { epoch: 900, parent: 1, fork, committed: fork, voters: vec![4, 5, 6] }))
 }
 
-pub(crate) fn branch(node: u64, (term, index): (u64, u64)) -> Branch {
+pub(crate) fn branch(node: u64, term: u64, index: u64) -> Branch {
     let head = ChainPoint { revision: Revision(index), chain: [6; 32] };
     Branch { epoch: 1, node, log_end: (term, 1, index), voters: vec![1, 2, 3], after: Revision(20), head, stamp: Stamp(index) }
 }
@@ -29,8 +29,10 @@ pub(crate) fn promoted(request: Request) -> Request {
 fn a_branch_is_the_most_advanced_log_and_is_complete_with_a_majority_of_the_old_voters() {
     let mut world = given([]);
     // A repeated upload and a learner add nothing to the majority, and a longer log of an earlier term does not win.
-    for (node, log_end, ended) in [(1, (3, 30), None), (1, (3, 30), None), (7, (3, 25), None), (2, (2, 50), Some(Stamp(30)))] {
-        world.establish_all([promoted(upkeep(RecoverySystemCommand::KeepBranch(branch(node, log_end))))]);
+    for (node, (term, index), ended) in
+        [(1, (3, 30), None), (1, (3, 30), None), (7, (3, 25), None), (2, (2, 50), Some(Stamp(30)))]
+    {
+        world.establish_all([promoted(upkeep(RecoverySystemCommand::KeepBranch(branch(node, term, index))))]);
         assert_eq!(world.state.recovery().failback_from(1).unwrap().stopped_at(), ended, "after node {node}");
     }
     crate::invariants::pieces_round_trip(&world.state);

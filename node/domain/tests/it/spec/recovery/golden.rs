@@ -45,7 +45,7 @@ fn events() -> Vec<RecoveryEvent> {
             transit_keys: vec![(SecretPath::parse("cards").unwrap(), 4)],
         })),
         failback::promotion(),
-        RecoveryEvent::BranchKept(Box::new(failback::branch(2, (3, 40)))),
+        RecoveryEvent::BranchKept(Box::new(failback::branch(2, 3, 40))),
         RecoveryEvent::BranchClosed { epoch: 1 },
     ]
 }

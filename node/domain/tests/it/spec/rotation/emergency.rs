@@ -163,15 +163,15 @@ fn an_ordinary_change_does_not_take_the_place_of_an_emergency() {
 fn an_emergency_is_shown_to_whom_it_concerns_and_not_to_who_knows_the_id_of_a_request() {
     let people = [granted("ana", "update", "db/*"), granted("bob", "approve", "db/*"), granted("eve", "update", "db/*")];
     let world = people.into_iter().fold(given([done(wants(2)), added("db/a", 1), daily("db/a")]), World::and);
-    let asked = world.when_under((7, 7), "ana", emergency("db/a"));
+    let asked = world.when_under(7, 7, "ana", emergency("db/a"));
     let id = newest(&asked.world);
     let home = environment(HOME);
     let found = |who: &str| asked.world.state.emergency_of(&principal(who), &home, &[7; 16]).map(|known| known.id);
     assert_eq!((found("ana"), found("eve")), (Some(id), None));
     // Nor to who approved it once, and may not any more.
-    let asked = asked.when_under((8, 8), "bob", approve(id)).when_under((8, 8), "bob", approve(id));
+    let asked = asked.when_under(8, 8, "bob", approve(id)).when_under(8, 8, "bob", approve(id));
     let world = asked.then_answers(CommandReply::Done).world.and(denied("bob", "approve", "*"));
-    world.when_under((8, 8), "bob", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
+    world.when_under(8, 8, "bob", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
 }
 
 #[test]

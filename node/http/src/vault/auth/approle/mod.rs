@@ -297,7 +297,7 @@ async fn write(role: &Role<'_>) -> Result<Reply, Refusal> {
         Some(existing) if is_unchanged(&existing.grants, &wanted) => drop(list_secret_ids(role).await?),
         Some(existing) => {
             let update = identity::parse_grants(Some(&wanted)).map(|grants| RoleUpdate::Machine { name: existing.name, grants });
-            role_updates::submit(role.vault, call, (Operation::MachineGrant, &role.machine), update).await?;
+            role_updates::submit(role.vault, call, Operation::MachineGrant, &role.machine, update).await?;
         }
     }
     if old_cidrs.is_some() {

@@ -43,7 +43,7 @@ pub(super) async fn store(
         let version = deleted.and_then(|response| response.into_inner().versions.first().copied());
         return Ok(version.map(|version| PendingCredential::deleted(environment, path, version)));
     }
-    PendingCredential::store(vault, call, (&environment, &path), name.to_owned(), secret.to_owned()).await.map(Some)
+    PendingCredential::store(vault, call, &environment, &path, name.to_owned(), secret.to_owned()).await.map(Some)
 }
 
 /// Destroys all versions, because the next mount at this path uses the same secret.

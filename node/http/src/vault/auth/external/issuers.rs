@@ -77,11 +77,11 @@ pub(super) fn build_issuer(
     let keys = mount.map(key_source).transpose()?.flatten();
     let url = mount.map(configured_issuer).transpose()?.flatten();
     let is_kubernetes = kind == "kubernetes";
-    let bindings = if is_kubernetes { kubernetes_bindings(role)? } else { jwt_bindings(role)? };
+    let (audience, bound_claims) = if is_kubernetes { kubernetes_bindings(role)? } else { jwt_bindings(role)? };
     if !is_kubernetes {
-        check_binding(keys.as_ref(), url.as_ref(), &bindings)?;
+        check_binding(keys.as_ref(), url.as_ref(), audience.as_deref(), &bound_claims)?;
     }
-    let (Some(keys), (audience, bound_claims)) = (keys, bindings) else { return Ok(None) };
+    let Some(keys) = keys else { return Ok(None) };
     let url = url.unwrap_or_else(|| default_issuer(kind));
     Ok(Some(v1::Issuer {
         name,
@@ -178,7 +178,12 @@ fn configured_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
 ///
 /// With inline keys the audience is optional, because only the holder of a private key can issue tokens. If such a mount names no
 /// issuer, `iss` is also an identifying claim.
-fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audience, claims): &Bindings) -> Result<(), Refusal> {
+fn check_binding(
+    keys: Option<&v1::issuer::Keys>,
+    issuer: Option<&String>,
+    audience: Option<&str>,
+    claims: &BTreeMap<String, String>,
+) -> Result<(), Refusal> {
     let has_inline_keys = keys.is_none_or(is_inline);
     if audience.is_none() && !has_inline_keys {
         return Err(Refusal::invalid(NEEDS_AUDIENCE));

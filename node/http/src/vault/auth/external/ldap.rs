@@ -223,7 +223,7 @@ impl LdapMount<'_> {
             let (role, expected_key) = self.role_and_key("users", &name)?;
             let stored = self.stored_role(&key);
             let Some(body) = stored.load().await? else { continue };
-            let granted = if expected_key == key { self.member_grants(&role, &stored, body, (group, before))? } else { None };
+            let granted = if expected_key == key { self.member_grants(&role, &stored, body, group, before)? } else { None };
             let result = match granted {
                 Some(granted) => self.activate("users", &name, role, &granted).await,
                 None => Err(Refusal::invalid("the last writer of this user may not have had permission to grant that")),
@@ -247,7 +247,8 @@ impl LdapMount<'_> {
         role: &IdentityName,
         stored: &Role<'_>,
         body: Map<String, Value>,
-        (group, before): (&str, &[String]),
+        group: &str,
+        before: &[String],
     ) -> Result<Option<v1::Grants>, Refusal> {
         let held = self.active_policies(role);
         // A user without policies may have been deactivated through another API.
@@ -281,7 +282,7 @@ impl LdapMount<'_> {
         granted: &v1::Grants,
     ) -> Result<(), Refusal> {
         let update = self.build_issuer(name.clone(), url, claim, granted)?.map(RoleUpdate::Issuer);
-        role_updates::submit(self.vault, self.call, (Operation::IssuerPut, name.as_str()), update).await
+        role_updates::submit(self.vault, self.call, Operation::IssuerPut, name.as_str(), update).await
     }
 
     /// Refuses a caller who may not grant this to all users, before anything that logins use is stored.

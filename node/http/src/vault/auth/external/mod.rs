@@ -143,7 +143,7 @@ impl Role<'_> {
         }
         if self.mount.kind == "cert" {
             let role = certificates::build_role(self.vault, self.identity(), settings, grants)?;
-            role_updates::submit(self.vault, self.call, (Operation::CertRolePut, &role.name), certificates::to_update(&role))
+            role_updates::submit(self.vault, self.call, Operation::CertRolePut, &role.name, certificates::to_update(&role))
                 .await?;
             return Ok(None);
         }
@@ -161,7 +161,7 @@ impl Role<'_> {
         let oidc_issuer = parsed.as_ref().ok().filter(|issuer| issuer.bound_claims.contains_key(NONCE));
         let warning = oidc_issuer.and_then(|issuer| issuer.warnings().into_iter().next());
         let update = self.vault.services.issuer_update(parsed, &issuer.groups_claim);
-        role_updates::submit(self.vault, self.call, (Operation::IssuerPut, &issuer.name), update).await?;
+        role_updates::submit(self.vault, self.call, Operation::IssuerPut, &issuer.name, update).await?;
         Ok(warning)
     }
 

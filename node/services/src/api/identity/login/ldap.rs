@@ -121,9 +121,9 @@ impl ServiceContext {
         }
         let secret = self.read_setting(&view, &request.secret).await?.and_then(|(_, mut fields)| fields.remove("password"));
         let username_as_alias = settings.get("username_as_alias").and_then(Value::as_bool).unwrap_or(false);
-        let server = (request.role_prefix.as_str(), directory(&settings, secret));
+        let server = directory(&settings, secret);
         let name = normalize_name(&request.name, case_sensitive);
-        let found = self.authn.ldap.authenticate(server, (&name, &request.password), caller.waiter()).await?;
+        let found = self.authn.ldap.authenticate(&request.role_prefix, server, &name, &request.password, caller.waiter()).await?;
         Ok(match found {
             Ok(Some(person)) => {
                 let name = normalize_name(&person.name, case_sensitive);

@@ -120,7 +120,7 @@ impl LoginService {
             (_, CodeExchange::Refusal(why)) => invalid(LoginFailure::Secret, why),
             (_, CodeExchange::Unavailable(why)) => return unreachable(why.as_str()),
             (Some(issuer), CodeExchange::Token(client, tokens)) => {
-                self.verify_id_token(issuer, request, (client, tokens), waiter).await
+                self.verify_id_token(issuer, request, client, tokens, waiter).await
             }
         };
         match verified {
@@ -141,7 +141,8 @@ impl LoginService {
         &self,
         issuer: &Issuer,
         request: &OidcLogin,
-        (client, tokens): (&Client, &ProviderTokens),
+        client: &Client,
+        tokens: &ProviderTokens,
         waiter: Waiter,
     ) -> Result<(jwt::VerifiedJwt, ProviderAssertion, Map<String, Value>), VerifyError> {
         let authn = &self.0.authn;
@@ -150,7 +151,7 @@ impl LoginService {
             return Err(VerifyError::Invalid((LoginFailure::Keys, "no JWKS URL is configured".to_owned())));
         };
         let rules = self.0.jwt_rules(issuer).await?;
-        let keys = authn.key_sets.fetch((keys, &rules.ca_pem), key.as_deref(), waiter).await?;
+        let keys = authn.key_sets.fetch(keys, &rules.ca_pem, key.as_deref(), waiter).await?;
         let (mut claims, expires) = jwt::verify_signed(issuer, &rules, &tokens.jwt, &keys, authn.clock.now())?;
         oidc::check_id_token(&claims, &request.nonce, &client.id, request.auth_time_min)?;
         let view = self.0.view();
@@ -175,7 +176,7 @@ impl LoginService {
             )));
         }
         let groups = groups::from_claims(&view.state, issuer, &claims, is_complete)?;
-        let mut statement = statement::from_claims(&view.state, (issuer, &rules), &claims, groups);
+        let mut statement = statement::from_claims(&view.state, issuer, &rules, &claims, groups);
         if !userinfo_ok && statement.attributes.email_verified.is_none() {
             // During an outage, keep the verification status that the provider last reported for this address.
             let principal = jwt_principal(&issuer.name, &verified.subject).ok();

@@ -13,7 +13,8 @@ const USERNAME_CLAIMS: [&str; 4] = ["preferred_username", "upn", "unique_name", 
 /// Builds the statement for a user of this issuer.
 pub(super) fn from_claims(
     state: &State,
-    (issuer, rules): (&Issuer, &JwtRules),
+    issuer: &Issuer,
+    rules: &JwtRules,
     claims: &Map<String, Value>,
     groups: Option<Vec<String>>,
 ) -> ProviderAssertion {

@@ -168,7 +168,7 @@ fn verify_files(
     let records = records.values().filter_map(|record| Some((record["seq"].as_u64()?, record.clone()))).collect();
     let catalog = Catalog::from_report(&report).ok_or_else(|| format!("the controls in {REPORT} are malformed"))?;
     let verified = VerifiedReport { head, unlinked, content: report, catalog, records };
-    let proven = verify_presentation(&verified, controls, &listed, (&receipt, &checkpoint))?;
+    let proven = verify_presentation(&verified, controls, &listed, &receipt, &checkpoint)?;
     Ok((verified, proven))
 }
 
@@ -177,7 +177,8 @@ fn verify_presentation(
     VerifiedReport { content: report, catalog, records, .. }: &VerifiedReport,
     controls: Option<&str>,
     listed: &BTreeMap<&str, &str>,
-    (receipt, checkpoint): (&Value, &VerifiedClaim),
+    receipt: &Value,
+    checkpoint: &VerifiedClaim,
 ) -> Result<VerifiedClaim, String> {
     let digest = catalog.digest(&report["format"]);
     verify_controls(&digest, controls, &report["generator"])?;

@@ -112,7 +112,7 @@ impl Leader {
 }
 
 impl World {
-    fn new(is_iam: bool, (faults, leaders, people): (u8, u8, u8)) -> World {
+    fn new(is_iam: bool, faults: u8, leaders: u8, people: u8) -> World {
         let ledger = KeyLedger::new(account(false), "address".into(), "tag".into());
         let log = Log { run: Some((Phase::Waiting, false, 0)), ledger, candidate: None, current: (FIRST.into(), 1) };
         let leader = Leader::new(&log, true);
@@ -328,7 +328,7 @@ impl World {
 fn whatever_goes_wrong_readers_have_a_working_key_and_none_is_left_over() {
     for is_iam in [false, true] {
         // Faults, changes of leader, and people.
-        for budget in [(2, 1, 0), (1, 1, 1), (0, 2, 0)] {
+        for (faults, leaders, people) in [(2, 1, 0), (1, 1, 1), (0, 2, 0)] {
             let rivals = Cell::new(0);
             let lost = Cell::new(0);
             let ways = |world: &World| {
@@ -338,10 +338,10 @@ fn whatever_goes_wrong_readers_have_a_working_key_and_none_is_left_over() {
                 lost.set(lost.get() + usize::from(is_undoing && world.keys.keys().any(is_lost)));
                 world.checked()
             };
-            explore(World::new(is_iam, budget), ways, |world| world.log.run.is_none());
+            explore(World::new(is_iam, faults, leaders, people), ways, |world| world.log.run.is_none());
             assert!(
                 rivals.get() > 20 && lost.get() > 2,
-                "{budget:?}: {rivals:?} places with two leaders, {lost:?} with a lost key"
+                "({faults}, {leaders}, {people}): {rivals:?} places with two leaders, {lost:?} with a lost key"
             );
         }
     }
@@ -355,7 +355,7 @@ fn settled(mut world: World) -> World {
 
 #[test]
 fn a_full_target_gives_up_an_owned_key_and_never_a_foreign_one() {
-    let mut full = World::new(true, (0, 0, 0));
+    let mut full = World::new(true, 0, 0, 0);
     full.keys.insert("other".to_owned(), String::new());
     let stopped = settled(full.clone());
     assert_eq!((&stopped.keys, Vec::from_iter(stopped.named.iter().map(String::as_str))), (&full.keys, vec!["other"]));
@@ -365,7 +365,7 @@ fn a_full_target_gives_up_an_owned_key_and_never_a_foreign_one() {
 
 #[test]
 fn the_old_key_is_kept_while_the_published_one_does_not_work() {
-    let mut world = World::new(false, (0, 0, 0));
+    let mut world = World::new(false, 0, 0, 0);
     while world.log.current.1 == 1 {
         world = world.act().remove(0);
     }
@@ -377,7 +377,7 @@ fn the_old_key_is_kept_while_the_published_one_does_not_work() {
 
 #[test]
 fn a_key_that_was_not_adopted_is_not_revoked_and_the_rotation_does_not_end_while_it_works() {
-    let mut world = World { slow: Some(FIRST.to_owned()), ..World::new(false, (0, 0, 0)) };
+    let mut world = World { slow: Some(FIRST.to_owned()), ..World::new(false, 0, 0, 0) };
     while world.log.current.1 == 1 {
         world = world.act().remove(0);
     }

@@ -102,11 +102,7 @@ fn destination(leaf: &Leaf<'_>) -> Option<String> {
 }
 
 /// Runs the check on the cluster's records from `oldest` to `last`.
-pub(crate) async fn fetch(
-    client: &Client,
-    period_ms: Range<u64>,
-    (oldest, last): (u64, u64),
-) -> Result<v1::ControlCheck, Failure> {
+pub(crate) async fn fetch(client: &Client, period_ms: Range<u64>, oldest: u64, last: u64) -> Result<v1::ControlCheck, Failure> {
     let all = v1::QueryRequest { from_seq: oldest, to_seq: last, ..Default::default() };
     let mut records = query(client, RULE_SET, all.clone()).await?;
     let mut protected_since = BTreeMap::new();
