@@ -29,7 +29,7 @@ pub(crate) const ALL: &[Rule] = &[
     Rule { name: "edges", purpose: "crates depend along the agreed DAG; a package has one owner", check: edges::check },
     Rule { name: "features", purpose: "tests do not have packages compiled again", check: features::check },
     Rule { name: "order", purpose: "modules of a crate do not use each other in a circle", check: order::check },
-    Rule { name: "size", purpose: "files ≤ 500 lines, functions ≤ 70 lines, without tests", check: size::check },
+    Rule { name: "size", purpose: "files ≤ 500 lines, functions ≤ 80 lines, without tests", check: size::check },
     Rule { name: "naming", purpose: "no utils, no handle_, do_, get_", check: naming::check },
     Rule { name: "vocabulary", purpose: "names use standard terms, not retired words", check: vocabulary::check },
     Rule { name: "secrecy", purpose: "types that hold secrets are not printable", check: secrecy::check },

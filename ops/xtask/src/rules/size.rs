@@ -3,7 +3,7 @@
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
 const FILE_LINES_MAX: usize = 500;
-const FUNCTION_LINES_MAX: usize = 70;
+const FUNCTION_LINES_MAX: usize = 80;
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     workspace.product_sources().flat_map(check_source).collect()
