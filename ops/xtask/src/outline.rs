@@ -1,4 +1,4 @@
-//! What a file declares: functions, types with their derives, modules; and which lines are tests.
+//! What a file declares: functions, types with their derives, modules; where it packs bindings into tuples; and which lines are tests.
 
 use std::ops::RangeInclusive;
 
@@ -10,6 +10,7 @@ pub(crate) struct Outline {
     pub(crate) functions: Vec<Function>,
     pub(crate) types: Vec<Type>,
     pub(crate) modules: Vec<Module>,
+    pub(crate) tuples: Vec<PackedTuple>,
     /// Lines from 1.
     pub(crate) test_lines: Vec<RangeInclusive<usize>>,
     /// Depth of trait implementations around the visitor: their names are chosen by the trait.
@@ -40,6 +41,23 @@ pub(crate) struct Module {
     pub(crate) is_test_file: bool,
 }
 
+/// A tuple whose only purpose is to bind or assign several names at once.
+pub(crate) struct PackedTuple {
+    pub(crate) line: usize,
+    pub(crate) kind: PackedKind,
+}
+
+/// Where a [`PackedTuple`] occurs.
+#[derive(Clone, Copy)]
+pub(crate) enum PackedKind {
+    /// `let (a, b) = (x, y);`
+    Let,
+    /// `(a, b) = (x, y)`
+    Assignment,
+    /// `fn f((a, b): (A, B))`
+    Parameter,
+}
+
 impl Outline {
     pub(crate) fn of(file: &syn::File) -> Outline {
         let mut outline = Outline::default();
@@ -64,6 +82,18 @@ impl Outline {
         });
     }
 
+    fn note_tuple(&mut self, kind: PackedKind, tuple: &impl Spanned) {
+        self.tuples.push(PackedTuple { line: tuple.span().start().line, kind });
+    }
+
+    fn note_tuple_parameters(&mut self, signature: &syn::Signature) {
+        for input in &signature.inputs {
+            if matches!(input, syn::FnArg::Typed(parameter) if is_tuple_pattern(&parameter.pat)) {
+                self.note_tuple(PackedKind::Parameter, input);
+            }
+        }
+    }
+
     fn note_type(&mut self, name: &syn::Ident, attributes: &[Attribute]) {
         let derives = attributes.iter().filter(|attribute| attribute.path().is_ident("derive"));
         let mut names = Vec::new();
@@ -82,13 +112,39 @@ impl<'ast> Visit<'ast> for Outline {
     fn visit_item_fn(&mut self, item: &'ast syn::ItemFn) {
         self.note_test(&item.attrs, item);
         self.note_function(&item.sig, &item.block);
+        self.note_tuple_parameters(&item.sig);
         syn::visit::visit_item_fn(self, item);
     }
 
     fn visit_impl_item_fn(&mut self, item: &'ast syn::ImplItemFn) {
         self.note_test(&item.attrs, item);
         self.note_function(&item.sig, &item.block);
+        // A trait may force a tuple on its implementations, as `From<(A, B)>` does.
+        if self.inside_trait_impl == 0 {
+            self.note_tuple_parameters(&item.sig);
+        }
         syn::visit::visit_impl_item_fn(self, item);
+    }
+
+    fn visit_trait_item_fn(&mut self, item: &'ast syn::TraitItemFn) {
+        self.note_tuple_parameters(&item.sig);
+        syn::visit::visit_trait_item_fn(self, item);
+    }
+
+    fn visit_local(&mut self, local: &'ast syn::Local) {
+        // With `else`, the tuple tests several values at once, like a `match`.
+        let is_packed = |init: &syn::LocalInit| init.diverge.is_none() && matches!(*init.expr, syn::Expr::Tuple(_));
+        if is_tuple_pattern(&local.pat) && local.init.as_ref().is_some_and(is_packed) {
+            self.note_tuple(PackedKind::Let, &local.let_token);
+        }
+        syn::visit::visit_local(self, local);
+    }
+
+    fn visit_expr_assign(&mut self, assignment: &'ast syn::ExprAssign) {
+        if matches!((&*assignment.left, &*assignment.right), (syn::Expr::Tuple(_), syn::Expr::Tuple(_))) {
+            self.note_tuple(PackedKind::Assignment, &assignment.left);
+        }
+        syn::visit::visit_expr_assign(self, assignment);
     }
 
     fn visit_item_impl(&mut self, item: &'ast syn::ItemImpl) {
@@ -114,6 +170,16 @@ impl<'ast> Visit<'ast> for Outline {
     fn visit_item_enum(&mut self, item: &'ast syn::ItemEnum) {
         self.note_test(&item.attrs, item);
         self.note_type(&item.ident, &item.attrs);
+    }
+}
+
+/// A tuple of several patterns, also behind `&` or with a type.
+fn is_tuple_pattern(pattern: &syn::Pat) -> bool {
+    match pattern {
+        syn::Pat::Tuple(tuple) => tuple.elems.len() > 1,
+        syn::Pat::Reference(reference) => is_tuple_pattern(&reference.pat),
+        syn::Pat::Type(typed) => is_tuple_pattern(&typed.pat),
+        _ => false,
     }
 }
 

@@ -10,6 +10,7 @@ mod order;
 mod places;
 mod secrecy;
 mod size;
+mod tuples;
 mod unfinished;
 mod vocabulary;
 mod watched;
@@ -30,6 +31,7 @@ pub(crate) const ALL: &[Rule] = &[
     Rule { name: "features", purpose: "tests do not have packages compiled again", check: features::check },
     Rule { name: "order", purpose: "modules of a crate do not use each other in a circle", check: order::check },
     Rule { name: "size", purpose: "files ≤ 500 lines, functions ≤ 80 lines, without tests", check: size::check },
+    Rule { name: "tuples", purpose: "one name per binding, no tuple parameters", check: tuples::check },
     Rule { name: "naming", purpose: "no utils, no handle_, do_, get_", check: naming::check },
     Rule { name: "vocabulary", purpose: "names use standard terms, not retired words", check: vocabulary::check },
     Rule { name: "secrecy", purpose: "types that hold secrets are not printable", check: secrecy::check },
