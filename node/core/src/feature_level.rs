@@ -28,7 +28,8 @@ use storage::{injected_bugs, snapshot};
 /// - 16: fingerprints of credentials, and revocations.
 /// - 17: more kinds of change requests.
 /// - 18: operations on folders.
-const LEVEL: u32 = 18;
+/// - 19: refusals have typed reasons, and their records a code.
+const LEVEL: u32 = 19;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);

@@ -1,16 +1,19 @@
 //! Maps rejections and internal errors to gRPC statuses, and those to HTTP.
 
 mod case;
-mod message;
+mod hint;
 mod problem;
 mod refused;
 
-pub use case::name_missing_environment;
+pub use hint::name_missing_environment;
 pub use problem::{http_status, problem, problem_text, problem_with};
+pub use proto_reason::CODE_METADATA;
 pub use refused::{Code, Refused};
 
 use crate::engine::SubmitError;
-use node_domain::Rejection;
+use node_domain::{Reason, Rejection};
+use problem::default_reason;
+use proto_reason::{FIELDS_METADATA, Fields, fields_from_header, fields_to_header};
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
@@ -29,63 +32,83 @@ pub const RETRY_AFTER: &str = "retry-after-ms";
 /// The metadata key for the machine-readable kind of a rejection.
 pub const REASON: &str = "holdfast-reason";
 
-/// The metadata key for the exact cause, so that the CLI and this node's other APIs need not parse the message.
+/// The metadata key for the cause as command lines up to 0.5.0 know it.
 const CASE: &str = "holdfast-case";
-/// A policy that the request names does not exist.
-pub const MISSING_POLICY: &str = "missing-policy";
-/// An unseal share was submitted before.
-pub const REPEATED_SHARE: &str = "repeated-share";
 /// The metadata key that makes clients behind a load balancer reconnect, to reach another node.
 const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
 const REPLAY_HINT: &str = "an earlier attempt was refused, and that is final: use a new request id or Idempotency-Key";
 
 impl From<Refused> for Status {
     fn from(refused: Refused) -> Status {
-        let mut status = Status::new(tonic::Code::from_i32(refused.code() as i32), refused.to_string());
-        let metadata = status.metadata_mut();
+        let code = tonic::Code::from_i32(refused.code() as i32);
+        let mut metadata = MetadataMap::new();
+        let reason = refused.reason();
+        let mut hint = reason.as_ref().and_then(hint::of);
         match &refused {
-            Refused::Rejected(rejection) => insert_rejection(metadata, rejection),
-            Refused::Final { rejection, request, is_replay } => {
-                insert_rejection(metadata, rejection);
-                metadata.insert(proto::FINAL_METADATA, request.to_string().parse().expect("a UUID is ASCII"));
-                let hint = message::hint(rejection)
-                    .map_or(REPLAY_HINT.to_owned(), |hint| format!("{REPLAY_HINT}. If it fails again, {hint}"));
-                if let Some(hint) = hint.parse().ok().filter(|_| *is_replay) {
-                    metadata.insert(HINT, hint);
+            Refused::Final { request, is_replay, .. } => {
+                insert(&mut metadata, proto::FINAL_METADATA, Some(request.to_string()));
+                if *is_replay {
+                    hint = Some(hint.map_or(REPLAY_HINT.to_owned(), |hint| format!("{REPLAY_HINT}. If it fails again, {hint}")));
                 }
             }
-            Refused::Submit(SubmitError::Unknown(_)) => insert_static(metadata, OUTCOME, "unknown"),
-            Refused::TryOtherNode(_) => insert_static(metadata, TRY_OTHER_NODE, "true"),
-            Refused::RetryLater(_) => {
-                insert_static(metadata, RETRY, "later");
-                insert_static(metadata, CASE, "external-system");
-            }
-            Refused::RepeatedShare(_) => insert_static(metadata, CASE, REPEATED_SHARE),
-            Refused::Submit(SubmitError::Unavailable(_)) | Refused::Plain(..) => {}
+            Refused::Submit(SubmitError::Unknown(_)) => insert_static(&mut metadata, OUTCOME, "unknown"),
+            Refused::TryOtherNode(_) => insert_static(&mut metadata, TRY_OTHER_NODE, "true"),
+            Refused::RetryLater(_) => insert_static(&mut metadata, RETRY, "later"),
+            Refused::Rejected(_) | Refused::Submit(SubmitError::Unavailable(_)) | Refused::Typed(..) | Refused::Plain(..) => {}
         }
-        status
+        let kind = refused.rejection().map(|rejection| rejection.kind().word());
+        if let Some(kind) = kind {
+            insert_static(&mut metadata, REASON, kind);
+        }
+        insert_static(&mut metadata, CODE_METADATA, reason.as_ref().map(Reason::code).or(kind).unwrap_or(default_reason(code)));
+        let fields = reason.as_ref().map(Reason::fields).filter(|fields| !fields.is_empty());
+        insert(&mut metadata, FIELDS_METADATA, fields.map(fields_to_header));
+        insert(&mut metadata, HINT, hint);
+        insert(&mut metadata, CASE, reason.as_ref().and_then(case::of));
+        insert(&mut metadata, RETRY_AFTER, refused.rejection().and_then(Rejection::retry_ms).map(|ms| ms.to_string()));
+        Status::with_metadata(code, refused.to_string(), metadata)
     }
 }
 
-/// Whether `status` is this case, such as [`MISSING_POLICY`].
-pub fn is_case(status: &Status, case: &str) -> bool {
-    status.metadata().get(CASE).is_some_and(|found| found.as_bytes() == case.as_bytes())
+/// The error of one item of a batch.
+impl From<Refused> for proto::v1::Refusal {
+    fn from(refused: Refused) -> proto::v1::Refusal {
+        let status = Status::from(refused);
+        proto::v1::Refusal {
+            code: status.code() as i32,
+            message: status.message().to_owned(),
+            reason_code: code_of(&status).to_owned(),
+            fields: metadata_str(&status, FIELDS_METADATA).unwrap_or_default().to_owned(),
+        }
+    }
+}
+
+/// The stable code of a status: that of its reason, or else the word of its kind.
+pub fn code_of(status: &Status) -> &str {
+    metadata_str(status, CODE_METADATA).unwrap_or(default_reason(status.code()))
+}
+
+/// The typed reason of a status, for this node's other APIs, which call its gRPC services.
+pub fn reason_of(status: &Status) -> Option<Reason> {
+    Reason::from_fields(code_of(status), &fields_of(status))
+}
+
+fn fields_of(status: &Status) -> Fields {
+    metadata_str(status, FIELDS_METADATA).map(fields_from_header).unwrap_or_default()
+}
+
+fn metadata_str<'a>(status: &'a Status, key: &str) -> Option<&'a str> {
+    status.metadata().get(key).and_then(|value| value.to_str().ok())
 }
 
 fn insert_static(metadata: &mut MetadataMap, key: &'static str, value: &'static str) {
     metadata.insert(key, MetadataValue::from_static(value));
 }
 
-fn insert_rejection(metadata: &mut MetadataMap, rejection: &Rejection) {
-    insert_static(metadata, REASON, refused::kind(rejection).1);
-    if let Some(hint) = message::hint(rejection).and_then(|hint| hint.parse().ok()) {
-        metadata.insert(HINT, hint);
-    }
-    if let Some(case) = case::classify(rejection).and_then(|case| case.parse().ok()) {
-        metadata.insert(CASE, case);
-    }
-    if let Rejection::Throttled { retry_ms, .. } = rejection {
-        metadata.insert(RETRY_AFTER, (*retry_ms).into());
+/// A text that cannot be sent as metadata is left out.
+fn insert(metadata: &mut MetadataMap, key: &'static str, value: Option<String>) {
+    if let Some(value) = value.and_then(|value| value.parse().ok()) {
+        metadata.insert(key, value);
     }
 }
 
@@ -101,12 +124,24 @@ mod tests {
     }
 
     #[test]
-    fn cases_are_recognized_without_reading_the_message() {
-        let missing = |what| Status::from(Refused::from(Rejection::not_found(what, "a")));
-        assert!(is_case(&missing("policy"), MISSING_POLICY) && !is_case(&missing("secret"), MISSING_POLICY));
-        let repeated = Status::from(Refused::RepeatedShare("again".into()));
-        assert!(is_case(&repeated, REPEATED_SHARE) && repeated.code() == tonic::Code::InvalidArgument);
-        assert!(!is_case(&Refused::invalid_argument("again").into(), REPEATED_SHARE));
+    fn a_status_carries_the_code_and_the_fields() {
+        let conflict = Reason::SecretVersion { path: "db/a".into(), found: 2, expected: 1 };
+        let status = Status::from(Refused::from(Rejection::from(conflict.clone())));
+        assert_eq!(reason_of(&status), Some(conflict));
+        let sent = [CODE_METADATA, REASON, CASE].map(|key| metadata_str(&status, key).unwrap());
+        assert_eq!(sent, ["secret-version", "conflict", "secret-version"]);
+
+        let missing = Status::from(Refused::from(Rejection::not_found("change request", 7)));
+        assert_eq!(reason_of(&missing), Some(Reason::Missing { kind: "change-request".into(), name: "7".into() }));
+        assert_eq!(metadata_str(&missing, CASE), Some("missing-change-request"));
+    }
+
+    #[test]
+    fn a_failure_without_a_reason_has_the_code_of_its_kind() {
+        let general = [Refused::from(Rejection::Limit("too many".into())), Refused::aborted("again"), Refused::internal("bug")];
+        let statuses = general.map(Status::from);
+        assert_eq!(statuses.each_ref().map(code_of), ["limit", "conflict", "fault"]);
+        assert!(statuses.iter().all(|status| reason_of(status).is_none() && fields_of(status).is_empty()));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use crate::event::Event;
 use crate::ids::{Accessor, ClusterId, PrincipalName, RequestId, Revision, Stamp};
+use crate::rejection::audit_text;
 use crate::role_ids;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
@@ -68,9 +69,9 @@ impl Decision {
         let event = masked.as_ref().unwrap_or(&self.events[index]);
         let target = event.audit_target();
         let (outcome, reason) = match event {
-            Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, rejection.to_string()),
-            Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, rejection.to_string()),
-            Event::Refused { rejection, .. } => (Outcome::Refused, rejection.to_string()),
+            Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, audit_text(rejection)),
+            Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, audit_text(rejection)),
+            Event::Refused { rejection, .. } => (Outcome::Refused, audit_text(rejection)),
             _ => (Outcome::Done, String::new()),
         };
         let leaf = Leaf {

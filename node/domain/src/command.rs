@@ -11,7 +11,7 @@ use crate::operation::Operation;
 use crate::policy::acl::AclRequest;
 use crate::policy::{AccessRequest, Rule};
 use crate::recovery::{RecoveryCommand, RecoverySystemCommand};
-use crate::rejection::Rejection;
+use crate::rejection::{Rejection, RejectionKind};
 use crate::repair::RepairSystemCommand;
 use crate::rotation::{RotationCommand, RotationSystemCommand};
 use crate::sealed::{Sealed, StoredValueCheck};
@@ -259,6 +259,23 @@ pub struct TransactItem {
     pub change: TransactChange,
 }
 
+impl Command {
+    /// The rejection that the receiving node has already decided on, if any.
+    pub fn rejection_mut(&mut self) -> Option<&mut Rejection> {
+        match self {
+            Command::Malformed { rejection, .. } => Some(rejection),
+            Command::Login(login) => match &mut **login {
+                LoginCommand::Flawed { rejection, .. } => Some(rejection),
+                _ => None,
+            },
+            Command::Vault { command, .. } | Command::Attempt { command, .. } | Command::Conditional { command, .. } => {
+                command.rejection_mut()
+            }
+            _ => None,
+        }
+    }
+}
+
 impl TransactItem {
     /// The size of the item's encrypted value and metadata.
     #[must_use]
@@ -314,6 +331,6 @@ impl Attempt {
     /// Whether the node submits another command after this refusal.
     #[must_use]
     pub fn is_retried_after(self, rejection: &Rejection) -> bool {
-        self.retries_conflict && matches!(rejection, Rejection::Conflict { .. })
+        self.retries_conflict && rejection.kind() == RejectionKind::Conflict
     }
 }

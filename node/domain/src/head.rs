@@ -15,7 +15,7 @@ use crate::identity::{IdentityEvent, user_principal};
 use crate::ids::{Accessor, PrincipalName, RequestId, Revision, Stamp, Times, TokenHash};
 use crate::operation::ROLE_IDS_LEVEL;
 use crate::record::Digest;
-use crate::rejection::Rejection;
+use crate::rejection::{REASONS_LEVEL, Rejection};
 use crate::role_ids;
 use crate::state::{ApplyError, FinalAnswer, State};
 use crate::token::Token;
@@ -143,10 +143,14 @@ impl Head {
         let token = authenticate(&self.state, &context, &command).ok().cloned();
         // The record of a refusal describes the command, so keep a copy. Cloning only increments the payloads' reference counts.
         let original = command.clone();
-        let decided =
-            decide_as(&self.state, &context, token.as_ref(), command).and_then(|(events, reply)| check_size(events, reply));
+        let level = self.state.members().level();
+        let decided = decide_as(&self.state, &context, token.as_ref(), command).and_then(|(mut events, reply)| {
+            // The limit applies to the events as they are recorded.
+            record_rejections(&mut events, level);
+            check_size(events, reply)
+        });
         let decided = decided.and_then(|decided| self.last_writes.check(read, &original, &decided.0).map(|()| decided));
-        let (mut events, reply) = match decided.map_err(Rejection::sanitize) {
+        let (mut events, mut reply) = match decided.map_err(Rejection::sanitize) {
             Ok((events, reply)) => (events, Ok(reply)),
             Err(rejection) => (self.refusal_events(&context, &original, &rejection), Err(rejection)),
         };
@@ -159,9 +163,11 @@ impl Head {
         let used_token = token.as_deref().filter(|_| is_token_use(&original, reply.as_ref().err()));
         events.extend(used_token.and_then(identity::login::token_use_event));
         events.extend(guard::alerts::follow_up_events(&self.state, &context, token.as_deref(), &mut self.recent, &events));
+        record_rejections(&mut events, level);
+        adapt_reply(&mut reply, level);
         let actor = actor(&original, token.as_deref(), &events);
         let mut source = break_glass::tagged_source(&self.state, presented.as_deref(), meta.source);
-        if self.state.members().level() >= ROLE_IDS_LEVEL && events.iter().any(|event| role_ids::masked(event).is_some()) {
+        if level >= ROLE_IDS_LEVEL && events.iter().any(|event| role_ids::masked(event).is_some()) {
             source.insert(0, role_ids::FLAG);
         }
         let decision = Decision {
@@ -199,6 +205,34 @@ impl Head {
             events.extend(identity::login::failure_events(&self.state, context, login));
         }
         events
+    }
+}
+
+/// Gives the rejections in `events` the form in which this feature level records them.
+fn record_rejections(events: &mut [Event], level: u32) {
+    for event in events.iter_mut().filter(|event| matches!(event, Event::Refused { .. })) {
+        let masked = (level >= REASONS_LEVEL).then(|| role_ids::masked(event)).flatten();
+        let Event::Refused { rejection, .. } = event else { continue };
+        rejection.adapt_to_level(level);
+        if level >= REASONS_LEVEL && !matches!(rejection, Rejection::Recorded(_)) {
+            // Role ids are masked before the message is worded, so that masking need not find them in it.
+            let message = match &masked {
+                Some(Event::Refused { rejection: masked, .. }) => masked.to_string(),
+                _ => rejection.to_string(),
+            };
+            *rejection = rejection.clone().into_recorded(message);
+        }
+    }
+}
+
+/// The reply may go to a member of an older release.
+fn adapt_reply(reply: &mut Result<CommandReply, Rejection>, level: u32) {
+    match reply {
+        Err(rejection) => rejection.adapt_to_level(level),
+        Ok(CommandReply::Readable(items)) => {
+            items.iter_mut().filter_map(|item| item.as_mut().err()).for_each(|rejection| rejection.adapt_to_level(level));
+        }
+        Ok(_) => {}
     }
 }
 

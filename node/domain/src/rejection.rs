@@ -1,31 +1,28 @@
-//! The domain's errors: the reasons for which a request is refused.
+//! The domain's errors: why a request is refused.
 //!
-//! A refusal's text is part of its audit record, which every node computes independently, so it must never change. The messages
-//! for callers are in `node/core/src/status`.
+//! A refusal that code must tell apart from others of its kind is an entry in the table of [`Reason`]s. All others use the general
+//! variants, whose texts are only for people. So ask for a rejection's [`kind`](Rejection::kind) or its
+//! [`reason`](Rejection::reason), rather than matching a variant: `Conflict` is only one of the conflicts.
 
-use crate::ids::{BadName, Revision, Stamp};
+mod legacy_text;
+mod message;
+mod recording;
+
+pub use proto_reason::{Access, Kind as RejectionKind, NO_RULE, Reason, SYSTEM};
+pub use recording::{REASONS_LEVEL, RecordedRejection};
+
+pub(crate) use legacy_text::{audit_text, mask_second_permission};
+
+use crate::ids::{BadName, Revision, SecretPath};
+use legacy_text::recognize;
 use serde::{Deserialize, Serialize};
 
-/// The `why` of a [`Rejection::Denied`] if no rule matches. The caller's message then suggests a rule to request.
-pub const NO_RULE: &str = "no rule allows it";
-/// The `found` or `expected` of a [`Rejection::Conflict`] where there is no version.
-pub const ABSENT: &str = "absent";
-/// The `environment` of a [`Rejection::Denied`] about something outside all environments.
-pub const SYSTEM: &str = "the system";
-/// Introduces a second required permission in the `why` of a [`Rejection::Denied`]. Role id masking searches for this text, also
-/// when it replays old logs, so it must never change.
-pub(crate) const ALSO_NEEDS: &str = "; it takes ";
-/// What precedes and follows the time in the `state` of an expired version. A stored variant cannot get a field for it.
-const EXPIRED: (&str, &str) = ("expired since ", " ms");
-
-/// Why a request was refused.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
+/// Why a request was refused. Its `Display` is the message for the caller.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rejection {
     /// The token is missing or invalid.
-    #[error("the token is missing, unknown, expired or revoked")]
     NotAuthenticated,
-    /// No rule allows it, or one denies it. Says nothing about what exists.
-    #[error("{principal} may not {capability} {subject} in {environment}: {why}")]
+    /// The caller may not do it. Says nothing about what exists.
     Denied {
         /// The caller.
         principal: String,
@@ -39,18 +36,15 @@ pub enum Rejection {
         why: String,
     },
     /// An invalid name, size or combination of arguments.
-    #[error("{0}")]
     Invalid(String),
     /// The object does not exist.
-    #[error("{what} {name} does not exist")]
     NotFound {
         /// The kind of thing.
         what: String,
         /// Its name.
         name: String,
     },
-    /// The version is deleted, destroyed or expired.
-    #[error("{path} v{version} is {state}{hint}")]
+    /// The value of a version is not served.
     NotReadable {
         /// The secret's path.
         path: String,
@@ -61,18 +55,16 @@ pub enum Rejection {
         /// What to do.
         hint: String,
     },
-    /// The condition of a write does not hold.
-    #[error("{path} is at {found}, not {expected}")]
+    /// An object is not in the state that the request needs.
     Conflict {
-        /// The secret's path.
+        /// The object.
         path: String,
-        /// The actual version or state.
+        /// Its state.
         found: String,
         /// What was expected.
         expected: String,
     },
     /// The object already exists.
-    #[error("{what} {name} exists already")]
     Exists {
         /// The kind of thing.
         what: String,
@@ -80,13 +72,10 @@ pub enum Rejection {
         name: String,
     },
     /// A limit was reached.
-    #[error("{0}")]
     Limit(String),
     /// The request id was used for something else.
-    #[error("this request id was used for another request, at record {}", .0.0)]
     RequestReused(Revision),
-    /// The caller has no permissions at all in the environment.
-    #[error("{principal} has no business in {environment} ({subject}): this attempt is recorded as a violation{hint}")]
+    /// The released form of [`Reason::NoAccess`].
     Violation {
         /// The caller.
         principal: String,
@@ -97,16 +86,14 @@ pub enum Rejection {
         /// Where to look instead, starting with `: `, or empty.
         hint: String,
     },
-    /// A rate limit was exceeded.
-    #[error("{what}: try again in {retry_ms} ms")]
+    /// The caller has to wait, for example after too many failed logins.
     Throttled {
         /// Which limit was reached.
         what: String,
         /// How long to wait before retrying.
         retry_ms: u64,
     },
-    /// The environment or the node is sealed.
-    #[error("{what} is sealed{hint}")]
+    /// The released form of [`Reason::SealedEnvironment`] and [`Reason::ProtectiveSeal`].
     Sealed {
         /// The sealed environment or node.
         what: String,
@@ -114,21 +101,15 @@ pub enum Rejection {
         hint: String,
     },
     /// The receiving node failed internally. Nothing changed.
-    #[error("the node that took the request failed: {0}")]
     NodeFault(String),
     /// A login failed. The message does not depend on the cause, so that it does not help an attacker.
-    #[error("{0}")]
     NotLoggedIn(String),
     /// The wrapping token was already unwrapped, so it may have been intercepted.
-    #[error(
-        "it was unwrapped before, at {at_ms} ms: unless that was you, somebody has intercepted it; revoke what was in it and ask for another"
-    )]
     UnwrappedBefore {
         /// When, in milliseconds since 1970.
         at_ms: u64,
     },
     /// The value or its TTL violates a value rule. The message never reveals the value.
-    #[error("rule {rule} refuses the value of {path} in {environment}: {why}")]
     AgainstRule {
         /// The secret's path.
         path: String,
@@ -140,7 +121,6 @@ pub enum Rejection {
         why: String,
     },
     /// The value was checked against outdated rules, or for another type, and must be checked again.
-    #[error("the rules for {path} have changed at record {}: try again", .rules.0)]
     RulesMoved {
         /// The secret's path.
         path: String,
@@ -148,7 +128,6 @@ pub enum Rejection {
         rules: Revision,
     },
     /// The change is in a protected folder, and has to be proposed.
-    #[error("{action} requires approval ({rule}): {advice}")]
     ApprovalRequired {
         /// What was attempted.
         action: String,
@@ -157,6 +136,10 @@ pub enum Rejection {
         /// How to propose it.
         advice: String,
     },
+    /// An entry of the table of reasons. Only members from `REASONS_LEVEL` on can decode it.
+    Reason(Box<Reason>),
+    /// Any other variant, as events have it from `REASONS_LEVEL` on.
+    Recorded(Box<RecordedRejection>),
 }
 
 impl Rejection {
@@ -172,19 +155,133 @@ impl Rejection {
         Rejection::NotFound { what: what.into(), name: name.to_string() }
     }
 
-    /// Creates a version conflict. Version 0 means absent.
+    /// Creates a [`Rejection::Denied`].
     #[must_use]
-    pub fn conflict(path: &impl std::fmt::Display, found: u64, expected: u64) -> Rejection {
-        let name = |version| if version == 0 { ABSENT.to_owned() } else { format!("v{version}") };
-        Rejection::Conflict { path: path.to_string(), found: name(found), expected: name(expected) }
+    pub fn denied(access: Access, why: impl Into<String>) -> Rejection {
+        let Access { principal, capability, subject, environment } = access;
+        Rejection::Denied { principal, capability, subject, environment, why: why.into() }
     }
 
-    /// Appends to the reason of a `Denied`. Other variants are unchanged.
+    /// Creates a [`Reason::NoRule`].
     #[must_use]
-    pub(crate) fn with_detail(self, detail: &str) -> Rejection {
+    pub fn no_rule(access: Access) -> Rejection {
+        Reason::NoRule { access, detail: String::new() }.into()
+    }
+
+    /// Creates a [`Reason::SecretVersion`]. Version 0 means absent.
+    #[must_use]
+    pub fn conflict(path: &SecretPath, found: u64, expected: u64) -> Rejection {
+        Reason::SecretVersion { path: path.to_string(), found, expected }.into()
+    }
+
+    /// The class of failures that it belongs to.
+    #[must_use]
+    pub fn kind(&self) -> RejectionKind {
         match self {
-            Rejection::Denied { principal, capability, subject, environment, why } => {
-                Rejection::Denied { principal, capability, subject, environment, why: format!("{why}{detail}") }
+            Rejection::Reason(reason) => reason.kind(),
+            Rejection::Recorded(recorded) => recorded.rejection.kind(),
+            Rejection::NotAuthenticated => RejectionKind::Unauthenticated,
+            Rejection::Denied { .. } => RejectionKind::Denied,
+            Rejection::Invalid(_) => RejectionKind::Invalid,
+            Rejection::NotFound { .. } => RejectionKind::NotFound,
+            Rejection::NotReadable { .. } => RejectionKind::NotReadable,
+            Rejection::Conflict { .. } => RejectionKind::Conflict,
+            Rejection::Exists { .. } => RejectionKind::Exists,
+            Rejection::Limit(_) => RejectionKind::Limit,
+            Rejection::RequestReused(_) => RejectionKind::RequestReused,
+            Rejection::Violation { .. } => RejectionKind::Violation,
+            Rejection::Throttled { .. } => RejectionKind::Throttled,
+            Rejection::Sealed { .. } => RejectionKind::Sealed,
+            Rejection::NodeFault(_) => RejectionKind::Fault,
+            Rejection::NotLoggedIn(_) => RejectionKind::NotLoggedIn,
+            Rejection::UnwrappedBefore { .. } => RejectionKind::UnwrappedBefore,
+            Rejection::AgainstRule { .. } => RejectionKind::AgainstRule,
+            Rejection::RulesMoved { .. } => RejectionKind::RulesMoved,
+            Rejection::ApprovalRequired { .. } => RejectionKind::ApprovalRequired,
+        }
+    }
+
+    /// Its entry in the table of reasons, if it has one. That is also found for old records and for replies of older members.
+    #[must_use]
+    pub fn reason(&self) -> Option<Reason> {
+        let slug = |what: &str| what.to_ascii_lowercase().replace(' ', "-");
+        match self.unrecorded() {
+            Rejection::Reason(reason) => Some(Reason::clone(reason)),
+            Rejection::NotFound { what, name } => Some(Reason::Missing { kind: slug(what), name: name.clone() }),
+            Rejection::Exists { what, name } => Some(Reason::Existing { kind: slug(what), name: name.clone() }),
+            other => recognize(other),
+        }
+    }
+
+    /// The stable code of its reason, or else the word of its kind.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        match self {
+            Rejection::Recorded(recorded) => &recorded.code,
+            other => other.reason().map_or(other.kind().word(), |reason| reason.code()),
+        }
+    }
+
+    /// How long the caller should wait before it sends the request again, if it was throttled.
+    #[must_use]
+    pub fn retry_ms(&self) -> Option<u64> {
+        match self.unrecorded() {
+            Rejection::Throttled { retry_ms, .. } => Some(*retry_ms),
+            Rejection::Reason(reason) => match **reason {
+                Reason::RateLimit { retry_ms, .. } | Reason::PasswordOverload { retry_ms } => Some(retry_ms),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// What was denied, if it is of the kind [`RejectionKind::Denied`].
+    #[must_use]
+    pub fn denied_access(&self) -> Option<Access> {
+        match self.unrecorded() {
+            Rejection::Denied { principal, capability, subject, environment, .. } => Some(Access {
+                principal: principal.clone(),
+                capability: capability.clone(),
+                subject: subject.clone(),
+                environment: environment.clone(),
+            }),
+            Rejection::Reason(reason) => reason.access().cloned(),
+            _ => None,
+        }
+    }
+
+    /// The message of a denial without what was denied, such as "no rule allows it". Of another kind, the whole message.
+    #[must_use]
+    pub fn explanation(&self) -> String {
+        let whole = self.to_string();
+        let opening = self.denied_access().map_or(0, |access| format!("{access}: ").len());
+        whole.get(opening..).unwrap_or(&whole).to_owned()
+    }
+
+    /// Changes what a denial says was denied, and keeps its reason. Other kinds are unchanged.
+    #[must_use]
+    pub fn with_access(self, change: impl FnOnce(&mut Access)) -> Rejection {
+        self.map_denial(|access, _| change(access))
+    }
+
+    /// Appends to the explanation of a denial, and keeps its reason. Other kinds are unchanged.
+    #[must_use]
+    pub fn with_detail(self, detail: &str) -> Rejection {
+        self.map_denial(|_, explanation| explanation.push_str(detail))
+    }
+
+    fn map_denial(self, change: impl FnOnce(&mut Access, &mut String)) -> Rejection {
+        match self {
+            Rejection::Denied { principal, capability, subject, environment, mut why } => {
+                let mut access = Access { principal, capability, subject, environment };
+                change(&mut access, &mut why);
+                Rejection::denied(access, why)
+            }
+            Rejection::Reason(mut reason) => {
+                if let Some((access, detail)) = reason.denial_mut() {
+                    change(access, detail);
+                }
+                Rejection::Reason(reason)
             }
             other => other,
         }
@@ -209,50 +306,46 @@ impl Rejection {
             Rejection::AgainstRule { path, environment, rule, why } => vec![path, environment, rule, why],
             Rejection::RulesMoved { path, .. } => vec![path],
             Rejection::ApprovalRequired { action, rule, advice } => vec![action, rule, advice],
+            Rejection::Reason(reason) => reason.texts_mut(),
+            Rejection::Recorded(recorded) => {
+                let RecordedRejection { message, rejection, .. } = &mut **recorded;
+                let mut texts = rejection.texts();
+                texts.push(message);
+                texts
+            }
         }
     }
 
-    /// Its approximate size in the log, in bytes.
+    /// Its approximate size in the log, in bytes. The state depends on it, so it must not depend on this release's wording.
     pub(crate) fn size_hint(&self) -> usize {
-        // The message contains all text fields.
-        self.to_string().len()
+        // A message contains all text fields.
+        let copies = if matches!(self, Rejection::Recorded(_)) { 2 } else { 1 };
+        copies * audit_text(self).len()
     }
 
     /// Whether it is an authentication or authorization failure.
     #[must_use]
     pub fn is_denial(&self) -> bool {
         matches!(
-            self,
-            Rejection::NotAuthenticated
-                | Rejection::Denied { .. }
-                | Rejection::Violation { .. }
-                | Rejection::NotLoggedIn(_)
-                | Rejection::UnwrappedBefore { .. }
+            self.kind(),
+            RejectionKind::Unauthenticated
+                | RejectionKind::Denied
+                | RejectionKind::Violation
+                | RejectionKind::NotLoggedIn
+                | RejectionKind::UnwrappedBefore
         )
     }
 
     /// Whether the caller tried to access an environment in which it has no permissions.
     #[must_use]
     pub fn is_violation(&self) -> bool {
-        matches!(self, Rejection::Violation { .. })
+        self.kind() == RejectionKind::Violation
     }
+}
 
-    /// The refusal of an expired version.
-    #[must_use]
-    pub fn expired(path: &str, version: u64, at: Stamp) -> Rejection {
-        Rejection::NotReadable {
-            path: path.into(),
-            version,
-            state: format!("{}{}{}", EXPIRED.0, at.as_ms(), EXPIRED.1),
-            hint: ": put a new version".into(),
-        }
-    }
-
-    /// When the version expired, in milliseconds since 1970, if this is the result of [`Rejection::expired`].
-    #[must_use]
-    pub fn expired_at_ms(&self) -> Option<u64> {
-        let Rejection::NotReadable { state, .. } = self else { return None };
-        state.strip_prefix(EXPIRED.0)?.strip_suffix(EXPIRED.1)?.parse().ok()
+impl From<Reason> for Rejection {
+    fn from(reason: Reason) -> Rejection {
+        Rejection::Reason(Box::new(reason))
     }
 }
 

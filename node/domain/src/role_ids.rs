@@ -12,9 +12,8 @@ use crate::event::Event;
 use crate::guard::GuardEvent;
 use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, SecretPath};
-use crate::policy::Capability;
 use crate::policy::vault_settings::{MACHINES, ROLE_ID, ROLE_IDS, VAULT_ENV};
-use crate::rejection::ALSO_NEEDS;
+use crate::rejection::mask_second_permission;
 use crate::secret::MetadataPatch;
 use std::sync::Arc;
 
@@ -116,11 +115,7 @@ fn mask_text(text: &mut String) {
     if let Some(role_id) = role_id.filter(|role_id| !role_id.is_empty()) {
         *text = text.replace(&format!("{ROLE_IDS}{role_id}"), &format!("{ROLE_IDS}{MASK}"));
     }
-    // A denial names the second permission that a setting needs, which is on the id itself.
-    let second = format!("{ALSO_NEEDS}{} on ", Capability::Identities.word());
-    if let Some((start, _)) = text.split_once(&second) {
-        *text = format!("{start}{second}the role id, too");
-    }
+    mask_second_permission(text);
 }
 
 fn mask_alias(change: &mut Change) {

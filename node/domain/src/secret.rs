@@ -15,7 +15,7 @@ use crate::compact_tree::{CompactTree, Keyed};
 use crate::ids::{SecretId, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::LIFECYCLE_LEVEL;
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -347,13 +347,11 @@ impl Secret {
     pub fn readable(&self, number: Option<u64>) -> Result<&Version, Rejection> {
         let number = number.unwrap_or(self.newest);
         let found = self.version(number).ok_or_else(|| Rejection::not_found("version", format!("{} v{number}", self.path)))?;
-        let hint = match found.state {
-            VersionState::Live => return Ok(found),
-            VersionState::Deleted => ": undelete it, or name another version",
-            VersionState::Destroyed => ": its value is permanently deleted",
-        };
-        let state = found.state.word().into();
-        Err(Rejection::NotReadable { path: self.path.to_string(), version: number, state, hint: hint.into() })
+        match found.state {
+            VersionState::Live => Ok(found),
+            VersionState::Deleted => Err(Reason::VersionDeleted { path: self.path.to_string(), version: number }.into()),
+            VersionState::Destroyed => Err(Reason::VersionDestroyed { path: self.path.to_string(), version: number }.into()),
+        }
     }
 
     /// The newest version, if it can be read.

@@ -10,7 +10,7 @@ use node_domain::areas::pipelines::{BeginRun, pipeline_path};
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{Accessor, TokenHash};
 use node_domain::operation::Operation;
-use node_domain::{Command, Rejection, State};
+use node_domain::{Command, Rejection, RejectionKind, State};
 use node_services::authn::pipeline_tokens::Refusal;
 use node_services::authn::queue::AttemptError;
 use node_services::request::{Call, Caller, Reply};
@@ -21,6 +21,13 @@ use zeroize::Zeroizing;
 const TRIES: usize = 3;
 const RETRY_KEY_BYTES_MIN: usize = 16;
 const KEYS_UNAVAILABLE: &str = "the CI system's keys cannot be fetched right now: try again. The node's log has the cause";
+
+/// A request to begin a run, with this node's verdict on the job's token.
+struct CheckedRun {
+    run: BeginRun,
+    /// The token could not be verified, because the CI system's keys cannot be fetched.
+    lacks_keys: bool,
+}
 
 impl PipelinesService {
     pub(super) async fn begin(&self, call: Call<v1::BeginPipelineRunRequest>) -> Reply<v1::BeginPipelineRunResponse> {
@@ -40,21 +47,26 @@ impl PipelinesService {
         let mut tries = TRIES;
         loop {
             tries -= 1;
+            let mut lacks_keys = false;
             let login = match self.check(caller, message, hash).await {
-                Ok(login) => login,
+                Ok(checked) => {
+                    lacks_keys = checked.lacks_keys;
+                    LoginCommand::Pipeline(Box::new(checked.run))
+                }
                 Err(unchecked) => LoginCommand::Flawed {
                     operation: Operation::PipelineBegin,
                     subject: parse_name(&message.name).map(|name| pipeline_path(name.as_str())).unwrap_or_default(),
                     rejection: unchecked.into_rejection()?,
                 },
             };
-            let lacks_keys =
-                matches!(&login, LoginCommand::Pipeline(run) if run.verdict.as_ref().is_err_and(|why| why == KEYS_UNAVAILABLE));
             match self.0.try_submit(caller, message, Ok(Command::Login(Box::new(login)))).await? {
                 Ok(committed) => return response(&committed.view.state, &token, &hash),
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(Rejection::NotLoggedIn(why)) if why == KEYS_UNAVAILABLE => return Err(Refused::unavailable(why)),
-                Err(Rejection::Throttled { .. }) if lacks_keys => return Err(Refused::unavailable(KEYS_UNAVAILABLE)),
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
+                Err(rejection)
+                    if lacks_keys && matches!(rejection.kind(), RejectionKind::NotLoggedIn | RejectionKind::Throttled) =>
+                {
+                    return Err(Refused::unavailable(KEYS_UNAVAILABLE));
+                }
                 Err(rejection) => return Err(rejection.into()),
             }
         }
@@ -65,18 +77,22 @@ impl PipelinesService {
         caller: &Caller,
         message: &v1::BeginPipelineRunRequest,
         token: TokenHash,
-    ) -> Result<LoginCommand, AttemptError> {
+    ) -> Result<CheckedRun, AttemptError> {
         caller.check_admitted()?;
         let name = parse_name(&message.name)?;
         if (1..RETRY_KEY_BYTES_MIN).contains(&message.retry_key.len()) {
             return Err(Rejection::invalid(format!("retry_key must have at least {RETRY_KEY_BYTES_MIN} random bytes")).into());
         }
         let stored = self.0.view().state.areas().pipelines.get(&name).cloned();
+        let mut lacks_keys = false;
         let verdict = match &stored {
             Some(pipeline) => match self.0.authn.verify_job(pipeline, message.jwt.trim(), caller.waiter()).await {
                 Ok(job) => Ok(job),
                 Err(Refusal::Invalid(why)) => Err(why),
-                Err(Refusal::KeysUnavailable) => Err(KEYS_UNAVAILABLE.to_owned()),
+                Err(Refusal::KeysUnavailable) => {
+                    lacks_keys = true;
+                    Err(KEYS_UNAVAILABLE.to_owned())
+                }
                 Err(Refusal::Busy) => return Err(AttemptError::Busy),
             },
             // This node does not know the pipeline. The leader answers with a version conflict, which is retried, or with "not
@@ -84,13 +100,8 @@ impl PipelinesService {
             None => Err(String::new()),
         };
         let version = stored.map_or(0, |pipeline| pipeline.version);
-        Ok(LoginCommand::Pipeline(Box::new(BeginRun {
-            pipeline: name,
-            version,
-            verdict,
-            heartbeat_ms: message.heartbeat_ms,
-            token,
-        })))
+        let run = BeginRun { pipeline: name, version, verdict, heartbeat_ms: message.heartbeat_ms, token };
+        Ok(CheckedRun { run, lacks_keys })
     }
 }
 

@@ -10,7 +10,7 @@ use node_domain::areas::scan::{Consent, ScanCommand, Scope};
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, PrincipalName};
 use node_domain::operation::Operation;
-use node_domain::{Command, Rejection};
+use node_domain::{Command, Reason, Rejection};
 use node_services::api::convert;
 use node_services::request::{Call, Caller, Reply, ServiceContext, served};
 use parking_lot::Mutex;
@@ -120,9 +120,9 @@ impl ScanService {
     async fn admit(&self, caller: &Caller) -> Result<(), Rejection> {
         self.services.check_authenticated(caller).await?;
         let principal = caller.token(&self.services.view())?.principal.clone();
-        self.buckets.lock().take(&principal, 1.0, Instant::now()).map_err(|wait| Rejection::Throttled {
-            what: format!("{principal} exceeded the rate limit for scans"),
-            retry_ms: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1),
+        self.buckets.lock().take(&principal, 1.0, Instant::now()).map_err(|wait| {
+            let retry_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
+            Reason::RateLimit { detail: format!("{principal} exceeded the rate limit for scans"), retry_ms }.into()
         })
     }
 

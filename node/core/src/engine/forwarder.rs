@@ -180,11 +180,15 @@ impl Forwarder {
     async fn decide(
         &self,
         mut request: RequestMeta,
-        command: Command,
+        mut command: Command,
         deadline: Instant,
         retry_timeout: Duration,
         contact: Option<&Contact>,
     ) -> Result<Decided, SubmitError> {
+        if let Some(rejection) = command.rejection_mut() {
+            // The leader may run an older release.
+            rejection.adapt_to_level(self.published.view().state.members().level());
+        }
         let is_isolated = || contact.is_some_and(Contact::is_lost);
         let mut backoff = RETRY;
         // Once an attempt may have been applied, the outcome stays unknown however later attempts fail.

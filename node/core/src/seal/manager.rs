@@ -13,7 +13,8 @@ use crate::clock::Clock;
 use crate::config::Config;
 use crate::engine::Barrier;
 use crate::platform::Platform;
-use crate::status::Refused;
+use crate::status::{Code, Refused};
+use node_domain::Reason;
 use parking_lot::Mutex;
 use proto::v1;
 use std::path::{Path, PathBuf};
@@ -332,7 +333,9 @@ impl SealManager {
             return Err(Refused::unavailable("the seal was changed meanwhile: try again"));
         };
         let added = shares.add(set, text, origin).map_err(|error| match error {
-            storage_crypto::ShareError::Duplicate { .. } => Refused::RepeatedShare(error.to_string()),
+            storage_crypto::ShareError::Duplicate { .. } => {
+                Refused::with_reason(Code::InvalidArgument, Reason::RepeatedShare { detail: error.to_string() })
+            }
             _ => refused(error.to_string()),
         });
         let Some(key) = added? else { return Ok(()) };
@@ -455,7 +458,6 @@ impl SealManager {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status::Code;
     use storage_crypto::{Keyring, OsEntropy, SealKey};
 
     #[test]

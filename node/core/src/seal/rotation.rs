@@ -21,7 +21,7 @@ use crate::fault;
 use crate::status::Refused;
 use node_domain::command::SystemCommand;
 use node_domain::keys::KeysSystemCommand;
-use node_domain::{Command, Rejection};
+use node_domain::{Command, Rejection, RejectionKind};
 use proto::peer::v1::DescribeResponse;
 use raft::{MemberState, Replica};
 use std::collections::BTreeSet;
@@ -154,7 +154,7 @@ impl Rotation {
             let wrapped = wrapped.map_err(|error| Refused::failed_precondition(error.to_string()))?;
             match self.submit(KeysSystemCommand::RotateRoot { version, wrapped }).await? {
                 Ok(index) => return Ok(index),
-                Err(Rejection::Invalid(why)) => tracing::info!(why, "the root key is rotated once more"),
+                Err(why) if why.kind() == RejectionKind::Invalid => tracing::info!(%why, "the root key is rotated once more"),
                 Err(rejection) => return Err(rejection.into()),
             }
         }

@@ -1,6 +1,7 @@
 //! Errors for plain HTTP clients: a status code, and an `application/problem+json` body (RFC 9457).
 
-use super::{HINT, OUTCOME, REASON, RETRY_AFTER};
+use super::{HINT, OUTCOME, REASON, RETRY_AFTER, code_of, fields_of, metadata_str};
+use proto_reason::Fields;
 use serde::Serialize;
 use tonic::body::Body;
 use tonic::codegen::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER as RETRY_AFTER_SECONDS, WWW_AUTHENTICATE};
@@ -17,8 +18,12 @@ struct Problem<'a> {
     status: u16,
     /// A human-readable message, which may change.
     detail: &'a str,
-    /// A stable, machine-readable code.
+    /// The stable name of its kind.
     reason: &'a str,
+    /// The stable code of the exact cause, or else the same as `reason`.
+    code: &'a str,
+    #[serde(skip_serializing_if = "Fields::is_empty")]
+    fields: Fields,
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<&'a str>,
     /// `unknown` where the change may have been made, or may yet be.
@@ -70,6 +75,8 @@ fn body(status: &Status, code: StatusCode) -> Vec<u8> {
         status: code.as_u16(),
         detail: status.message(),
         reason: metadata_str(status, REASON).unwrap_or_else(|| default_reason(status.code())),
+        code: code_of(status),
+        fields: fields_of(status),
         hint: metadata_str(status, HINT),
         outcome: metadata_str(status, OUTCOME),
         final_for: metadata_str(status, proto::FINAL_METADATA),
@@ -96,12 +103,8 @@ pub fn problem_with(status: &Status, code: StatusCode) -> Response<Body> {
     response
 }
 
-fn metadata_str<'a>(status: &'a Status, key: &str) -> Option<&'a str> {
-    status.metadata().get(key).and_then(|value| value.to_str().ok())
-}
-
 /// The reason for a status that has none in its metadata.
-fn default_reason(code: Code) -> &'static str {
+pub(super) fn default_reason(code: Code) -> &'static str {
     match code {
         Code::Ok => "ok",
         Code::Unauthenticated => "unauthenticated",

@@ -1,19 +1,18 @@
 //! The protocol-independent error type of API calls.
 
-use super::message;
 use crate::engine::{BackfillState, MissingRecords, NotLive, SubmitError};
-use node_domain::Rejection;
 use node_domain::ids::BadName;
+use node_domain::{Reason, Rejection, RejectionKind};
 
 /// Why an API call failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Refused {
     /// The domain logic rejected the request.
-    #[error("{}", message::describe(.0))]
+    #[error("{0}")]
     Rejected(Box<Rejection>),
     /// The request was rejected, and so is every other attempt of it. `is_replay` means that an earlier attempt was rejected
     /// first.
-    #[error("{}", message::describe(.rejection))]
+    #[error("{rejection}")]
     Final { rejection: Box<Rejection>, request: uuid::Uuid, is_replay: bool },
     /// The command could not be committed, or its outcome is unknown.
     #[error("{0}")]
@@ -24,9 +23,9 @@ pub enum Refused {
     /// An external system refused, and an immediate retry would fail again.
     #[error("{0}")]
     RetryLater(String),
-    /// This unseal share was submitted before.
-    #[error("{0}")]
-    RepeatedShare(String),
+    /// A failure that clients act on, and that is not a rejection by the domain.
+    #[error("{1}")]
+    Typed(Code, Box<Reason>),
     /// Any other error, as a code and a message.
     #[error("{1}")]
     Plain(Code, String),
@@ -80,10 +79,36 @@ impl Refused {
 
     pub fn code(&self) -> Code {
         match self {
-            Refused::Rejected(rejection) | Refused::Final { rejection, .. } => kind(rejection).0,
+            Refused::Rejected(rejection) | Refused::Final { rejection, .. } => status_code(rejection.kind()),
             Refused::Submit(_) | Refused::TryOtherNode(_) | Refused::RetryLater(_) => Code::Unavailable,
-            Refused::RepeatedShare(_) => Code::InvalidArgument,
-            Refused::Plain(code, _) => *code,
+            Refused::Typed(code, _) | Refused::Plain(code, _) => *code,
+        }
+    }
+
+    /// Creates a [`Refused::Typed`].
+    pub fn with_reason(code: Code, reason: Reason) -> Refused {
+        Refused::Typed(code, Box::new(reason))
+    }
+
+    /// Refuses a request that needs a backup location.
+    pub fn no_backup_location(detail: impl Into<String>) -> Refused {
+        Refused::with_reason(Code::FailedPrecondition, Reason::NoBackupLocation { detail: detail.into() })
+    }
+
+    /// The domain's rejection, if it is one.
+    pub(super) fn rejection(&self) -> Option<&Rejection> {
+        match self {
+            Refused::Rejected(rejection) | Refused::Final { rejection, .. } => Some(rejection),
+            _ => None,
+        }
+    }
+
+    /// Its entry in the table of reasons, if it has one.
+    pub(super) fn reason(&self) -> Option<Reason> {
+        match self {
+            Refused::Typed(_, reason) => Some(Reason::clone(reason)),
+            Refused::RetryLater(detail) => Some(Reason::ExternalSystem { detail: detail.clone() }),
+            _ => self.rejection()?.reason(),
         }
     }
 }
@@ -127,26 +152,21 @@ impl From<SubmitError> for Refused {
     }
 }
 
-/// Returns the status code and the machine-readable reason of a rejection.
-pub(super) fn kind(rejection: &Rejection) -> (Code, &'static str) {
-    match rejection {
-        Rejection::NotAuthenticated => (Code::Unauthenticated, "unauthenticated"),
-        Rejection::Denied { .. } => (Code::PermissionDenied, "denied"),
-        Rejection::Invalid(_) => (Code::InvalidArgument, "invalid"),
-        Rejection::NotFound { .. } => (Code::NotFound, "not-found"),
-        Rejection::NotReadable { .. } => (Code::FailedPrecondition, "not-readable"),
-        Rejection::Conflict { .. } => (Code::FailedPrecondition, "conflict"),
-        Rejection::RequestReused(_) => (Code::FailedPrecondition, "request-reused"),
-        Rejection::Exists { .. } => (Code::AlreadyExists, "exists"),
-        Rejection::Limit(_) => (Code::ResourceExhausted, "limit"),
-        Rejection::Throttled { .. } => (Code::ResourceExhausted, "throttled"),
-        Rejection::Violation { .. } => (Code::PermissionDenied, "violation"),
-        Rejection::Sealed { .. } => (Code::FailedPrecondition, "sealed"),
-        Rejection::NodeFault(_) => (Code::Internal, "fault"),
-        Rejection::AgainstRule { .. } => (Code::InvalidArgument, "against-rule"),
-        Rejection::ApprovalRequired { .. } => (Code::FailedPrecondition, "approval-required"),
-        Rejection::RulesMoved { .. } => (Code::Aborted, "rules-moved"),
-        Rejection::NotLoggedIn(_) => (Code::Unauthenticated, "not-logged-in"),
-        Rejection::UnwrappedBefore { .. } => (Code::PermissionDenied, "unwrapped-before"),
+fn status_code(kind: RejectionKind) -> Code {
+    match kind {
+        RejectionKind::Unauthenticated | RejectionKind::NotLoggedIn => Code::Unauthenticated,
+        RejectionKind::Denied | RejectionKind::Violation | RejectionKind::UnwrappedBefore => Code::PermissionDenied,
+        RejectionKind::Invalid | RejectionKind::AgainstRule => Code::InvalidArgument,
+        RejectionKind::NotFound => Code::NotFound,
+        RejectionKind::NotReadable
+        | RejectionKind::Conflict
+        | RejectionKind::RequestReused
+        | RejectionKind::Sealed
+        | RejectionKind::ApprovalRequired => Code::FailedPrecondition,
+        RejectionKind::Exists => Code::AlreadyExists,
+        RejectionKind::Limit | RejectionKind::Throttled => Code::ResourceExhausted,
+        RejectionKind::Fault => Code::Internal,
+        RejectionKind::RulesMoved => Code::Aborted,
+        RejectionKind::Unavailable => Code::Unavailable,
     }
 }

@@ -4,7 +4,7 @@ use super::concurrent_edits::own_version;
 use super::{DecideResult, RequestContext, describe_briefly, dispatch};
 use crate::command::{Command, Expectation};
 use crate::operation::Operation;
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 
 impl RequestContext<'_> {
     pub(super) fn conditional(&self, expect: Expectation, command: Command) -> DecideResult {
@@ -20,7 +20,7 @@ impl RequestContext<'_> {
         };
         match found {
             found if found == expected => Ok(decided),
-            found => Err(Rejection::conflict(&format!("{what} {name}"), found, expected)),
+            found => Err(Reason::ObjectVersion { object: format!("{what} {name}"), found, expected }.into()),
         }
     }
 }

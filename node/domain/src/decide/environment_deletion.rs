@@ -12,7 +12,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::policy::vault_settings::{AUTH_MOUNTS, MOUNTS, VAULT_ENV};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use crate::secret::VersionState;
 use crate::state::Environment;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +49,9 @@ impl RequestContext<'_> {
     }
 }
 
+const LIVE_SECRETS: &str = "secrets";
+const DELETED_SECRETS: &str = "deleted secrets that are not destroyed";
+
 /// What still needs an environment.
 struct Dependents<'a> {
     ctx: &'a RequestContext<'a>,
@@ -70,12 +73,11 @@ impl Dependents<'_> {
             let more = if names.len() > NAMED_MAX { " and more" } else { "" };
             if names.is_empty() { (*kind).to_owned() } else { format!("{kind} ({shown}{more})") }
         });
-        let found = format!("in use by {}", kinds.collect::<Vec<_>>().join(", "));
-        Err(Rejection::Conflict {
-            path: format!("environment {}", self.environment.metadata.name),
-            found,
-            expected: "unused".into(),
-        })
+        Err(Rejection::from(Reason::EnvironmentInUse {
+            environment: self.environment.metadata.name.to_string(),
+            dependents: kinds.collect::<Vec<_>>().join(", "),
+            only_secrets: self.by_kind.keys().all(|kind| [LIVE_SECRETS, DELETED_SECRETS].contains(kind)),
+        }))
     }
 
     fn add_built_in(&mut self) {
@@ -86,7 +88,7 @@ impl Dependents<'_> {
         let rotation = state.rotation.environment(name);
         for secret in environment.secrets.values() {
             if secret.versions.iter().any(|version| version.state != VersionState::Destroyed) {
-                let kind = if secret.live().is_some() { "secrets" } else { "deleted secrets that are not destroyed" };
+                let kind = if secret.live().is_some() { LIVE_SECRETS } else { DELETED_SECRETS };
                 self.add_path(kind, secret.path.as_str());
             }
             if rotation.runs.contains_key(&secret.id) {

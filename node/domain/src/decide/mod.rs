@@ -55,7 +55,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::policy::acl::AclRequest;
 use crate::policy::{AccessContext, Capability};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use crate::state::acl::Delegation;
 use crate::state::{Permit, State};
 use crate::token::Token;
@@ -334,16 +334,18 @@ pub(crate) fn is_token_use(command: &Command, rejection: Option<&Rejection>) -> 
 #[must_use]
 pub fn refusal(command: &Command, rejection: &Rejection) -> Event {
     let (operation, environment, subject) = describe_briefly(command);
-    let (environment, subject) = match rejection {
-        // A request about several environments or paths is recorded where it was denied.
-        Rejection::Denied { environment, subject, .. } | Rejection::Violation { environment, subject, .. }
-            if operation == Operation::PromotionPlan
-                || matches!(command, Command::TransactMany { .. } | Command::WatchPaths { .. }) =>
-        {
-            let cut = |text: &str, max| limits::truncate(text.to_owned(), max);
-            (cut(environment, limits::NAME_BYTES_MAX), cut(subject, limits::PATH_BYTES_MAX))
+    let denied_at = match rejection.reason() {
+        Some(Reason::NoAccess { environment, subject, .. }) => Some((environment, subject)),
+        _ => rejection.denied_access().map(|access| (access.environment, access.subject)),
+    };
+    // A request about several environments or paths is recorded where it was denied.
+    let has_several =
+        operation == Operation::PromotionPlan || matches!(command, Command::TransactMany { .. } | Command::WatchPaths { .. });
+    let (environment, subject) = match denied_at.filter(|_| has_several) {
+        Some((environment, subject)) => {
+            (limits::truncate(environment, limits::NAME_BYTES_MAX), limits::truncate(subject, limits::PATH_BYTES_MAX))
         }
-        _ => (environment, subject),
+        None => (environment, subject),
     };
     Event::Refused { operation, environment, subject, rejection: rejection.clone() }
 }
@@ -401,9 +403,9 @@ impl RequestContext<'_> {
     /// Like `classify_denial`, for a rejection from the API layer. A denial names its own environment and subject, which may
     /// differ from the request's.
     fn classify_api_denial(&self, environment: &str, subject: &str, rejection: Rejection) -> Rejection {
-        let (name, path) = match &rejection {
-            Rejection::Denied { environment, subject, .. } => (environment.clone(), subject.clone()),
-            _ => (environment.to_owned(), subject.to_owned()),
+        let (name, path) = match rejection.denied_access() {
+            Some(access) => (access.environment, access.subject),
+            None => (environment.to_owned(), subject.to_owned()),
         };
         match EnvironmentName::parse(&name) {
             Ok(name) => self.classify_denial(&name, &path, rejection),

@@ -16,7 +16,7 @@ use crate::operation::Operation;
 use crate::policy::acl::{DEFAULT_POLICY, Scope};
 use crate::policy::{AccessRequest, Capability, ROOT, Rule, TestedCaller};
 use crate::redaction::{mask_tokens, path_or_placeholder};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use crate::state::acl::Delegation;
 use crate::token::Token;
 use std::cell::RefCell;
@@ -280,12 +280,9 @@ impl RequestContext<'_> {
     /// If one has deny rules, and the caller could not change it.
     pub(crate) fn check_policy_removal(&self, policies: &BTreeSet<PolicyName>) -> Result<(), Rejection> {
         let mut denying = policies.iter().filter(|name| self.state.has_denials(name));
-        denying.try_for_each(|name| self.check_changeable(name)).map_err(|mut rejection| {
-            if let Rejection::Denied { capability, .. } = &mut rejection {
-                *capability = "remove".into();
-            }
-            rejection
-        })
+        denying
+            .try_for_each(|name| self.check_changeable(name))
+            .map_err(|denial| denial.with_access(|access| access.capability = "remove".into()))
     }
 
     fn grant_denied(&self, what: &str, name: &str) -> Rejection {
@@ -443,7 +440,7 @@ pub(super) fn check_not_root(name: &PolicyName) -> Result<(), Rejection> {
 
 pub(super) fn check_counts(policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
     if (policies.is_empty() && roles.is_empty()) || policies.len() > limits::TOKEN_POLICIES_MAX {
-        return Err(Rejection::invalid(format!("a token needs 1 to {} policies, or a role", limits::TOKEN_POLICIES_MAX)));
+        return Err(Reason::NoPolicy { policies_max: limits::TOKEN_POLICIES_MAX as u64 }.into());
     }
     if roles.len() > limits::TOKEN_ROLES_MAX {
         return Err(Rejection::invalid(format!("a token has at most {} roles", limits::TOKEN_ROLES_MAX)));

@@ -12,7 +12,7 @@ use crate::identity::IdentityCommand;
 use crate::ids::{Revision, Stamp};
 use crate::keys::KeysReply;
 use crate::operation::{FINAL_ANSWERS_LEVEL, Operation};
-use crate::rejection::Rejection;
+use crate::rejection::{Rejection, RejectionKind};
 use crate::state::{FinalAnswer, Receipt, State};
 
 /// From this feature level on, a receipt's fingerprint includes the token.
@@ -20,25 +20,26 @@ const TOKEN_FINGERPRINT_LEVEL: u32 = 2;
 
 /// Whether a rejection is final. After the others, clients may send the same request again.
 fn is_final(rejection: &Rejection) -> bool {
-    match rejection {
-        Rejection::Denied { .. }
-        | Rejection::Violation { .. }
-        | Rejection::Invalid(_)
-        | Rejection::NotFound { .. }
-        | Rejection::NotReadable { .. }
-        | Rejection::Conflict { .. }
-        | Rejection::Exists { .. }
-        | Rejection::Limit(_)
-        | Rejection::AgainstRule { .. }
-        | Rejection::ApprovalRequired { .. }
-        | Rejection::UnwrappedBefore { .. } => true,
-        Rejection::NotAuthenticated
-        | Rejection::NotLoggedIn(_)
-        | Rejection::Throttled { .. }
-        | Rejection::Sealed { .. }
-        | Rejection::NodeFault(_)
-        | Rejection::RulesMoved { .. }
-        | Rejection::RequestReused(_) => false,
+    match rejection.kind() {
+        RejectionKind::Denied
+        | RejectionKind::Violation
+        | RejectionKind::Invalid
+        | RejectionKind::NotFound
+        | RejectionKind::NotReadable
+        | RejectionKind::Conflict
+        | RejectionKind::Exists
+        | RejectionKind::Limit
+        | RejectionKind::AgainstRule
+        | RejectionKind::ApprovalRequired
+        | RejectionKind::UnwrappedBefore => true,
+        RejectionKind::Unauthenticated
+        | RejectionKind::NotLoggedIn
+        | RejectionKind::Throttled
+        | RejectionKind::Sealed
+        | RejectionKind::Fault
+        | RejectionKind::RulesMoved
+        | RejectionKind::RequestReused
+        | RejectionKind::Unavailable => false,
     }
 }
 
@@ -108,10 +109,11 @@ impl RequestContext<'_> {
             // The caller may no longer see this promotion.
             Command::Malformed { operation: Operation::PromotionApply, rejection, .. } => Err(rejection.clone()),
             // The receiving node denied the permission, or did not check it because of a rate limit.
-            Command::Malformed {
-                rejection: refused @ (Rejection::Denied { .. } | Rejection::Violation { .. } | Rejection::Throttled { .. }),
-                ..
-            } => Err(refused.clone()),
+            Command::Malformed { rejection, .. }
+                if matches!(rejection.kind(), RejectionKind::Denied | RejectionKind::Violation | RejectionKind::Throttled) =>
+            {
+                Err(rejection.clone())
+            }
             _ => Ok(()),
         }
     }
@@ -132,7 +134,7 @@ impl RequestContext<'_> {
     /// because its reply is not stored, but any change that it would now make is discarded.
     pub(super) fn replay_final(&self, first: &FinalAnswer, command: Command) -> DecideResult {
         if let Some(refusal) = &first.refusal {
-            return Err(refusal.clone());
+            return Err(refusal.unrecorded().clone());
         }
         let (events, reply) = decide_new(self, command.clone())?;
         if leaves_receipt(&events) { self.replay(first.index, &[], &command) } else { Ok((events, reply)) }

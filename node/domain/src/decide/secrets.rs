@@ -10,7 +10,7 @@ use crate::ids::{EnvironmentName, SecretId, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection, RejectionKind};
 use crate::rotation::RotationEvent;
 use crate::sealed::{Sealed, StoredValueCheck};
 use crate::secret::{MetadataPatch, Secret, SecretMetadata, Version, VersionState};
@@ -67,8 +67,8 @@ impl RequestContext<'_> {
         }
         let (update, create) = if exists { (needed, permit(Capability::Create)) } else { (permit(Capability::Update), needed) };
         match (update, create) {
-            (Err(Rejection::Denied { principal, subject, environment, why, .. }), Err(Rejection::Denied { .. })) => {
-                Err(Rejection::Denied { principal, capability: "write".into(), subject, environment, why })
+            (Err(update), Err(create)) if update.kind() == RejectionKind::Denied && create.kind() == RejectionKind::Denied => {
+                Err(update.with_access(|access| access.capability = "write".into()))
             }
             (update, _) if exists => update,
             (_, create) => create,
@@ -389,7 +389,9 @@ pub(crate) struct NewVersion<'a> {
 
 pub(crate) fn check_not_expired(secret: &Secret, version: &Version, now: Stamp) -> Result<(), Rejection> {
     match secret.expires_at(version).filter(|end| *end <= now) {
-        Some(end) => Err(Rejection::expired(secret.path.as_str(), version.number, end)),
+        Some(end) => {
+            Err(Reason::VersionExpired { path: secret.path.to_string(), version: version.number, expired_ms: end.as_ms() }.into())
+        }
         None => Ok(()),
     }
 }

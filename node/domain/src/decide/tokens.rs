@@ -9,7 +9,7 @@ use crate::identity::TokenAttributes;
 use crate::ids::Accessor;
 use crate::policy::vault_settings::OWN_TOKENS;
 use crate::policy::{AccessContext, Capability, ROOT, Verdict};
-use crate::rejection::Rejection;
+use crate::rejection::{Access, Rejection};
 use crate::token::{Login, Token};
 
 impl RequestContext<'_> {
@@ -98,13 +98,12 @@ impl RequestContext<'_> {
         let found = self.state.token_by_accessor(&accessor);
         if !is_own && self.permit_system(Capability::Tokens, found.map_or("", |token| token.principal.as_str())).is_err() {
             // The same error for every accessor, so that it reveals neither whether the token exists nor its owner.
-            return Err(Rejection::Denied {
+            return Err(Rejection::no_rule(Access {
                 principal: self.token.principal.to_string(),
                 capability: Capability::Tokens.word().into(),
                 subject: accessor.to_string(),
                 environment: "the system".into(),
-                why: crate::rejection::NO_RULE.into(),
-            });
+            }));
         }
         let token = found.ok_or_else(|| Rejection::not_found("token", accessor))?;
         Ok((vec![Event::TokenRevoked { accessor, principal: token.principal.clone() }], CommandReply::Done))

@@ -8,7 +8,7 @@ use crate::ids::{EnvironmentName, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use std::collections::BTreeSet;
 
 impl RequestContext<'_> {
@@ -47,12 +47,7 @@ impl RequestContext<'_> {
         for (environment, items) in parts {
             let decided =
                 RequestContext { state: &state, context: &context, token: self.token }.transact(environment.clone(), items);
-            let (decided, reply) = decided.map_err(|rejection| match rejection {
-                Rejection::Conflict { path, found, expected } => {
-                    Rejection::Conflict { path: format!("{environment}:{path}"), found, expected }
-                }
-                other => other,
-            })?;
+            let (decided, reply) = decided.map_err(|rejection| in_environment(rejection, &environment))?;
             state = state.after_events(&decided, context.stamp, &self.token.principal)?;
             context.stamp = Stamp(context.stamp.0 + decided.len() as u64);
             events.extend(decided);
@@ -126,4 +121,18 @@ fn check_size(items: &[&TransactItem]) -> Result<(), Rejection> {
         return Err(Rejection::Limit(format!("a transaction can contain at most {} bytes", limits::TRANSACTION_BYTES_MAX)));
     }
     Ok(())
+}
+
+/// Adds the environment to the path of a conflict.
+fn in_environment(mut rejection: Rejection, environment: &EnvironmentName) -> Rejection {
+    let path = match &mut rejection {
+        Rejection::Conflict { path, .. } => path,
+        Rejection::Reason(reason) => match &mut **reason {
+            Reason::SecretVersion { path, .. } | Reason::PulledSecret { path, .. } | Reason::PulledFolder { path, .. } => path,
+            _ => return rejection,
+        },
+        _ => return rejection,
+    };
+    *path = format!("{environment}:{path}");
+    rejection
 }

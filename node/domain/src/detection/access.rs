@@ -3,14 +3,14 @@
 use super::counter::period;
 use super::table::key_of;
 use crate::areas::AreaEvent;
-use crate::areas::protection::{ProtectionEvent, Restriction};
+use crate::areas::protection::ProtectionEvent;
 use crate::decide::SYSTEM_PRINCIPAL;
 use crate::event::Event;
 use crate::guard::network_of;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::operation::{Effect, Operation};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection, RejectionKind};
 use ipnet::IpNet;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
@@ -112,12 +112,12 @@ impl<'a> Access<'a> {
 }
 
 fn classify_rejection(rejection: &Rejection, operation: Option<Operation>) -> AccessKind {
-    match (Restriction::from_rejection(rejection), rejection) {
+    match (rejection.reason(), rejection.kind()) {
         // A suspended service keeps retrying. Counting these denials would renew its suspension forever.
-        (Some(Restriction::Suspended), _) => AccessKind::Other,
-        (Some(Restriction::LimitReached), _) => AccessKind::LimitReached,
-        (None, Rejection::Denied { .. }) => AccessKind::Denial,
-        (None, Rejection::NotReadable { .. }) if operation == Some(Operation::SecretRead) => AccessKind::FailedRead,
-        (None, _) => AccessKind::Other,
+        (Some(Reason::Suspended { .. }), _) => AccessKind::Other,
+        (Some(Reason::ReadLimit { .. }), _) => AccessKind::LimitReached,
+        (_, RejectionKind::Denied) => AccessKind::Denial,
+        (_, RejectionKind::NotReadable) if operation == Some(Operation::SecretRead) => AccessKind::FailedRead,
+        _ => AccessKind::Other,
     }
 }

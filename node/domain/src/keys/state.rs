@@ -3,7 +3,7 @@
 use super::uses::KeyUses;
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 use crate::record::{DigestBuilder, Schema, Single, Table, variant};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use crate::schemas;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -123,8 +123,7 @@ impl KeysState {
         if self.sealed.is_empty() || !self.sealed.contains_key(environment) {
             return Ok(());
         }
-        let hint = format!(": run holdfast env unseal {environment}");
-        Err(Rejection::Sealed { what: format!("environment {environment}"), hint })
+        Err(Reason::SealedEnvironment { environment: environment.to_string() }.into())
     }
 
     /// Iterates over all snapshot rows.

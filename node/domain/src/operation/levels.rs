@@ -65,7 +65,7 @@ pub const FOLDERS_LEVEL: u32 = 18;
 /// This build's feature level, which applies to the last range of operation numbers. A release that raises `LEVEL` in
 /// `node/core/src/feature_level.rs` closes that range in [`Operation::level`], and starts a new one at its own first operation. An empty
 /// range simply takes the new level.
-pub const NEWEST_LEVEL: u32 = 18;
+pub const NEWEST_LEVEL: u32 = 19;
 
 impl Operation {
     /// Whether it is requested with the shared command for journal queries.

@@ -4,6 +4,7 @@ use super::acl::AclRequest;
 use super::condition::ConditionContext;
 use super::rule::{Policy, Rule};
 use crate::ids::{ClockTime, EnvironmentName, Stamp};
+use crate::rejection::{Access, NO_RULE, Rejection};
 use crate::token::Token;
 use core::net::IpAddr;
 use std::sync::Arc;
@@ -103,11 +104,19 @@ impl Verdict {
         match self {
             Verdict::Allowed(matched) => format!("policy {} allows {}", matched.policy.name, matched.rule().path),
             Verdict::Denied(matched) => format!("policy {} denies {}", matched.policy.name, matched.rule().path),
-            Verdict::NoRule => crate::rejection::NO_RULE.to_owned(),
+            Verdict::NoRule => NO_RULE.to_owned(),
             Verdict::OutOfScope => {
                 let names: Vec<_> = token.terms.environments.iter().map(EnvironmentName::as_str).collect();
                 format!("the token is valid in {} only", names.join(", "))
             }
+        }
+    }
+
+    /// The rejection of `access`, which this verdict does not allow.
+    pub(crate) fn denial(&self, access: Access, token: &Token) -> Rejection {
+        match self {
+            Verdict::NoRule => Rejection::no_rule(access),
+            _ => Rejection::denied(access, self.reason(token)),
         }
     }
 }

@@ -11,9 +11,9 @@
 use super::acl::{Extent, Target};
 use super::{ListFilter, Permit, State};
 use crate::ids::{EnvironmentName, PolicyName, RoleName};
-use crate::policy::vault_settings::{CONNECTIONS, ExtraPermission, extra_capabilities_under, extra_permission};
+use crate::policy::vault_settings::{CONNECTIONS, ExtraPermission, ROLE_IDS, extra_capabilities_under, extra_permission};
 use crate::policy::{AccessContext, Capability, Conditions, Explanation, Grants, PolicyView, Verdict};
-use crate::rejection::{ALSO_NEEDS, Rejection, SYSTEM};
+use crate::rejection::{Access, Rejection, SYSTEM};
 use crate::token::Token;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -311,16 +311,25 @@ impl State {
             return Ok(Permit { principal: access.token.principal.clone(), subject });
         }
         let extra = environment.and_then(|environment| self.extra_permission(capability, environment, subject.as_ref()));
-        let extra = extra.map(|extra| format!("{ALSO_NEEDS}{} on {:?}, too", extra.any_of[0].word(), extra.subject));
-        let lacks_admin_rule = matches!(capability, Capability::Identities | Capability::Policies) && *verdict == Verdict::NoRule;
-        let native = (lacks_admin_rule && self.delegation(access).is_some()).then(|| NATIVE_ONLY.to_owned());
-        Err(Rejection::Denied {
+        let extra = extra.map_or(String::new(), |extra| {
+            // A role id can be a credential, and this text is recorded.
+            let on =
+                if subject.as_ref().starts_with(ROLE_IDS) { "the role id".to_owned() } else { format!("{:?}", extra.subject) };
+            format!("; it takes {} on {on}, too", extra.any_of[0].word())
+        });
+        let denied = Access {
             principal: access.token.principal.to_string(),
             capability: capability.word().into(),
             subject: subject.as_ref().to_owned(),
             environment: environment.map_or_else(|| SYSTEM.to_owned(), ToString::to_string),
-            why: native.unwrap_or_else(|| verdict.reason(access.token)) + &extra.unwrap_or_default(),
-        })
+        };
+        let lacks_admin_rule = matches!(capability, Capability::Identities | Capability::Policies) && *verdict == Verdict::NoRule;
+        let denial = if lacks_admin_rule && self.delegation(access).is_some() {
+            Rejection::denied(denied, NATIVE_ONLY)
+        } else {
+            verdict.denial(denied, access.token)
+        };
+        Err(denial.with_detail(&extra))
     }
 }
 

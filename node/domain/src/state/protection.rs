@@ -1,11 +1,11 @@
 //! Enforces protective measures. They never lock out break-glass, or the last administrator.
 
 use super::State;
-use crate::areas::protection::{Action, Measure, Restriction, measure_path};
+use crate::areas::protection::{Action, Measure, measure_path};
 use crate::identity::{Wrapped, user_principal};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
 use crate::policy::{AccessContext, Capability};
-use crate::rejection::{Rejection, SYSTEM};
+use crate::rejection::{Access, Reason, Rejection, SYSTEM};
 use crate::token::Token;
 
 impl State {
@@ -38,10 +38,10 @@ impl State {
     ) -> Result<(), Rejection> {
         let is_break_glass = || credential.is_some_and(|accessor| self.areas.break_glass.origin_of(accessor).is_some());
         match self.areas.protection.seal_of(environment, now).filter(|_| !is_break_glass()) {
-            Some(measure) => Err(Rejection::Sealed {
-                what: format!("environment {environment}"),
-                hint: format!(": it was sealed {}", describe_measure(measure, now)),
-            }),
+            Some(measure) => {
+                Err(Reason::ProtectiveSeal { environment: environment.to_string(), detail: describe_measure(measure, now) }
+                    .into())
+            }
             None => Ok(()),
         }
     }
@@ -82,13 +82,13 @@ impl State {
 }
 
 fn suspension_error(principal: &PrincipalName, measure: &Measure, now: Stamp) -> Rejection {
-    Rejection::Denied {
+    let access = Access {
         principal: principal.to_string(),
         capability: "make".to_owned(),
         subject: "requests".to_owned(),
         environment: SYSTEM.to_owned(),
-        why: format!("{} {}", Restriction::Suspended.message_prefix(), describe_measure(measure, now)),
-    }
+    };
+    Reason::Suspended { access, detail: describe_measure(measure, now) }.into()
 }
 
 /// Which measure it is, when it ends, and how it is lifted.
@@ -96,6 +96,6 @@ fn describe_measure(measure: &Measure, now: Stamp) -> String {
     let id = measure.id;
     let minutes = measure.ends.as_ms().saturating_sub(now.as_ms()).div_ceil(60_000);
     format!(
-        "by protective measure {id}, which ends in {minutes}m; an administrator can lift it with `holdfast protect lift {id}`"
+        " by protective measure {id}, which ends in {minutes}m; an administrator can lift it with `holdfast protect lift {id}`"
     )
 }

@@ -9,6 +9,7 @@ use super::warnings::subject;
 use crate::body::HttpError;
 use crate::in_process::Requester;
 use node_core::status::REASON;
+use node_domain::RejectionKind;
 use node_services::request::ATTEMPTS_MAX;
 use prost_reflect::{DynamicMessage, Value};
 use tonic::Status;
@@ -83,7 +84,7 @@ impl IfMatch {
                 expectation.set_field_by_name("version", Value::U64(version.unwrap_or(NO_VERSION)));
             }
             match edit::send(call, requester.clone().with_conflict_retry(!is_mismatch), message.clone(), options.clone()).await {
-                Err(status) if status.metadata().get(REASON).is_some_and(|reason| reason == "conflict") => {
+                Err(status) if status.metadata().get(REASON).is_some_and(|reason| reason == RejectionKind::Conflict.word()) => {
                     // This node has applied the record of the refusal, so it is up to date now.
                     let is_final = status.metadata().contains_key(proto::FINAL_METADATA);
                     if is_mismatch || is_final || (!has_key && matching().is_none()) {

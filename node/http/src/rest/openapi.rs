@@ -170,7 +170,12 @@ fn message_schema(message: &MessageDescriptor) -> Value {
         FIELDS => json!({ "type": "object", "additionalProperties": true }),
         REFUSAL => json!({
             "type": "object",
-            "properties": { "status": { "type": "integer" }, "detail": { "type": "string" } },
+            "properties": {
+                "status": { "type": "integer" },
+                "detail": { "type": "string" },
+                "code": { "type": "string" },
+                "fields": { "type": "object", "additionalProperties": true },
+            },
         }),
         name if WRAPPERS.contains(&name) => message.fields().next().map_or_else(|| json!({}), |only| field_schema(&only)),
         _ => {
@@ -262,6 +267,8 @@ fn problem_schema() -> Value {
             "outcome": { "type": "string", "description": "`unknown` if the change may have been applied, or may still be." },
             "final_for": { "type": "string", "description": "The request id, if no attempt of the request was or will be applied." },
             "retry_after_ms": { "type": "integer" },
+            "code": { "type": "string", "description": "The exact cause, or else the same as `reason`." },
+            "fields": { "type": "object", "additionalProperties": true, "description": "The fields that belong to `code`." },
         },
     })
 }

@@ -190,12 +190,16 @@ fn write_structured(message: &DynamicMessage, out: &mut Vec<u8>) {
     });
 }
 
-/// Writes the error of one item with the same `status` and `detail` members as the error of a whole request.
+/// Writes the error of one item with the same `status`, `detail`, `code` and `fields` members as the error of a whole request.
 fn write_refusal(message: &DynamicMessage, out: &mut Vec<u8>) {
     let code = message.get_field_by_name("code").and_then(|code| code.as_i32()).unwrap_or_default();
-    let text = message.get_field_by_name("message");
+    let text = |name| message.get_field_by_name(name).and_then(|text| text.as_str().map(str::to_owned)).unwrap_or_default();
     let status = http_status(&Status::new(Code::from_i32(code), ""));
-    write_json(serde_json::json!({ "status": status.as_u16(), "detail": text.as_deref().and_then(Value::as_str) }), out);
+    let mut refusal = serde_json::json!({ "status": status.as_u16(), "detail": text("message"), "code": text("reason_code") });
+    if let Ok(fields) = serde_json::from_str::<serde_json::Value>(&text("fields")) {
+        refusal["fields"] = fields;
+    }
+    write_json(refusal, out);
 }
 
 #[cfg(test)]

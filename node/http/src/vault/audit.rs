@@ -16,7 +16,8 @@ use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::redaction::vault_path_or_placeholder;
-use node_domain::{Command, Rejection};
+use node_domain::rejection::Access;
+use node_domain::{Command, Rejection, RejectionKind};
 use node_services::request::Caller;
 use proto::v1;
 
@@ -124,16 +125,14 @@ impl Vault {
         let token = view.state.authenticate(credential.as_ref(), address, now).ok()?;
         let env = (!environment.is_empty()).then(|| EnvironmentName::parse(environment)).transpose().ok()?;
         let access = call.access(token, now);
-        match view.state.authorize(&access, Capability::parse(capability).ok()?, env.as_ref(), path) {
-            // The reason may quote a part of the path.
-            Err(Rejection::Denied { capability, .. }) if vault_path_or_placeholder(path) != path => {
-                Some(Denial::for_request(&capability, node_domain::rejection::NO_RULE))
-            }
-            Err(Rejection::Denied { capability, subject, why, .. }) => {
-                Some(Denial { capability, environment: environment.to_owned(), subject, why })
-            }
-            _ => None,
+        let rejection = view.state.authorize(&access, Capability::parse(capability).ok()?, env.as_ref(), path).err()?;
+        let Access { capability, subject, .. } = rejection.denied_access()?;
+        // The reason may quote a part of the path.
+        if vault_path_or_placeholder(path) != path {
+            let cause = Rejection::no_rule(Access::default());
+            return Some(Denial { cause, ..Denial::for_request(&capability, "") });
         }
+        Some(Denial { capability, environment: environment.to_owned(), subject, cause: rejection })
     }
 
     /// Catches up with the leader, because a permission may have just been granted through another node.
@@ -145,7 +144,7 @@ impl Vault {
     }
 
     fn to_rejection(&self, call: &Call, target: &mut RequestSummary, denial: Denial) -> Rejection {
-        let Denial { capability, environment, subject, why } = denial;
+        let Denial { capability, environment, subject, cause } = denial;
         let view = self.services.view();
         let (credential, _) = call.token_and_ip();
         let token = credential.and_then(|hash| view.state.token(&hash));
@@ -161,8 +160,8 @@ impl Vault {
             VAULT_ENV => format!("the environment {VAULT_ENV}"),
             name => name.to_owned(),
         };
-        let why = format!("{why} ({})", target.request);
-        Rejection::Denied { principal, capability, subject: target.subject.clone(), environment: scope, why }
+        let access = Access { principal, capability, subject: target.subject.clone(), environment: scope };
+        cause.with_access(|denied| *denied = access).with_detail(&format!(" ({})", target.request))
     }
 
     pub(super) fn caller(&self, call: &Call, target: &RequestSummary) -> (Caller, v1::GetRequest) {
@@ -176,7 +175,9 @@ impl Vault {
         async move {
             let (caller, _) = self.caller(call, &target);
             match self.services.try_submit(&caller, &target, Err(rejection)).await? {
-                Err(first @ (Rejection::NotAuthenticated | Rejection::Throttled { .. })) => Err(Refused::from(first).into()),
+                Err(first) if matches!(first.kind(), RejectionKind::Unauthenticated | RejectionKind::Throttled) => {
+                    Err(Refused::from(first).into())
+                }
                 _ => Ok(()),
             }
         }
@@ -187,13 +188,15 @@ impl Vault {
 impl Refusal {
     /// The refusal of a caller who lacks a permission.
     pub(super) fn denied(denial: Denial) -> Refusal {
-        Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denial.why)]).with_denial(denial)
+        Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denial.cause.explanation())])
+            .with_denial(denial)
     }
 }
 
 impl Denial {
     /// A denial of the request as a whole, not by a single rule. The record names the request's path.
     pub(super) fn for_request(capability: &str, why: impl Into<String>) -> Denial {
-        Denial { capability: capability.to_owned(), environment: String::new(), subject: String::new(), why: why.into() }
+        let cause = Rejection::denied(Access::default(), why);
+        Denial { capability: capability.to_owned(), environment: String::new(), subject: String::new(), cause }
     }
 }

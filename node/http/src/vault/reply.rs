@@ -6,9 +6,10 @@ use axum::body::{Body, Bytes};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use node_core::status::{Refused, http_status};
+use node_core::status::{CODE_METADATA, Refused, code_of, http_status, reason_of};
 use node_domain::ids::{EnvironmentName, SecretId, Stamp};
 use node_domain::redaction::vault_path_or_placeholder;
+use node_domain::{Reason, Rejection};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tonic::{Code, Status};
@@ -185,6 +186,8 @@ pub(super) struct Refusal {
     pub(super) is_from_service: bool,
     /// The permission that this API found missing. It is recorded if the request ends with this refusal.
     pub(super) denial: Option<Box<Denial>>,
+    /// The code of the service's error, for the header `holdfast-code`.
+    pub(super) reason_code: Option<Box<HeaderValue>>,
 }
 
 /// A missing permission. An empty environment means the system scope.
@@ -193,7 +196,8 @@ pub(super) struct Denial {
     pub(super) capability: String,
     pub(super) environment: String,
     pub(super) subject: String,
-    pub(super) why: String,
+    /// A denial that says why. The other fields replace what it says was denied.
+    pub(super) cause: Rejection,
 }
 
 impl Refusal {
@@ -208,6 +212,7 @@ impl Refusal {
             is_cas_mismatch: false,
             is_from_service: false,
             denial: None,
+            reason_code: None,
         }
     }
 
@@ -306,12 +311,13 @@ impl From<Status> for Refusal {
         let message = status.message();
         let message = if code == StatusCode::FORBIDDEN { format!("permission denied: {message}") } else { message.to_owned() };
         // The request names a policy that does not exist. Clients would take a 404 to mean that the path does not.
-        let code =
-            if node_core::status::is_case(&status, node_core::status::MISSING_POLICY) { StatusCode::BAD_REQUEST } else { code };
+        let lacks_policy = matches!(reason_of(&status), Some(Reason::Missing { kind, .. }) if kind == "policy");
+        let code = if lacks_policy { StatusCode::BAD_REQUEST } else { code };
+        let reason_code = HeaderValue::from_str(code_of(&status)).ok().map(Box::new);
         let retry_ms =
             status.metadata().get(node_core::status::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
         let retry_seconds = retry_ms.map(|ms| ms.div_ceil(1000));
-        Refusal { retry_seconds, ..Refusal::new(code, vec![message]).recorded_by_service() }
+        Refusal { retry_seconds, reason_code, ..Refusal::new(code, vec![message]).recorded_by_service() }
     }
 }
 
@@ -323,7 +329,7 @@ impl From<Refused> for Refusal {
 
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
-        let Refusal { code, errors, data, warnings, retry_seconds, .. } = self;
+        let Refusal { code, errors, data, warnings, retry_seconds, reason_code, .. } = self;
         let body = match data {
             Some(data) => Envelope { data, warnings, ..Envelope::default() }.into_json(),
             None => json!({ "errors": errors }),
@@ -331,6 +337,9 @@ impl IntoResponse for Refusal {
         let mut response = json_response(code, &body);
         if let Some(seconds) = retry_seconds {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds));
+        }
+        if let Some(code) = reason_code {
+            response.headers_mut().insert(CODE_METADATA, *code);
         }
         response
     }
@@ -366,7 +375,6 @@ pub(super) fn internal_error(why: &str) -> Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_domain::Rejection;
 
     #[test]
     fn refusals_have_the_statuses_that_clients_of_vault_know() {

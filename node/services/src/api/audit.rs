@@ -255,6 +255,7 @@ fn to_proto(leaf: &Bytes) -> Reply<v1::AuditRecord> {
         version: leaf.version,
         outcome: leaf.outcome.word().to_owned(),
         reason: leaf.reason.to_owned(),
+        reason_code: detail::reason_code(&leaf),
         request_id: leaf.request.to_vec().into(),
         secret_id: leaf.secret,
         accessor: if leaf.accessor == [0; 12] { String::new() } else { Accessor(leaf.accessor).to_string() },

@@ -13,7 +13,7 @@ use node_domain::limits;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::sealed::Payload;
-use node_domain::{Command, CommandReply, Rejection};
+use node_domain::{Command, CommandReply, Reason, Rejection, RejectionKind};
 use proto::v1;
 use std::sync::Arc;
 use storage::materialized::MaterializedError;
@@ -21,6 +21,7 @@ use storage_crypto::secret_bytes::SecretBytes;
 
 /// The maximum plaintext size of one response.
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
+const TOO_LARGE: Reason = Reason::ResponseTooLarge { bytes_max: RESPONSE_BYTES_MAX as u64 };
 
 impl ServiceContext {
     pub async fn get(&self, caller: &Caller, message: &v1::GetRequest) -> Reply<v1::GetResponse> {
@@ -65,7 +66,7 @@ impl ServiceContext {
                 };
             // A deleted secret is not an error here, but the permission to read it is still checked.
             let refused = readable_versions(done.reply)?.into_iter().filter_map(Result::err);
-            if let Some(denied) = refused.into_iter().find(|refused| !matches!(refused, Rejection::NotReadable { .. })) {
+            if let Some(denied) = refused.into_iter().find(|refused| refused.kind() != RejectionKind::NotReadable) {
                 return Ok(Err(denied));
             }
         }
@@ -91,7 +92,7 @@ impl ServiceContext {
         let readables = readable_versions(done.reply)?;
         let sizes = readables.iter().flatten().map(|readable| readable.version.seal.size_bytes as usize);
         if sizes.sum::<usize>() > RESPONSE_BYTES_MAX {
-            return Err(Refused::resource_exhausted(too_large()));
+            return Err(Refused::with_reason(Code::ResourceExhausted, TOO_LARGE));
         }
         let mut results = Vec::with_capacity(message.items.len());
         for readable in readables {
@@ -123,7 +124,7 @@ impl ServiceContext {
         let permitted = items
             .iter()
             .filter(|(path, _)| view.state.evaluate(&access, Capability::Read, Some(environment), path.as_str()).is_allowed());
-        if permitted.filter_map(size).sum::<usize>() > RESPONSE_BYTES_MAX { Err(Rejection::Limit(too_large())) } else { Ok(()) }
+        if permitted.filter_map(size).sum::<usize>() > RESPONSE_BYTES_MAX { Err(TOO_LARGE.into()) } else { Ok(()) }
     }
 
     /// Decrypts a version whose read has been recorded. If the local copy is damaged, fetches it from another member.
@@ -252,11 +253,6 @@ impl ServiceContext {
     }
 }
 
-/// Clients recognize this refusal by the word "fewer".
-fn too_large() -> String {
-    format!("the requested values exceed {RESPONSE_BYTES_MAX} bytes in total: request fewer at once")
-}
-
 fn parse_get(message: &v1::GetRequest) -> Result<Command, Rejection> {
     Ok(Command::Read {
         environment: EnvironmentName::parse(&message.environment)?,
@@ -288,11 +284,7 @@ pub(crate) fn readable_versions(reply: CommandReply) -> Result<Vec<Result<Readab
 pub(crate) fn batch_result(outcome: Reply<v1::GetResponse>) -> v1::GetManyResult {
     let result = match outcome {
         Ok(found) => v1::get_many_result::Result::Found(found),
-        Err(refused) => refusal(refused.code(), refused.to_string()),
+        Err(refused) => v1::get_many_result::Result::Refused(refused.into()),
     };
     v1::GetManyResult { result: Some(result) }
-}
-
-fn refusal(code: Code, message: String) -> v1::get_many_result::Result {
-    v1::get_many_result::Result::Refused(v1::Refusal { code: code as i32, message })
 }

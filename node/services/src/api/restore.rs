@@ -73,7 +73,7 @@ pub(crate) async fn restore(
     events: &EventSender,
 ) -> Result<(), Refused> {
     let location =
-        manager.location().ok_or_else(|| Refused::failed_precondition("this node has no backup location: set backup.to"))?;
+        manager.location().ok_or_else(|| Refused::no_backup_location("this node has no backup location: set backup.to"))?;
     let at = match (message.at_revision, message.at_time_us) {
         // Default to the newest snapshot: the continuous backup already contains the mistake that is to be undone.
         (0, 0) => manager

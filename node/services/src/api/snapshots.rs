@@ -240,9 +240,8 @@ fn json(entry: &Entry) -> Bytes {
 
 fn to_api_error(error: BackupError) -> Refused {
     match error {
-        BackupError::NoLocation
-        | BackupError::NotOwner(_)
-        | BackupError::Store(StoreError::Unmounted(_) | StoreError::BuiltWithoutS3) => {
+        BackupError::NoLocation => Refused::no_backup_location(error.to_string()),
+        BackupError::NotOwner(_) | BackupError::Store(StoreError::Unmounted(_) | StoreError::BuiltWithoutS3) => {
             Refused::failed_precondition(error.to_string())
         }
         BackupError::NotLive(not_live) => not_live.into(),

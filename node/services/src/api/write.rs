@@ -15,7 +15,7 @@ use node_domain::policy::Capability;
 use node_domain::sealed::{RuleCheck, Sealed, StoredValueCheck};
 use node_domain::secret::{Secret, SecretType, Version, VersionState};
 use node_domain::state::EnvironmentMetadata;
-use node_domain::{Command, Rejection};
+use node_domain::{Command, Reason, Rejection, RejectionKind};
 use prost::Message;
 use proto::v1;
 use storage::materialized::MaterializedError;
@@ -35,8 +35,9 @@ impl ServiceContext {
                 return Ok(());
             }
             match authorize(Capability::Update) {
-                Err(Rejection::Denied { principal, subject, environment, why, .. }) => authorize(Capability::Create)
-                    .map_err(|_| Rejection::Denied { principal, capability: "write".into(), subject, environment, why }),
+                Err(denial) if denial.kind() == RejectionKind::Denied => {
+                    authorize(Capability::Create).map_err(|_| denial.with_access(|access| access.capability = "write".into()))
+                }
                 other => other,
             }
         };
@@ -406,8 +407,7 @@ fn find_version(
 /// Converts an encryption or decryption error into a rejection: a sealed environment, or else a node fault.
 pub fn crypto_rejection(error: BarrierError) -> Rejection {
     if let BarrierError::Sealed { environment } = &error {
-        let hint = format!(": run holdfast env unseal {environment}");
-        return Rejection::Sealed { what: format!("environment {environment}"), hint };
+        return Reason::SealedEnvironment { environment: environment.to_string() }.into();
     }
     drop(Refused::fault("encrypt or decrypt a value", &error));
     Rejection::NodeFault(error.to_string())

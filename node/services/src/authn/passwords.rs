@@ -4,9 +4,9 @@
 use super::queue::{Busy, LoginQueues, Waiter};
 use node_core::config::LoginConfig;
 use node_core::unauthenticated::threads;
-use node_domain::Rejection;
 use node_domain::identity::{INVITATION_SALT, PasswordHash};
 use node_domain::ids::TokenHash;
+use node_domain::{Reason, Rejection};
 use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::password::{self, PasswordCosts};
 use zeroize::Zeroizing;
@@ -97,7 +97,7 @@ impl Passwords {
 
 /// `proto_client::names_overload` looks for these words.
 fn busy(Busy: Busy) -> Rejection {
-    Rejection::Throttled { what: "this node is checking too many passwords at once".into(), retry_ms: RETRY_MS }
+    Reason::PasswordOverload { retry_ms: RETRY_MS }.into()
 }
 
 /// Checks the strength of a new password. The error never quotes it.
@@ -170,7 +170,7 @@ mod tests {
         let at = |address: &str| Waiter::new(address.parse().ok(), Duration::ZERO);
         let _own =
             join_all((0..PER_NETWORK_MAX).map(|_| passwords.by_network.wait("passwords from 2001:db8::", waiter_at(None)))).await;
-        assert!(matches!(passwords.verify("whatever it is", None, at("2001:db8::2")).await, Err(Rejection::Throttled { .. })));
+        assert_eq!(passwords.verify("whatever it is", None, at("2001:db8::2")).await.unwrap_err().code(), "password-overload");
         assert!(passwords.verify("whatever it is", None, at("2001:db8:0:1::1")).await.is_ok());
     }
 }

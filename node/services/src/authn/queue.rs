@@ -3,12 +3,12 @@
 //! Unauthenticated clients cause this work, so only a few requests run at once. Each provider has its own queue: a slow one delays no other.
 
 use node_core::network::{Network, network};
-use node_core::status::Refused;
+use node_core::status::{Code, Refused};
 use node_core::unauthenticated::CONNECTIONS_MAX;
 use node_core::unauthenticated::rate_limit::{Buckets, Rate};
 use node_core::unauthenticated::slots::SlotPool;
-use node_domain::Rejection;
 use node_domain::ids::BadName;
+use node_domain::{Reason, Rejection};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -67,10 +67,7 @@ impl Busy {
 
 impl From<Busy> for Refused {
     fn from(Busy: Busy) -> Refused {
-        // `proto_client::names_overload` looks for these words.
-        Refused::unavailable(
-            "this node or the identity provider is too busy to verify the login; try again. The node's log has the cause",
-        )
+        Refused::with_reason(Code::Unavailable, Reason::LoginOverload {})
     }
 }
 

@@ -4,7 +4,9 @@
 use futures::{StreamExt, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt, BodyStream, Full, StreamBody};
+use node_core::status::{Code, Refused};
 use node_core::unauthenticated::{FIELDS_MAX, MESSAGE_BYTES_MAX, MESSAGE_TIMEOUT, VALUES_MAX};
+use node_domain::Reason;
 use std::future::ready;
 use tokio::time::Instant;
 use tonic::Status;
@@ -42,11 +44,9 @@ impl ReadOutcome {
         match self {
             ReadOutcome::Complete => None,
             ReadOutcome::TooLarge => {
-                let max_kib = MESSAGE_BYTES_MAX >> 10;
-                let message = format!(
-                    "no valid token was given: an unauthenticated request can have at most {max_kib} KiB and {VALUES_MAX} values"
-                );
-                Some(Status::unauthenticated(message))
+                let reason =
+                    Reason::UnauthenticatedTooLarge { bytes_max: MESSAGE_BYTES_MAX as u64, values_max: VALUES_MAX as u64 };
+                Some(Refused::with_reason(Code::Unauthenticated, reason).into())
             }
             ReadOutcome::TimedOut => {
                 Some(Status::deadline_exceeded(format!("the message did not arrive within {} s", MESSAGE_TIMEOUT.as_secs())))

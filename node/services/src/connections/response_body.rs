@@ -4,8 +4,10 @@ use super::ClientState;
 use futures::stream;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
+use node_core::status::{Code, Refused};
 use node_core::unauthenticated::RESPONSE_TIMEOUT;
 use node_core::unauthenticated::slots::{BusyGuard, SlotGuard, SlotPool};
+use node_domain::Reason;
 use std::sync::Arc;
 use tokio::task::AbortHandle;
 use tonic::Status;
@@ -44,7 +46,7 @@ impl GuardedBody {
 
 /// Returns the error for a call that was evicted to free its slot.
 pub(super) fn evicted_error() -> Status {
-    Status::resource_exhausted("too many unauthenticated requests are in progress, so this one was dropped: try again")
+    Refused::with_reason(Code::ResourceExhausted, Reason::UnauthenticatedOverload {}).into()
 }
 
 /// Response bytes, which are dropped once they have been sent.

@@ -7,7 +7,7 @@ use node_core::status::Refused;
 use node_domain::command::Attempt;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
-use node_domain::{Command, Event, Head, Rejection, State};
+use node_domain::{Command, Event, Head, Rejection, RejectionKind, State};
 use parking_lot::Mutex;
 use proto::v1;
 use std::sync::Arc;
@@ -162,7 +162,9 @@ impl ServiceContext {
         match (&decided, report) {
             (Ok(_), Some(report)) => edit.finish(report, true),
             (Ok(done), None) => edit.finish(edit.report(caller, before, &done.view).await?, true),
-            (Err(Rejection::Conflict { .. }), Some(_)) => *edit.outcome.lock() = Some(EditOutcome::Conflict),
+            (Err(rejection), Some(_)) if rejection.kind() == RejectionKind::Conflict => {
+                *edit.outcome.lock() = Some(EditOutcome::Conflict)
+            }
             (Err(_), _) => {}
         }
         Ok(decided)

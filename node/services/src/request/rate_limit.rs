@@ -9,8 +9,8 @@ use node_core::config::LimitsConfig;
 use node_core::engine::View;
 use node_core::network::Network;
 use node_core::unauthenticated::rate_limit::{Buckets, Rate};
-use node_domain::Rejection;
 use node_domain::ids::{EnvironmentName, PrincipalName};
+use node_domain::{Reason, Rejection};
 use parking_lot::Mutex;
 use std::hash::Hash;
 use std::time::Duration;
@@ -95,7 +95,7 @@ impl Throttle {
         metrics::counter!("holdfast_throttled_total").increment(1);
         let is_recorded = self.recorded.as_ref().is_some_and(|recorded| take(recorded, client, 1.0).is_none());
         let retry_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
-        Box::new(Throttled { rejection: Rejection::Throttled { what, retry_ms }, is_recorded })
+        Box::new(Throttled { rejection: Reason::RateLimit { detail: what, retry_ms }.into(), is_recorded })
     }
 }
 

@@ -16,7 +16,7 @@ use node_core::unauthenticated::rate_limit::{Buckets, Exhausted, NetworkLimiter,
 use node_domain::identity::LoginCommand;
 use node_domain::ids::TokenHash;
 use node_domain::operation::Operation;
-use node_domain::{Command, CommandReply, Rejection};
+use node_domain::{Command, CommandReply, Rejection, RejectionKind};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -309,9 +309,9 @@ fn is_genuine(command: &Command, rejection: &Rejection) -> bool {
         }
         // The node may not know the newest version of the pipeline yet.
         LoginCommand::Pipeline(request) => {
-            request.verdict.is_ok() || matches!(rejection, Rejection::Limit(_) | Rejection::Conflict { .. })
+            request.verdict.is_ok() || matches!(rejection.kind(), RejectionKind::Limit | RejectionKind::Conflict)
         }
-        _ => matches!(rejection, Rejection::Limit(_)),
+        _ => rejection.kind() == RejectionKind::Limit,
     }
 }
 

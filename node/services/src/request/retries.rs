@@ -5,7 +5,7 @@ use super::{Caller, Committed, RequestScope, ServiceContext};
 use node_core::status::Refused;
 use node_domain::command::Attempt;
 use node_domain::operation::FINAL_ANSWERS_LEVEL;
-use node_domain::{Command, Rejection, State};
+use node_domain::{Command, Rejection, RejectionKind, State};
 use std::mem::discriminant;
 use storage::injected_bugs;
 
@@ -78,7 +78,7 @@ impl ServiceContext {
             let command = build().await;
             match self.try_submit(retrying.as_ref().unwrap_or(caller), request, command).await? {
                 Err(Rejection::RulesMoved { .. }) => {}
-                Err(Rejection::Conflict { .. }) if after_conflict => {}
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && after_conflict => {}
                 decided => return decided.map_err(|rejection| self.refusal(caller, rejection)),
             }
         }

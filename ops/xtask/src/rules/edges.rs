@@ -33,6 +33,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         "node-core",
         Some(&[
             "proto",
+            "proto-reason",
             "proto-record",
             "proto-text",
             "storage",

@@ -12,7 +12,7 @@ use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::policy::vault_settings::SSH;
 use node_domain::state::MountTtls;
-use node_domain::{CommandReply, Rejection};
+use node_domain::{CommandReply, Rejection, RejectionKind};
 use node_services::api::convert;
 use node_services::api::transit::decrypt_version;
 use node_services::request::{ATTEMPTS_MAX, Call, Caller, Committed, Reply};
@@ -76,7 +76,7 @@ impl SshService {
             };
             match (self.0.try_submit(&caller, &message, Ok(ssh(command))).await?, role) {
                 // The role was changed meanwhile.
-                (Err(Rejection::Conflict { .. }), _) if tries > 0 => {}
+                (Err(rejection), _) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
                 (Err(rejection), _) => return Err(rejection.into()),
                 (Ok(committed), Some(role)) => break (role, committed),
                 (Ok(_), None) => {

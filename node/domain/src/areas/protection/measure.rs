@@ -2,7 +2,6 @@
 
 use super::{Action, RuleKind};
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
-use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 
 /// One action of a rule, applied to one principal or environment. It expires at `ends`, whether or not that is recorded yet.
@@ -51,31 +50,5 @@ impl Measure {
     #[must_use]
     pub fn is_active(&self, now: Stamp) -> bool {
         self.closure.is_none() && now < self.ends
-    }
-}
-
-/// Why protection denies a request that the policies allow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Restriction {
-    /// The principal is suspended.
-    Suspended,
-    /// It has reached the limit on distinct secrets.
-    LimitReached,
-}
-
-impl Restriction {
-    /// How the `why` of its denial begins. Stored denials are recognized by it, so it never changes.
-    pub(crate) fn message_prefix(self) -> &'static str {
-        match self {
-            Restriction::Suspended => "the principal is suspended",
-            Restriction::LimitReached => "the limit on distinct secrets is reached",
-        }
-    }
-
-    /// The restriction behind a denial, if there is one.
-    #[must_use]
-    pub fn from_rejection(rejection: &Rejection) -> Option<Restriction> {
-        let Rejection::Denied { why, .. } = rejection else { return None };
-        [Restriction::Suspended, Restriction::LimitReached].into_iter().find(|kind| why.starts_with(kind.message_prefix()))
     }
 }

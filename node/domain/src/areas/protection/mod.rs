@@ -20,7 +20,7 @@ pub use command::{measure_path, rule_path};
 pub use event::ProtectionEvent;
 pub use finding::{Escalation, Finding};
 pub use limits::*;
-pub use measure::{Closure, Measure, Restriction};
+pub use measure::{Closure, Measure};
 pub use read_counts::ReadCounts;
 pub use rule::{Action, Rule, RuleKind};
 pub use rule_change::RuleChange;

@@ -161,10 +161,11 @@ fn permit(
         permit = ctx.check_unconditional(Capability::Read, environment, Scope::Path(secret.path.as_str()));
     }
     // The caller did not name this path, and may not be allowed to list it.
-    if let (Err(Rejection::Denied { subject, .. }), Scope::Prefix(_)) = (&mut permit, scope)
+    if permit.is_err()
+        && matches!(scope, Scope::Prefix(_))
         && !ctx.state.list_filter(&ctx.access(), environment).allows(secret.path.as_str())
     {
-        *subject = "an affected secret".to_owned();
+        permit = permit.map_err(|denial| denial.with_access(|access| access.subject = "an affected secret".to_owned()));
     }
     permit.map_err(|rejection| rejection.with_detail(&destination.explanation()))
 }

@@ -9,7 +9,7 @@ use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation};
-use crate::rejection::Rejection;
+use crate::rejection::{Access, Reason, Rejection};
 use crate::state::State;
 use crate::token::Token;
 use std::collections::HashMap;
@@ -162,8 +162,12 @@ fn rejection_alert(
     operation: Operation,
     rejection: &Rejection,
 ) -> Option<Event> {
-    match rejection {
-        Rejection::Violation { principal, subject, environment, .. } => {
+    let throttled = |what: &str| {
+        let who = token.map_or("an unauthenticated client", |token| token.principal.as_str());
+        alert(state, AlertKind::Throttled, Severity::Warning, who, what.to_owned())
+    };
+    match (rejection.reason(), rejection.unrecorded()) {
+        (Some(Reason::NoAccess { principal, subject, environment, .. }), _) => {
             let topic = format!("{principal} in {environment}");
             let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
             let earlier = state.guard.outbox.find_duplicate(AlertKind::Violation, &topic, now);
@@ -180,18 +184,16 @@ fn rejection_alert(
             let is_note = is_mistake && !is_persistent;
             alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &topic, text)
         }
-        Rejection::Denied { principal, subject, environment, .. }
-            if operation == Operation::SecretRead && token.is_some_and(|token| is_stray_read(state, token, rejection)) =>
-        {
+        _ if operation == Operation::SecretRead && token.is_some_and(|token| is_stray_read(state, token, rejection)) => {
+            let Access { principal, subject, environment, .. } = rejection.denied_access()?;
             // Use a separate subject, so that these denials do not add to the count that makes a violation alert critical.
             let text = format!("{principal} tried to read {subject} in {environment}, where it may read no values");
             alert(state, AlertKind::Violation, Severity::Note, &format!("{principal} reading in {environment}"), text)
         }
-        Rejection::Throttled { what, .. } => {
-            let who = token.map_or("an unauthenticated client", |token| token.principal.as_str());
-            alert(state, AlertKind::Throttled, Severity::Warning, who, what.clone())
-        }
-        Rejection::AgainstRule { path, environment, rule, .. } => {
+        (Some(Reason::RateLimit { detail, .. }), _) => throttled(&detail),
+        (Some(Reason::PasswordOverload { .. }), _) => throttled("this node is checking too many passwords at once"),
+        (_, Rejection::Throttled { what, .. }) => throttled(what),
+        (_, Rejection::AgainstRule { path, environment, rule, .. }) => {
             let who = token.map_or("somebody", |token| token.principal.as_str());
             let text = format!("{who} tried to put a value at {environment}:{path} that rule {rule} refuses");
             alert(state, AlertKind::Governance, Severity::Note, &format!("{who}: rule {rule}"), text)

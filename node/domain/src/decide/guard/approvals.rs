@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::guard::{AlertKind, Promotion, Severity};
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
 use crate::policy::{Capability, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use crate::rotation::Emergency;
 use crate::state::State;
 use crate::token::Token;
@@ -24,27 +24,40 @@ pub struct Approvals<'a> {
 }
 
 impl Approvals<'_> {
-    /// Refuses `what` if too few are valid.
-    pub(in crate::decide) fn require(self, state: &State, what: String, needed: u32) -> Result<(), Rejection> {
-        let Approvals { valid, lapsed } = self;
-        if valid.len() >= needed as usize {
-            return Ok(());
+    /// Refuses the promotion with this id if too few are valid.
+    fn require_for_promotion(self, state: &State, id: u64, needed: u32) -> Result<(), Rejection> {
+        let approvals = self.valid.len() as u64;
+        let Some(detail) = self.explain_shortfall(state, needed) else { return Ok(()) };
+        Err(Reason::UnapprovedPromotion { id, approvals, needed: needed.into(), detail }.into())
+    }
+
+    /// Refuses the change request with this id if too few are valid.
+    pub(in crate::decide) fn require_for_change(self, state: &State, id: u64, needed: u32) -> Result<(), Rejection> {
+        let approvals = self.valid.len() as u64;
+        let Some(detail) = self.explain_shortfall(state, needed) else { return Ok(()) };
+        Err(Reason::UnapprovedChange { id, approvals, needed: needed.into(), detail }.into())
+    }
+
+    /// `None` if enough are valid. Otherwise it names those whose approvals have lapsed, if any.
+    fn explain_shortfall(self, state: &State, needed: u32) -> Option<String> {
+        if self.valid.len() >= needed as usize {
+            return None;
         }
-        let mut found = format!("{} of {needed} approvals", valid.len());
-        if !lapsed.is_empty() {
-            let who: Vec<_> = lapsed.into_iter().map(|who| state.label(who)).collect();
-            found += &format!(" ({} approved it but no longer has permission to)", who.join(", "));
-        }
-        Err(Rejection::Conflict { path: what, found, expected: "approved".into() })
+        let who: Vec<_> = self.lapsed.into_iter().map(|who| state.label(who)).collect();
+        Some(if who.is_empty() {
+            String::new()
+        } else {
+            format!(" ({} approved it but no longer has permission to)", who.join(", "))
+        })
     }
 }
 
 impl RequestContext<'_> {
     /// Checks that a promotion has as many valid approvals as its target environment requires.
     pub(super) fn check_approved(&self, plan: &Promotion) -> Result<(), Rejection> {
-        self.state.approvals(plan, self.context.stamp).require(
+        self.state.approvals(plan, self.context.stamp).require_for_promotion(
             self.state,
-            format!("promotion {}", plan.id),
+            plan.id,
             self.state.approvals_needed(plan),
         )
     }

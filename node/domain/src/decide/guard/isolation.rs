@@ -3,7 +3,7 @@
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{AccessContext, Capability};
-use crate::rejection::{NO_RULE, Rejection};
+use crate::rejection::{Access, Reason, Rejection, RejectionKind};
 use crate::state::State;
 use crate::token::Token;
 
@@ -31,13 +31,13 @@ pub(crate) fn classify_denial(
     subject: &str,
     rejection: Rejection,
 ) -> Rejection {
-    let is_violation = matches!(rejection, Rejection::Denied { .. })
+    let is_violation = rejection.kind() == RejectionKind::Denied
         && state.environments.contains_key(environment)
         && !state.has_any_access(access.token, environment)
         && (access.is_out_of_scope(Some(environment)) || !state.acl_reaches(access.token, environment))
         && state.environments.keys().any(|other| other != environment && state.has_any_access(access.token, other));
     if !is_violation {
-        let lacks_rule = matches!(&rejection, Rejection::Denied { why, .. } if why == NO_RULE);
+        let lacks_rule = matches!(rejection.reason(), Some(Reason::NoRule { detail, .. }) if detail.is_empty());
         if lacks_rule
             && is_stray_read(state, access.token, &rejection)
             && let Some(own) = readable_in(state, access, environment, subject)
@@ -46,22 +46,20 @@ pub(crate) fn classify_denial(
         }
         return rejection;
     }
-    Rejection::Violation {
+    Rejection::from(Reason::NoAccess {
         principal: access.token.principal.to_string(),
         subject: subject.to_owned(),
         environment: environment.to_string(),
-        hint: readable_in(state, access, environment, subject)
-            .map(|own| format!(": the one for {own} is {own}:{subject}"))
-            .unwrap_or_default(),
-    }
+        readable_in: readable_in(state, access, environment, subject).map(|own| own.to_string()).unwrap_or_default(),
+    })
 }
 
 /// Whether this denies a read in an environment where the token may read nothing, although it may read in another.
 ///
 /// A developer who lists and approves in production is an example. That stays a denial, so no detection rule counts it as a violation.
 pub(super) fn is_stray_read(state: &State, token: &Token, rejection: &Rejection) -> bool {
-    let Rejection::Denied { capability, environment, .. } = rejection else { return false };
-    let Ok(requested) = EnvironmentName::parse(environment) else { return false };
+    let Some(Access { capability, environment, .. }) = rejection.denied_access() else { return false };
+    let Ok(requested) = EnvironmentName::parse(&environment) else { return false };
     let reads = |name: &EnvironmentName| state.grants_of(token).estimate_in(name).has(Capability::Read);
     capability == Capability::Read.word()
         && state.members().level() >= APPROVALS_LEVEL

@@ -11,7 +11,7 @@ use crate::limits;
 use crate::operation::{FOLDERS_LEVEL, Operation};
 use crate::policy::Capability;
 use crate::quantity;
-use crate::rejection::Rejection;
+use crate::rejection::{Access, Reason, Rejection};
 use crate::sealed::Sealed;
 use crate::secret::MetadataPatch;
 use proto_record::codec;
@@ -92,7 +92,7 @@ impl RequestContext<'_> {
         let is_protected = self.state.areas.changes.approvals_for(&plan.to, plan.items_to_write().map(|item| &item.to)) > 0;
         let same_person = self.why_not_independent("a promotion", &plan.requested_by, creators, plan.created, &plan.approved_by);
         if let Some(why) = same_person.or_else(|| approvers::why_unconfirmed(self).filter(|_| is_protected)) {
-            return Err(self.promotion_denied(plan, "approve", &why));
+            return Err(Reason::SamePerson { access: self.promotion_access(plan, "approve"), promotion: id, detail: why }.into());
         }
         let who = &self.token.principal;
         if plan.approved_by.iter().any(|other| self.state.are_one_person(who, other, self.context.stamp)) {
@@ -125,7 +125,8 @@ impl RequestContext<'_> {
     pub(super) fn cancel_promotion(&self, id: u64) -> DecideResult {
         let plan = self.open_promotion(id)?;
         if plan.requested_by != self.token.principal {
-            return Err(self.promotion_denied(plan, "cancel", "only the requester can cancel a promotion; others can reject it"));
+            let why = "only the requester can cancel a promotion; others can reject it";
+            return Err(Rejection::denied(self.promotion_access(plan, "cancel"), why));
         }
         Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], CommandReply::Done))
     }
@@ -224,9 +225,7 @@ impl RequestContext<'_> {
         let target = self.state.environment(to)?;
         for item in items {
             let stale = |environment: &EnvironmentName, path, found, expected| {
-                let name = |version: u64| if version == 0 { "absent".to_owned() } else { format!("v{version}") };
-                let path = format!("{environment}:{path}");
-                Err(Rejection::Conflict { path, found: name(found), expected: name(expected) })
+                Err(Reason::SecretVersion { path: format!("{environment}:{path}"), found, expected }.into())
             };
             let secret = source.secret(&item.from)?;
             if secret.newest != item.from_version {
@@ -258,13 +257,12 @@ impl RequestContext<'_> {
         Err(Rejection::Conflict { path: format!("promotion {id}"), found, expected })
     }
 
-    fn promotion_denied(&self, plan: &Promotion, capability: &str, why: &str) -> Rejection {
-        Rejection::Denied {
+    fn promotion_access(&self, plan: &Promotion, capability: &str) -> Access {
+        Access {
             principal: self.token.principal.to_string(),
             capability: capability.into(),
             subject: format!("promotion {}", plan.id),
             environment: plan.to.to_string(),
-            why: why.into(),
         }
     }
 }

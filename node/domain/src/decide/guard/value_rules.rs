@@ -125,8 +125,8 @@ impl State {
         let mut reuse_alert = None;
         for rule in rules.rules_for(environment, path, *kind) {
             if rule.is_too_long(*created, *expires) {
-                let max = rule.ttl_ms_max.unwrap_or(0);
-                return Err(violation(rule, format!("a version may be valid for {max} ms at most")));
+                let max = proto_time::duration::exact(rule.ttl_ms_max.unwrap_or(0));
+                return Err(violation(rule, format!("a version may be valid for {max} at most")));
             }
             match (reused_in, rule.reuse) {
                 // The error does not name the other environment, to which the writer may have no access.

@@ -8,7 +8,7 @@ use crate::ids::Accessor;
 use crate::limits::LOGIN_TTL_MS_MAX;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{Access, Rejection};
 use crate::token::Token;
 
 impl RequestContext<'_> {
@@ -21,12 +21,13 @@ impl RequestContext<'_> {
         let found = self.state.token_by_accessor(&accessor);
         let subject = found.map_or("", |token| token.principal.as_str());
         // The error reveals neither whether the token exists nor its owner.
-        self.permit_system(Capability::Tokens, subject).map_err(|_| Rejection::Denied {
-            principal: self.token.principal.to_string(),
-            capability: Capability::Tokens.word().into(),
-            subject: accessor.to_string(),
-            environment: "the system".into(),
-            why: crate::rejection::NO_RULE.into(),
+        self.permit_system(Capability::Tokens, subject).map_err(|_| {
+            Rejection::no_rule(Access {
+                principal: self.token.principal.to_string(),
+                capability: Capability::Tokens.word().into(),
+                subject: accessor.to_string(),
+                environment: "the system".into(),
+            })
         })?;
         found.ok_or_else(|| Rejection::not_found("token", accessor))
     }

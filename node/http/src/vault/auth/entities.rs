@@ -7,7 +7,7 @@ use crate::vault::mounts::accessor;
 use crate::vault::reply::Refusal;
 use node_core::status::Refused;
 use node_domain::Command;
-use node_domain::Rejection;
+use node_domain::RejectionKind;
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::entities::{AliasLogin, EntitiesSystemCommand, EntityId};
 use node_domain::command::SystemCommand;
@@ -70,7 +70,10 @@ pub(super) async fn link_principal(
     let outcome = vault.services.submit_system("login", command, TIMEOUT).await.map_err(Refused::from)?;
     match outcome.0.answer {
         // If another node was faster, a limit is reached or the name is invalid, the login proceeds without a new link.
-        Ok(_) | Err(Rejection::Exists { .. } | Rejection::Limit(_) | Rejection::Invalid(_)) => Ok(()),
+        Ok(_) => Ok(()),
+        Err(rejection) if matches!(rejection.kind(), RejectionKind::Exists | RejectionKind::Limit | RejectionKind::Invalid) => {
+            Ok(())
+        }
         Err(rejection) => Err(Refused::from(rejection).into()),
     }
 }

@@ -11,7 +11,7 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::entities::{Change, ENTITIES_FOLDER, Entities, EntitiesCommand, EntityId, GROUPS_FOLDER};
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
-use node_domain::{Command, Rejection};
+use node_domain::{Command, RejectionKind};
 use proto::v1;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,7 +96,7 @@ impl IdentityContext<'_> {
                         .try_submit(&caller.retrying_conflicts(retries > 0), &request, Ok(to_command(command)))
                         .await?
                     {
-                        Err(Rejection::Conflict { .. }) if retries > 0 => {}
+                        Err(rejection) if rejection.kind() == RejectionKind::Conflict && retries > 0 => {}
                         Err(rejection) => return Err(Refused::from(rejection).into()),
                         Ok(_) => return Ok(reply),
                     }

@@ -4,6 +4,7 @@ use crate::vault::call::{Call, Verb};
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::{BOOTSTRAP_TIMEOUT, Vault, client};
 use axum::http::StatusCode;
+use node_domain::Reason;
 use proto::v1;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -197,7 +198,9 @@ async fn unseal(call: &Call) -> Result<Reply, Refusal> {
     }
     match client!(call.requester(), seal_client::SealClient).unseal(request).await {
         // Vault accepts a repeated share without an error. It still uses up an unseal attempt.
-        Err(refusal) if !node_core::status::is_case(&refusal, node_core::status::REPEATED_SHARE) => return Err(refusal.into()),
+        Err(refusal) if !matches!(node_core::status::reason_of(&refusal), Some(Reason::RepeatedShare { .. })) => {
+            return Err(refusal.into());
+        }
         _ => {}
     }
     // Clients continue as soon as they get the response, so wait for unsealing to finish.

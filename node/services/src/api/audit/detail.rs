@@ -63,6 +63,14 @@ pub(super) fn to_json(leaf: &Leaf<'_>) -> String {
     if text.len() > BYTES_MAX { json!({ "omitted_bytes": text.len() }).to_string() } else { text }
 }
 
+/// Returns the code of a refusal. It is empty for other records, and for an event that this release cannot decode.
+pub(super) fn reason_code(leaf: &Leaf<'_>) -> String {
+    match (leaf.outcome != Outcome::Done).then(|| codec::decode::<Event>(Kind::Event, leaf.detail)) {
+        Some(Ok(Event::Refused { rejection, .. })) => rejection.code().to_owned(),
+        _ => String::new(),
+    }
+}
+
 /// Describes an administrative request. Its stored form is in the field `request`, which is omitted.
 fn admin_change(change: &AdminChange) -> Value {
     let request = &change.request;

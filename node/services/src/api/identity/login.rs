@@ -25,10 +25,10 @@ use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext, served};
 use checked_login::{CheckedLogin, is_overridden};
 use node_core::engine::barrier::new_token;
 use node_core::status::Refused;
-use node_domain::Rejection;
 use node_domain::identity::{Issuer, IssuerKeys, JwtLogin, LoginCommand, LoginFailure, MachineLogin, OWN_KEYS, PasswordLogin};
 use node_domain::ids::{Accessor, ClockTime, IdentityName, TokenHash};
 use node_domain::operation::Operation;
+use node_domain::{Rejection, RejectionKind};
 use proto::v1;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -251,11 +251,11 @@ impl LoginService {
             };
             let command = match command {
                 // The node is overloaded, and has not checked the password.
-                Err(busy @ Rejection::Throttled { .. }) if caller.check_admitted().is_ok() => break Err(busy),
+                Err(busy) if busy.kind() == RejectionKind::Throttled && caller.check_admitted().is_ok() => break Err(busy),
                 command => command,
             };
             match self.log_in(&caller, &message, command, &token).await? {
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
                 outcome => break outcome,
             }
         };
@@ -322,7 +322,7 @@ impl LoginService {
                 Err(unchecked) => (Err(unchecked.into_rejection()?), None, None),
             };
             match self.log_in(&caller, &message, command, &token).await? {
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
                 // The journal records an ordinary rejection, but the client may get a retryable error.
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     return Err(client_error.unwrap_or_else(|| rejection.into()));

@@ -10,7 +10,7 @@ use node_domain::areas::pki::{
 };
 use node_domain::ids::PkiName;
 use node_domain::operation::Operation;
-use node_domain::{CommandReply, Rejection};
+use node_domain::{CommandReply, Rejection, RejectionKind};
 use proto::v1;
 use std::sync::Arc;
 
@@ -100,7 +100,7 @@ impl PkiService {
                 .try_submit(&caller.retrying_conflicts(tries > 0), message as &(dyn RequestScope + Sync), proposal)
                 .await?
             {
-                Err(Rejection::Conflict { .. }) if tries > 0 => continue,
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => continue,
                 decided => decided.map_err(|rejection| self.0.refusal(caller, rejection))?,
             };
             // Only a first attempt gets a `Versions` reply. A retry returns the stored certificate.

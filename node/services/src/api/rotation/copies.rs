@@ -3,7 +3,7 @@
 use super::seen_by::SelectedVersion;
 use crate::request::{Caller, Committed};
 use node_core::status::Refused;
-use node_domain::Rejection;
+use node_domain::RejectionKind;
 use node_domain::State;
 use node_domain::areas::stores::CopyState;
 use node_domain::decide::{ValueAt, ValueCopy};
@@ -84,9 +84,9 @@ impl SeenValues {
         let lines = describe(caller, &self.query, &values, NAMED_IN_ERROR_MAX);
         let text = format!("{refused}; {}", lines.join("; "));
         match &refused {
-            Refused::Rejected(rejection) | Refused::Final { rejection, .. } if !lines.is_empty() => match **rejection {
-                Rejection::Invalid { .. } => Refused::invalid_argument(text),
-                Rejection::NotFound { .. } => Refused::not_found(text),
+            Refused::Rejected(rejection) | Refused::Final { rejection, .. } if !lines.is_empty() => match rejection.kind() {
+                RejectionKind::Invalid => Refused::invalid_argument(text),
+                RejectionKind::NotFound => Refused::not_found(text),
                 _ => refused,
             },
             _ => refused,

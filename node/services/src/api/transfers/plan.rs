@@ -10,7 +10,7 @@ use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::secret::Secret;
-use node_domain::{Command, CommandReply, Rejection, limits};
+use node_domain::{Command, CommandReply, Rejection, RejectionKind, limits};
 use prost::Message;
 use proto::v1;
 use proto_record::codec;
@@ -125,8 +125,8 @@ impl Transfer<'_> {
         let mut caller = self.caller.follow_up().with_operation(operation);
         // A denial ends the request, so it is recorded under the id that the caller's error shows.
         if matches!(
-            self.services.predict_rejection(&caller, &command),
-            Some(Rejection::Denied { .. } | Rejection::Violation { .. })
+            self.services.predict_rejection(&caller, &command).map(|rejection| rejection.kind()),
+            Some(RejectionKind::Denied | RejectionKind::Violation)
         ) {
             caller = self.with_new_deadline().with_operation(operation);
         }

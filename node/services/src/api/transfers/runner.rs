@@ -8,7 +8,7 @@ use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::guard::{GuardCommand, Promotion, PromotionItem};
 use node_domain::operation::{FOLDERS_LEVEL, Operation};
-use node_domain::{Command, Context, Rejection, limits};
+use node_domain::{Command, Context, Reason, Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
 
@@ -48,9 +48,12 @@ impl<'a> Runner<'a> {
             }
             outcome => return outcome,
         };
-        // The CLI recognizes a partial result by these words.
-        let progress = format!("{} of {} secrets are done", self.finished_items, self.plan.items.len());
-        Err(Refused::Plain(refused.code(), format!("{refused}. {progress}: repeat the request for the rest")).into())
+        let partial = Reason::PartialTransfer {
+            detail: refused.to_string(),
+            done: self.finished_items as u64,
+            total: self.plan.items.len() as u64,
+        };
+        Err(Refused::with_reason(refused.code(), partial).into())
     }
 
     async fn copy_or_move(&mut self) -> Result<(), TransferError> {

@@ -9,7 +9,7 @@ use crate::request::{Caller, Reply};
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::areas::transit::{KeyOperation, TransitCommand, TransitKey};
-use node_domain::{Rejection, limits};
+use node_domain::{Rejection, RejectionKind, limits};
 use proto::v1;
 use std::sync::Arc;
 
@@ -69,7 +69,10 @@ impl TransitService {
                 && self.is_current(caller, &*message, usage, &key).await
             {
                 return match self.0.try_submit(caller, &*message, Err(failure)).await? {
-                    Ok(_) | Err(Rejection::Invalid(_)) => Ok((results?, self.0.view().state.revision().0)),
+                    Ok(_) => Ok((results?, self.0.view().state.revision().0)),
+                    Err(rejection) if rejection.kind() == RejectionKind::Invalid => {
+                        Ok((results?, self.0.view().state.revision().0))
+                    }
                     Err(other) => Err(other.into()),
                 };
             }

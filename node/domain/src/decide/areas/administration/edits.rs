@@ -10,7 +10,7 @@ use crate::event::Event;
 use crate::limits;
 use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{PolicyView, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use crate::state::State;
 
 pub(super) fn edit(ctx: &RequestContext<'_>, edit: &PolicyEdit) -> Result<Vec<Event>, Rejection> {
@@ -19,7 +19,7 @@ pub(super) fn edit(ctx: &RequestContext<'_>, edit: &PolicyEdit) -> Result<Vec<Ev
     check_not_root(&name)?;
     let version = ctx.state.policy(&name).map_or(0, PolicyView::version);
     if let Some(expected) = if_version.filter(|expected| *expected != version) {
-        return Err(Rejection::conflict(&format!("policy {name}"), version, expected));
+        return Err(Reason::ObjectVersion { object: format!("policy {name}"), found: version, expected }.into());
     }
     let (events, _) = match rules {
         Some(rules) => ctx.write_policy(name, rules)?,

@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::limits;
 use crate::policy::Capability;
-use crate::rejection::{Rejection, SYSTEM};
+use crate::rejection::{Rejection, RejectionKind, SYSTEM};
 use crate::sealed::Sealed;
 
 pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, prepared: &[PreparedItem]) -> DecideResult {
@@ -108,9 +108,9 @@ pub(super) fn check_applicable(ctx: &RequestContext<'_>, request: &ChangeRequest
     if rules::may_override(ctx, request) {
         return Ok(());
     }
-    ctx.state.change_approvals(request, ctx.context.stamp).require(
+    ctx.state.change_approvals(request, ctx.context.stamp).require_for_change(
         ctx.state,
-        request.name(),
+        request.id,
         kinds::required_approvals(ctx.state, &request.change),
     )
 }
@@ -126,7 +126,7 @@ pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a 
     }
     match (kinds::permit_approval(ctx, request), kinds::permit_apply(ctx, request)) {
         (Ok(()), _) | (_, Ok(())) => Ok(request),
-        (Err(sealed @ Rejection::Sealed { .. }), _) | (_, Err(sealed @ Rejection::Sealed { .. })) => Err(sealed),
+        (Err(sealed), _) | (_, Err(sealed)) if sealed.kind() == RejectionKind::Sealed => Err(sealed),
         _ => Err(missing()),
     }
 }

@@ -12,7 +12,7 @@ use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::{AccessContext, Capability};
-use crate::rejection::Rejection;
+use crate::rejection::{Rejection, RejectionKind};
 use crate::state::State;
 use std::sync::Arc;
 
@@ -92,7 +92,11 @@ fn stored_versions(
     let current = match read(&item.path, None) {
         Ok(readable) => Ok(readable),
         // A patch contains the other fields of the current value, so it is not shown without that read.
-        Err(absent @ (Rejection::NotFound { .. } | Rejection::NotReadable { .. })) if item.step != Step::Patch => Err(absent),
+        Err(absent)
+            if matches!(absent.kind(), RejectionKind::NotFound | RejectionKind::NotReadable) && item.step != Step::Patch =>
+        {
+            Err(absent)
+        }
         Err(refusal) => return Err(refusal),
     };
     let source = match &item.step {

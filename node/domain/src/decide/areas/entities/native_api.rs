@@ -10,7 +10,7 @@ use crate::identity::Issuer;
 use crate::ids::PrincipalName;
 use crate::limits;
 use crate::policy::Capability;
-use crate::rejection::{ABSENT, Rejection};
+use crate::rejection::{Reason, Rejection};
 use crate::state::{State, has_groups};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -205,8 +205,7 @@ fn resolve(ctx: &RequestContext<'_>, is_group: bool, names: &[String]) -> Result
 fn check_version(command: &NamedCommand, found: Option<&Arc<Entry>>, expected: Option<u64>) -> Result<(), Rejection> {
     let found = found.map_or(0, |entry| entry.version);
     let Some(expected) = expected.filter(|expected| *expected != found) else { return Ok(()) };
-    let label = |version| if version == 0 { ABSENT.to_owned() } else { format!("v{version}") };
-    Err(Rejection::Conflict { path: command.subject(), found: label(found), expected: label(expected) })
+    Err(Reason::ObjectVersion { object: command.subject(), found, expected }.into())
 }
 
 fn put(found: Option<&Arc<Entry>>, id: EntityId, body: EntryBody) -> Change {

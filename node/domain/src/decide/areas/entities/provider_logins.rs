@@ -13,7 +13,7 @@ use crate::event::Event;
 use crate::identity::{Issuer, ProviderAssertion, jwt_principal};
 use crate::ids::PrincipalName;
 use crate::operation::Operation;
-use crate::rejection::Rejection;
+use crate::rejection::{Rejection, RejectionKind};
 use crate::state::State;
 
 /// A user whom their provider has authenticated.
@@ -43,7 +43,7 @@ impl AuthenticatedUser<'_> {
             Ok(linked) => (planned, linked),
             // If the entity limit is reached, let the user log in without an entity, unless they are in groups whose deny rules
             // would then not apply.
-            Err(Rejection::Limit(_)) if reported.is_empty() => (Vec::new(), entities.clone()),
+            Err(rejection) if rejection.kind() == RejectionKind::Limit && reported.is_empty() => (Vec::new(), entities.clone()),
             Err(rejection) => return Err(rejection),
         };
         if linked.is_disabled(self.principal) {

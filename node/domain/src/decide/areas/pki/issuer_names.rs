@@ -6,7 +6,7 @@ use super::permit_signing;
 use crate::areas::pki::{Authority, FOLDER, Issuer, PkiTarget, SignMode};
 use crate::decide::RequestContext;
 use crate::policy::{Capability, Verdict};
-use crate::rejection::Rejection;
+use crate::rejection::{Access, Rejection};
 
 /// Fails if a rule denies this operation on the named issuer, or on any path below it, such as its signing paths.
 pub(super) fn check_not_denied(ctx: &RequestContext<'_>, target: &PkiTarget, name: &str) -> Result<(), Rejection> {
@@ -18,13 +18,15 @@ pub(super) fn check_not_denied(ctx: &RequestContext<'_>, target: &PkiTarget, nam
     let below = grants.evaluate_all_under(capability, &target.environment, &format!("{subject}/"), &circumstances);
     match [itself, below].into_iter().find(|verdict| matches!(verdict, Verdict::Denied(_))) {
         None => Ok(()),
-        Some(denied) => Err(Rejection::Denied {
-            principal: ctx.token.principal.to_string(),
-            capability: capability.word().into(),
-            subject,
-            environment: target.environment.to_string(),
-            why: denied.reason(ctx.token),
-        }),
+        Some(denied) => Err(denied.denial(
+            Access {
+                principal: ctx.token.principal.to_string(),
+                capability: capability.word().into(),
+                subject,
+                environment: target.environment.to_string(),
+            },
+            ctx.token,
+        )),
     }
 }
 

@@ -6,17 +6,15 @@
 use proto_time::duration::single_unit;
 
 use super::{response, to_event};
-use crate::areas::protection::{Action, Finding, Measure, ProtectionEvent, Restriction, Rule, RuleKind, measure_path};
+use crate::areas::protection::{Action, Finding, Measure, ProtectionEvent, Rule, RuleKind, measure_path};
 use crate::decide::Context;
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretId, Stamp};
-use crate::rejection::Rejection;
+use crate::rejection::{Access, Reason, Rejection};
 use crate::state::State;
 use crate::token::Token;
 
 const MINUTE_MS: u64 = 60 * 1000;
-/// How the denial of a change that would forward a canary begins.
-const FORWARDS_CANARY: &str = "the detection rule canary protects it, unless an administrator silences that rule";
 
 /// What one request may still read.
 pub(in crate::decide) struct ReadBudget<'a> {
@@ -49,6 +47,12 @@ impl<'a> ReadBudget<'a> {
         let Some((environment, path, secret, _)) = event.disclosed() else { return Ok(()) };
         let protection = &self.state.areas.protection;
         let who = self.token.principal.as_str();
+        let access = |capability: &str| Access {
+            principal: who.to_owned(),
+            capability: capability.to_owned(),
+            subject: path.to_string(),
+            environment: environment.to_string(),
+        };
         // Deny forwarding a canary outright: a route would keep exporting the rest of its folder even after a measure has stopped
         // its author.
         if matches!(event, Event::SecretForwarded { .. })
@@ -56,13 +60,7 @@ impl<'a> ReadBudget<'a> {
             && !protection.rule(RuleKind::Canary).actions.is_empty()
             && !self.state.is_break_glass(self.token)
         {
-            return Err(Rejection::Denied {
-                principal: who.to_owned(),
-                capability: "forward".to_owned(),
-                subject: path.to_string(),
-                environment: environment.to_string(),
-                why: FORWARDS_CANARY.to_owned(),
-            });
+            return Err(Reason::CanaryForwarded { access: access("forward"), detail: String::new() }.into());
         }
         if let Some((measure, begins, _)) = self.rate.filter(|(measure, _, reads)| *reads >= measure.reads_per_minute) {
             let what =
@@ -76,15 +74,9 @@ impl<'a> ReadBudget<'a> {
             && !protection.is_silenced(rule.kind, who, environment.as_str(), path.as_str(), self.now)
         {
             if protection.counts().has_reached(who, (rule.threshold as usize).saturating_sub(self.added.len()), self.now) {
-                let opening = Restriction::LimitReached.message_prefix();
                 let window = single_unit(rule.window_ms);
-                return Err(Rejection::Denied {
-                    principal: who.to_owned(),
-                    capability: "read".to_owned(),
-                    subject: path.to_string(),
-                    environment: environment.to_string(),
-                    why: format!("{opening} ({} in {window}); an administrator can raise it or exempt {who}", rule.threshold),
-                });
+                let detail = format!(" ({} in {window}); an administrator can raise it or exempt {who}", rule.threshold);
+                return Err(Reason::ReadLimit { access: access("read"), detail }.into());
             }
             self.added.push(secret);
         }
@@ -142,15 +134,17 @@ fn trips_canary(state: &State, who: &str, secret: SecretId, environment: &str, p
 fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
     let who = token.principal.as_str();
     let mut reads = events.iter().enumerate().filter_map(|(index, event)| {
-        if let Event::Refused { rejection: Rejection::Denied { environment, subject, why, .. }, .. } = event {
-            return why.starts_with(FORWARDS_CANARY).then_some((index, environment.as_str(), subject.as_str()));
+        if let Event::Refused { rejection, .. } = event {
+            let Reason::CanaryForwarded { access, .. } = rejection.reason()? else { return None };
+            return Some((index, access.environment, access.subject));
         }
         let (environment, path, secret, _) = event.disclosed()?;
-        let environment = environment.as_str();
-        let path = path.as_str();
-        trips_canary(state, who, secret, environment, path, context.stamp).then_some((index, environment, path))
+        trips_canary(state, who, secret, environment.as_str(), path.as_str(), context.stamp)
+            .then(|| (index, environment.to_string(), path.to_string()))
     });
     let (index, environment, path) = reads.next()?;
+    let environment = environment.as_str();
+    let path = path.as_str();
     let from = context.address.map_or_else(|| "an unknown address".to_owned(), |address| address.to_string());
     let others = match reads.count() {
         0 => String::new(),
@@ -174,8 +168,10 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
 fn limit_reached(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
     let rule = state.areas.protection.rule(RuleKind::DistinctSecrets);
     events.iter().enumerate().find_map(|(index, event)| {
-        let Event::Refused { rejection: rejection @ Rejection::Denied { environment, .. }, .. } = event else { return None };
-        (Restriction::from_rejection(rejection) == Some(Restriction::LimitReached)).then(|| Finding {
+        let Event::Refused { rejection, .. } = event else { return None };
+        let Reason::ReadLimit { access, .. } = rejection.reason()? else { return None };
+        let environment = access.environment.as_str();
+        Some(Finding {
             text: Finding::limit_text(token.principal.as_str(), environment, rule),
             ..finding(rule.kind, state, context, token, index, environment)
         })

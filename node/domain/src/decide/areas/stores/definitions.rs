@@ -12,7 +12,7 @@ use crate::event::Event;
 use crate::ids::{EnvironmentName, IdentityName, SecretPath};
 use crate::limits;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use std::sync::Arc;
 
 pub(super) fn put_store(ctx: &RequestContext<'_>, environment: &EnvironmentName, store: &Store) -> Result<Vec<Event>, Rejection> {
@@ -24,13 +24,13 @@ pub(super) fn put_store(ctx: &RequestContext<'_>, environment: &EnvironmentName,
     }
     // The credential will go to an address that the caller chose.
     let read = store.credential.clone().map(|path| ctx.read_one(environment.clone(), path, None, 0)).transpose();
-    let read = read.map_err(|rejection| match rejection {
+    let read = read.map_err(|rejection| match rejection.reason() {
         // Do not echo the name: the caller may have passed the credential itself by mistake, and rejections are recorded
         // permanently.
-        Rejection::NotFound { what, name } if what == "secret" && !name.starts_with(STORES_FOLDER) => {
+        Some(Reason::Missing { kind, name }) if kind == "secret" && !name.starts_with(STORES_FOLDER) => {
             Rejection::not_found("the secret with the credential of store", &store.name)
         }
-        other => other,
+        _ => rejection,
     })?;
     permit_redirect(ctx, environment, &store.name)?;
     // A store's credential is never routed, so making a secret the credential removes it from the routes that cover it.

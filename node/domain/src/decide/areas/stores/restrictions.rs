@@ -2,12 +2,11 @@
 //!
 //! The check of writes looks at the records that a request would write, so it covers every API.
 
-use super::conflict;
 use super::definitions::permit_redirect;
 use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 use crate::state::State;
 
 pub(in crate::decide) fn check_effects(ctx: &RequestContext<'_>, events: &[Event]) -> Result<(), Rejection> {
@@ -42,8 +41,7 @@ pub(in crate::decide) fn check_not_pulled(
     path: &SecretPath,
 ) -> Result<(), Rejection> {
     let Some((route, _)) = state.areas.stores.of(environment).pulled(path) else { return Ok(()) };
-    let found = format!("pulled from store {} by route {}", route.store, route.name);
-    Err(conflict(path, found, "changed in that store: `holdfast rotate now --by-store` asks the store to rotate it"))
+    Err(Reason::PulledSecret { path: path.to_string(), store: route.store.to_string(), route: route.name.to_string() }.into())
 }
 
 /// Refuses a read of a pulled value that no store has confirmed for longer than its route allows.
@@ -56,12 +54,8 @@ pub(in crate::decide) fn check_fresh(
 ) -> Result<(), Rejection> {
     let freshness = state.areas.stores.of(environment).freshness(path, now);
     let Some(freshness) = freshness.filter(|freshness| freshness.is_expired) else { return Ok(()) };
-    let seconds = now.0.saturating_sub(freshness.confirmed.0) / 1_000_000;
-    let hint = format!(
-        ": store {} last confirmed it {seconds} s ago, which is longer than its route allows (`holdfast route status` shows why)",
-        freshness.store
-    );
-    Err(Rejection::NotReadable { path: path.to_string(), version, state: "stale".to_owned(), hint })
+    let age_s = now.0.saturating_sub(freshness.confirmed.0) / 1_000_000;
+    Err(Reason::StaleValue { path: path.to_string(), version, store: freshness.store.to_string(), age_s }.into())
 }
 
 /// Checks a write of a new value. The path must not be pulled from a store. Changing a store's credential needs extra
@@ -72,11 +66,8 @@ fn check_new_value(ctx: &RequestContext<'_>, environment: &EnvironmentName, path
     if let Some(route) =
         env.pull_route(path).filter(|_| ctx.state.environment(environment).is_ok_and(|own| own.secret(path).is_err()))
     {
-        return Err(conflict(
-            path,
-            format!("in the folder of pull route {}", route.name),
-            format!("created in store {}", route.store),
-        ));
+        let store = route.store.to_string();
+        return Err(Reason::PulledFolder { path: path.to_string(), store, route: route.name.to_string() }.into());
     }
     for store in env.stores.values().filter(|store| store.credential.as_ref() == Some(path)) {
         let because =

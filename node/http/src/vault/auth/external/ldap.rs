@@ -294,7 +294,7 @@ impl LdapMount<'_> {
         // Other denials may depend on settings that are still to be stored.
         let is_denied = |command: &Command| {
             let predicted = self.vault.services.predict_rejection(&caller, command);
-            matches!(predicted, Some(Rejection::Denied { capability, .. }) if capability == "grant")
+            predicted.and_then(|rejection| rejection.denied_access()).is_some_and(|access| access.capability == "grant")
         };
         if command.as_ref().map_or(true, is_denied) {
             // The leader makes the final decision, and records the refusal.

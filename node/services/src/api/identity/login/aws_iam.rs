@@ -11,7 +11,7 @@ use node_core::status::Refused;
 use node_domain::identity::{JwtLogin, LoginCommand, LoginFailure};
 use node_domain::ids::{IdentityName, TokenHash};
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State};
+use node_domain::{RejectionKind, State};
 use proto::v1;
 use serde_json::{Map, Value};
 
@@ -53,7 +53,7 @@ impl LoginService {
             };
             // STS may have used up the call's deadline, so the login is submitted with a fresh one.
             match self.log_in(&caller.follow_up(), &login, command, &token).await? {
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     let general = "the role does not exist, or does not allow this IAM principal; the audit log has the cause";
                     return Err(client_error.unwrap_or_else(|| Refused::unauthenticated(general)));

@@ -3,7 +3,7 @@
 use node_core::status::{Code, Refused};
 use node_domain::identity::{LoginCommand, ProviderAssertion, ProviderLogin, ProviderReport};
 use node_domain::operation::PEOPLE_LEVEL;
-use node_domain::{Rejection, State};
+use node_domain::{Rejection, RejectionKind, State};
 
 /// A JWT, OIDC or LDAP login that this node has checked.
 pub(super) struct CheckedLogin {
@@ -38,9 +38,9 @@ impl CheckedLogin {
 /// Whether `client_error` replaces `rejection` in the response. A provider outage is still reported as retryable when failed
 /// logins are being throttled.
 pub(super) fn is_overridden(rejection: &Rejection, client_error: Option<&Refused>) -> bool {
-    match rejection {
-        Rejection::NotLoggedIn(_) => true,
-        Rejection::Throttled { .. } => client_error.is_some_and(|refused| refused.code() == Code::Unavailable),
+    match rejection.kind() {
+        RejectionKind::NotLoggedIn => true,
+        RejectionKind::Throttled => client_error.is_some_and(|refused| refused.code() == Code::Unavailable),
         _ => false,
     }
 }

@@ -10,13 +10,13 @@ use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext};
 use node_adapters::ldap::{Directory, LdapUser};
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_domain::Rejection;
 use node_domain::identity::{Attributes, Issuer, IssuerKeys, JwtLogin, LdapLogin, LoginCommand, LoginFailure, ProviderAssertion};
 use node_domain::ids::IdentityName;
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::vault_settings::{NO_DEFAULT_POLICY, TOKEN_USES};
 use node_domain::state::AuthMount;
 use node_domain::vault_paths::to_holdfast;
+use node_domain::{Rejection, RejectionKind};
 use proto::v1;
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -87,7 +87,7 @@ impl LoginService {
             // submitted with a fresh one.
             match self.log_in(&caller.follow_up(), &request, command, &token).await? {
                 // The mount's settings have changed meanwhile.
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     return Err(client_error.unwrap_or_else(|| rejection.into()));
                 }

@@ -6,7 +6,7 @@ use crate::authn::queue::{AttemptError, Waiter};
 use crate::authn::{jwt, mount_credentials};
 use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext};
 use node_core::status::Refused;
-use node_domain::Rejection;
+use node_domain::RejectionKind;
 use node_domain::identity::{
     Issuer, IssuerKeys, JwtLogin, LoginCommand, LoginFailure, NONCE, OIDC_ONLY, ProviderAssertion, jwt_principal,
 };
@@ -76,7 +76,7 @@ impl LoginService {
             // The provider may have used up the call's deadline, so the login is submitted with a fresh one.
             match self.log_in(&caller.follow_up(), &request, command, &token).await? {
                 // The role has changed meanwhile.
-                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     return Err(client_error.unwrap_or_else(|| Refused::unauthenticated(NOT_ADMITTED)));
                 }
