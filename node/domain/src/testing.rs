@@ -32,6 +32,12 @@ pub fn extra_permission(
     vault_settings::extra_permission(capability, environment, path, |_| None).map(|extra| (extra.any_of, extra.subject))
 }
 
+/// The `reason` of the audit record that has this rejection.
+#[must_use]
+pub fn audit_text(rejection: &Rejection) -> String {
+    crate::rejection::audit_text(rejection)
+}
+
 /// The extra capabilities needed to use `capability` on everything below `prefix`.
 #[must_use]
 pub fn extra_permissions_below(capability: Capability, environment: &EnvironmentName, prefix: &str) -> &'static [Capability] {

@@ -8,6 +8,7 @@ use node_domain::event::Cause;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, Revision, RoleName, SecretId, SecretPath, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
+use node_domain::rejection::{Reason, RecordedRejection};
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::secret::{MetadataPatch, SecretType};
 use node_domain::state::{PathTombstone, StateRow};
@@ -97,7 +98,7 @@ mod kinds {
     pub(super) mod rejection {
         use super::Rejection;
         variants!(Rejection: NotAuthenticated Denied Invalid NotFound NotReadable Conflict Exists Limit RequestReused
-            Violation Throttled Sealed NodeFault NotLoggedIn UnwrappedBefore AgainstRule RulesMoved ApprovalRequired);
+            Violation Throttled Sealed NodeFault NotLoggedIn UnwrappedBefore AgainstRule RulesMoved ApprovalRequired Reason Recorded);
         pub(in super::super) fn name(rejection: &Rejection) -> &'static str {
             name_of(rejection)
         }
@@ -220,6 +221,12 @@ fn rejections() -> Vec<Rejection> {
         },
         Rejection::RulesMoved { path: "db/password".into(), rules: Revision(300) },
         Rejection::ApprovalRequired { action: "changing a".into(), rule: "b".into(), advice: "c".into() },
+        Reason::NoPolicy { policies_max: 32 }.into(),
+        Rejection::Recorded(Box::new(RecordedRejection {
+            code: "sealed-environment".into(),
+            message: "as the leader worded it".into(),
+            rejection: Reason::SealedEnvironment { environment: "production".into() }.into(),
+        })),
     ]
 }
 

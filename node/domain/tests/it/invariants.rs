@@ -7,6 +7,7 @@ use node_domain::keys::KeysEvent;
 use node_domain::limits;
 use node_domain::secret::VersionState;
 use node_domain::state::{StateLoader, StateRow};
+use node_domain::testing::audit_text;
 use node_domain::{Batch, Decision, Event, State};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
@@ -186,9 +187,9 @@ pub(crate) fn leaves_say_what_was_decided(step: &Step<'_>) {
         assert_eq!(leaf.operation, event.operation() as u16);
         assert_eq!(leaf.actor, step.decision.actor.as_ref().map_or("-", |actor| actor.as_str()));
         let (outcome, reason) = match event {
-            Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, rejection.to_string()),
-            Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, rejection.to_string()),
-            Event::Refused { rejection, .. } => (Outcome::Refused, rejection.to_string()),
+            Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, audit_text(rejection)),
+            Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, audit_text(rejection)),
+            Event::Refused { rejection, .. } => (Outcome::Refused, audit_text(rejection)),
             _ => (Outcome::Done, String::new()),
         };
         assert_eq!((leaf.outcome, leaf.reason), (outcome, reason.as_str()));

@@ -1,7 +1,7 @@
 //! Texts of refusals stand in journals for ever.
 
-use node_domain::Rejection;
-use node_domain::ids::{Revision, Stamp};
+use node_domain::ids::Revision;
+use node_domain::{Reason, Rejection};
 
 /// Nodes of two releases write the same record of one refusal, or their journals come apart.
 #[test]
@@ -20,7 +20,10 @@ fn the_text_of_every_refusal_is_what_it_was_when_it_was_released() {
         (denied("tokens", "", "the system"), "ana may not tokens  in the system: no rule allows it"),
         (Rejection::invalid("a b"), "a b"),
         (Rejection::not_found("secret", "a"), "secret a does not exist"),
-        (Rejection::expired("a", 1, Stamp(5_000)), "a v1 is expired since 5 ms: put a new version"),
+        (
+            Reason::VersionExpired { path: text("a"), version: 1, expired_ms: 5 }.into(),
+            "a v1 is expired since 5 ms: put a new version",
+        ),
         (Rejection::Conflict { path: text("a"), found: text("v2"), expected: text("v1") }, "a is at v2, not v1"),
         (Rejection::Exists { what: text("user"), name: text("ana") }, "user ana exists already"),
         (Rejection::Limit(text("too much")), "too much"),
@@ -45,6 +48,6 @@ fn the_text_of_every_refusal_is_what_it_was_when_it_was_released() {
         (Rejection::ApprovalRequired { action: text("a"), rule: text("b"), advice: text("c") }, "a requires approval (b): c"),
     ];
     for (rejection, words) in released {
-        assert_eq!(rejection.to_string(), words);
+        assert_eq!(node_domain::testing::audit_text(&rejection), words);
     }
 }

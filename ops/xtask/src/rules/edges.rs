@@ -26,7 +26,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("storage-backup", Some(&["proto-cloud", "storage", "storage-crypto"])),
     ("raft", Some(&["storage", "storage-crypto", "proto", "proto-record"])),
     ("node-domain", Some(&["proto-reason", "proto-record"])),
-    ("node-domain-tests", Some(&["node-domain", "proto-record"])),
+    ("node-domain-tests", Some(&["node-domain", "proto-reason", "proto-record"])),
     ("node-adapters", Some(&["proto-cloud", "storage-crypto"])),
     ("node-kms", Some(&["storage-crypto", "node-adapters"])),
     (

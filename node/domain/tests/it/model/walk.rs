@@ -197,7 +197,7 @@ impl Walk {
         assert_eq!(self.head.revision(), self.replayed.revision());
         if let Err(rejection) = &answer {
             assert!(matches!(&decision.events[..], [Event::Refused { rejection: recorded, .. }, noticed @ ..]
-                if recorded == rejection && noticed.iter().all(Event::is_side_effect)));
+                if recorded.unrecorded() == rejection && noticed.iter().all(Event::is_side_effect)));
         }
         // Alerts stand beside what was asked: the model knows nothing of them but their records.
         let noticed = decision.events.iter().filter(|event| event.is_side_effect()).count() as u64;

@@ -40,6 +40,7 @@ mod proofs;
 mod protection;
 mod quoting;
 mod reading;
+mod reasons;
 mod receipts;
 pub(crate) mod recovery;
 mod repair;

@@ -9,6 +9,7 @@ use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, Rol
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::{Payload, SealRef, Sealed};
 use node_domain::secret::Secret;
+use node_domain::testing::audit_text;
 use node_domain::{Command, CommandReply, Decision, Event, Rejection, RequestMeta, State};
 use proto_record::leaf::{Leaf, Outcome};
 use std::collections::{BTreeMap, HashMap};
@@ -171,7 +172,7 @@ impl World {
             let [Event::Refused { rejection: recorded, .. }, noticed @ ..] = decision.events.as_slice() else {
                 panic!("a refusal starts with its record, not {:?}", decision.events)
             };
-            assert_eq!(recorded, rejection, "the record says something else than the answer");
+            assert_eq!(recorded.unrecorded(), rejection, "the record says something else than the answer");
             // What a refusal counts: a failed login, a use of a token that has a number of them; and what it raises.
             let counts = |event: &Event| {
                 matches!(event, Event::Identity(IdentityEvent::LoginFailed { .. } | IdentityEvent::TokenUsed { .. }))
@@ -343,7 +344,7 @@ impl Asked {
     pub(crate) fn then_refuses(self, words: &str) -> Asked {
         let rejection = self.rejection();
         assert!(!rejection.is_denial(), "denied instead: {rejection}");
-        assert_eq!(rejection.to_string(), words);
+        assert_eq!(self.recorded_reason(), words);
         self
     }
 
@@ -352,7 +353,7 @@ impl Asked {
     pub(crate) fn then_denies(self, words: &str) -> Asked {
         let rejection = self.rejection();
         assert!(rejection.is_denial(), "refused instead: {rejection}");
-        assert_eq!(rejection.to_string(), words);
+        assert_eq!(self.recorded_reason(), words);
         self
     }
 
@@ -363,6 +364,14 @@ impl Asked {
         self.then_denies("the token is missing, unknown, expired or revoked")
     }
 
+    /// What the audit record of the refusal says. Below `REASONS_LEVEL` that is the wording of 0.5.0.
+    #[track_caller]
+    fn recorded_reason(&self) -> String {
+        let Event::Refused { rejection, .. } = &self.decision.events[0] else { panic!("it should be refused") };
+        assert!(self.answer.is_err(), "it should be refused");
+        audit_text(rejection)
+    }
+
     #[track_caller]
     pub(crate) fn rejection(&self) -> Rejection {
         self.answer.clone().expect_err("it should be refused")
@@ -371,7 +380,7 @@ impl Asked {
     /// It is refused with a message that contains these words.
     #[track_caller]
     pub(crate) fn then_fails_with(self, words: &str) -> World {
-        let message = self.rejection().to_string();
+        let message = self.recorded_reason();
         assert!(message.contains(words), "{message}");
         self.world
     }
@@ -417,7 +426,7 @@ impl Asked {
         let Ok(CommandReply::Readable(items)) = &self.answer else { panic!("nothing can be read: {:?}", self.answer) };
         let seen = items.iter().map(|item| match item {
             Ok(readable) => self.world.opened(&readable.version.seal).to_owned(),
-            Err(rejection) => rejection.to_string(),
+            Err(rejection) => audit_text(rejection),
         });
         assert_eq!(seen.collect::<Vec<_>>(), expected);
         let first = self.world.state.revision().0 + 1 - self.decision.events.len() as u64;

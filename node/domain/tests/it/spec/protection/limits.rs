@@ -1,7 +1,6 @@
 //! The limit on distinct secrets, and rate limits. Both are decided with each read.
 
 use super::*;
-use node_domain::areas::protection::Restriction;
 use node_domain::{CommandReply, Rejection};
 
 fn at_the_limit() -> World {
@@ -11,7 +10,7 @@ fn at_the_limit() -> World {
 #[test]
 fn the_read_beyond_the_limit_is_denied_and_suspends_in_the_same_decision() {
     let asked = at_the_limit().when("mal", read("app/a")).then_reads(["app/a v1"]).when("mal", read("app/c"));
-    assert_eq!(Restriction::from_rejection(&asked.rejection()), Some(Restriction::LimitReached));
+    assert_eq!(asked.rejection().code(), "read-limit");
     assert_eq!(active(&asked.world), [(Action::Suspend, "mal")]);
     let alert = last_alert(&asked.world);
     assert_eq!(alert.id, newest(&asked.world).alert);
