@@ -1,5 +1,8 @@
 //! Generates the gRPC code with protox (a protobuf compiler in Rust) and keeps the descriptors for reflection.
 
+#[path = "build/service_macros.rs"]
+mod service_macros;
+
 use prost::Message;
 
 /// The protobuf packages: the client API and the peer API.
@@ -26,6 +29,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let out = std::path::PathBuf::from(std::env::var("OUT_DIR")?);
     std::fs::write(out.join("descriptor.bin"), embedded.encode_to_vec())?;
+    std::fs::write(out.join("service_macros.rs"), service_macros::generate(&descriptors)?)?;
     let methods = descriptors.file.iter().flat_map(|file| &file.service).flat_map(|service| &service.method);
     let unary = methods.filter(|method| !method.client_streaming() && !method.server_streaming()).count();
     // Ordered maps make encoding deterministic. Otherwise a retry would look like a different request.

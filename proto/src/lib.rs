@@ -24,6 +24,9 @@ pub const FINAL_METADATA: &str = "holdfast-final";
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 
+// `for_each_service!` and `with_unary_methods!`, from which the Rust client and the server generate their methods.
+include!(concat!(env!("OUT_DIR"), "/service_macros.rs"));
+
 /// The client API.
 #[allow(missing_docs, unreachable_pub, clippy::all)]
 pub mod v1 {

@@ -1,11 +1,15 @@
 //! The macro that generates a service's client, with one method per unary or streaming RPC.
+//!
+//! `proto/build/service_macros.rs` writes its input.
 
 macro_rules! service {
     (
-        $(#[$attribute:meta])* $name:ident as $generated:ident, raw $raw:ident;
+        $(#[$attribute:meta])* $name:ident as $module:ident::$generated:ident, raw $raw:ident;
         calls { $( $(#[$doc:meta])* $method:ident($request:ident) -> $response:ident; )* }
         streams { $( $(#[$stream_doc:meta])* $stream:ident($stream_request:ident) -> $stream_response:ident; )* }
     ) => {
+        use v1::$module::$generated;
+
         $(#[$attribute])*
         #[derive(Clone, Copy, Debug)]
         pub struct $name<'a>(pub(crate) &'a Client);
