@@ -25,8 +25,6 @@ use filter::parse_filter;
 use names::{common_name, format_sid};
 use session::{Search, Server, Session};
 
-const BIND_ADVICE: &str = "correct binddn and bindpass";
-
 /// Timeout for a whole login, including all its LDAP requests.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Default and upper bound for the connection and request timeouts.
@@ -79,6 +77,30 @@ pub struct Directory {
     pub page_size: u32,
     /// The connection timeout and the request timeout.
     pub timeouts: [Duration; 2],
+}
+
+/// Why a directory could not check a login. The message contains no password.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LdapError {
+    /// The server rejected Holdfast's own login, and not a user's.
+    #[error("the LDAP server {url} rejected the bind as {user}: correct binddn and bindpass")]
+    BindRejected {
+        /// The directory's server URLs.
+        url: String,
+        /// The configured `binddn`.
+        user: String,
+    },
+    /// The server answered that it cannot check a password now.
+    #[error("{server} is busy ({diagnostic}): check the load of the LDAP server")]
+    Busy {
+        /// The server's address.
+        server: String,
+        /// The server's own message.
+        diagnostic: String,
+    },
+    /// The server is unreachable, or refused a request.
+    #[error(transparent)]
+    Other(#[from] TargetError),
 }
 
 /// An authenticated LDAP user.
@@ -173,24 +195,24 @@ impl Directory {
     ///
     /// # Errors
     /// If no server responds, or the directory rejects the configured binds or searches.
-    pub async fn authenticate(&self, servers: &Servers, name: &str, password: &str) -> Result<Option<LdapUser>, TargetError> {
+    pub async fn authenticate(&self, servers: &Servers, name: &str, password: &str) -> Result<Option<LdapUser>, LdapError> {
         if name.is_empty() || password.is_empty() {
             return Ok(None);
         }
+        let unavailable = |why: String| Err(LdapError::Other(TargetError::Unavailable(why)));
         let timed_out = |_| {
-            Err(TargetError::Unavailable(format!(
+            unavailable(format!(
                 "the LDAP server {} did not complete the login within {} seconds",
                 self.url,
                 LOGIN_TIMEOUT.as_secs()
-            )))
+            ))
         };
-        let panicked =
-            |_| Err(TargetError::Unavailable(format!("the driver for {} panicked; the node's log has the details", self.url)));
+        let panicked = |_| unavailable(format!("the driver for {} panicked; the node's log has the details", self.url));
         let login = async { panics::catch(self.log_in(&servers.0, name, password)).await.unwrap_or_else(panicked) };
         tokio::time::timeout(LOGIN_TIMEOUT, login).await.unwrap_or_else(timed_out)
     }
 
-    async fn log_in(&self, servers: &[Server], name: &str, password: &str) -> Result<Option<LdapUser>, TargetError> {
+    async fn log_in(&self, servers: &[Server], name: &str, password: &str) -> Result<Option<LdapUser>, LdapError> {
         let mut session = self.open(servers).await?;
         let user = if self.has_bind_login() || self.discover_dn {
             // Unknown users cause the same number of requests as wrong passwords, so that timing does not reveal which users
@@ -263,32 +285,20 @@ impl Directory {
         Err(last_error)
     }
 
-    /// Whether the server rejected Holdfast's own login, and not a user's.
-    #[must_use]
-    pub fn rejected_own_login(error: &TargetError) -> bool {
-        matches!(error, TargetError::Refused(why) if why.ends_with(BIND_ADVICE))
-    }
-
-    /// Whether the server answered that it cannot check a password now.
-    #[must_use]
-    pub fn is_busy(error: &TargetError) -> bool {
-        matches!(error, TargetError::Unavailable(why) if why.ends_with(session::BUSY_ADVICE))
-    }
-
     fn has_bind_login(&self) -> bool {
         !self.bind_login.user.is_empty() && !self.bind_login.password.expose().is_empty()
     }
 
-    async fn bind_for_search(&self, session: &mut Session) -> Result<(), TargetError> {
+    async fn bind_for_search(&self, session: &mut Session) -> Result<(), LdapError> {
         if !self.has_bind_login() {
-            return session.bind_anonymously().await;
+            return session.bind_anonymously().await.map_err(LdapError::Other);
         }
         let user = &self.bind_login.user;
         let password = String::from_utf8_lossy(self.bind_login.password.expose());
         if session.try_bind(user, &password).await? {
             return Ok(());
         }
-        Err(TargetError::Refused(format!("the LDAP server {} rejected the bind as {user}: {BIND_ADVICE}", self.url)))
+        Err(LdapError::BindRejected { url: self.url.clone(), user: user.clone() })
     }
 
     async fn find_groups(&self, session: &mut Session, dn: &str, name: &str) -> Result<BTreeSet<String>, TargetError> {

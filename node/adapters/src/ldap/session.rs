@@ -13,13 +13,12 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_util::codec::{Decoder as _, Encoder as _};
 
+use super::LdapError;
 use crate::TargetError;
 use crate::dialer::{Dialer, Duplex};
 
 /// The selector that requests no attributes (RFC 4511).
 pub(super) const NO_ATTRS: &str = "1.1";
-/// The suffix of the error for a bind that the server was too busy to check.
-pub(super) const BUSY_ADVICE: &str = "check the load of the LDAP server";
 const START_TLS_OID: &str = "1.3.6.1.4.1.1466.20037";
 /// Maximum size of a server message, such as an entry with the requested attributes.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
@@ -81,7 +80,7 @@ impl Session {
 
     /// Binds as `dn` and returns whether the password was accepted. An empty DN or password fails, because servers accept it as
     /// an anonymous bind.
-    pub(super) async fn try_bind(&mut self, dn: &str, password: &str) -> Result<bool, TargetError> {
+    pub(super) async fn try_bind(&mut self, dn: &str, password: &str) -> Result<bool, LdapError> {
         if dn.is_empty() || password.is_empty() {
             return Ok(false);
         }
@@ -89,14 +88,14 @@ impl Session {
         match response.code {
             LdapResultCode::Success => Ok(true),
             LdapResultCode::Busy | LdapResultCode::Unavailable => {
-                Err(TargetError::Unavailable(format!("{} is busy ({}): {BUSY_ADVICE}", self.server, diagnostic(&response))))
+                Err(LdapError::Busy { server: self.server.clone(), diagnostic: diagnostic(&response).to_owned() })
             }
             LdapResultCode::OperationsError
             | LdapResultCode::ProtocolError
             | LdapResultCode::AuthMethodNotSupported
             | LdapResultCode::StrongerAuthRequired
             | LdapResultCode::ConfidentialityRequired
-            | LdapResultCode::Referral => Err(self.refused("accept password binds", &response)),
+            | LdapResultCode::Referral => Err(self.refused("accept password binds", &response).into()),
             _ => Ok(false),
         }
     }

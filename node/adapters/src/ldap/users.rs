@@ -12,7 +12,7 @@ use ldap3_proto::LdapFilter;
 
 use super::names::{escape, rdn_value};
 use super::session::{self, Session};
-use super::{Directory, USER_ATTR, USERNAME};
+use super::{Directory, LdapError, USER_ATTR, USERNAME};
 use crate::TargetError;
 
 /// Active Directory's attribute for `name@domain`.
@@ -34,7 +34,7 @@ pub(super) struct UserEntry {
 
 impl Directory {
     /// Searches for the user's DN. Returns `None` unless exactly one entry matches.
-    pub(super) async fn find_dn(&self, session: &mut Session, name: &str) -> Result<Option<String>, TargetError> {
+    pub(super) async fn find_dn(&self, session: &mut Session, name: &str) -> Result<Option<String>, LdapError> {
         self.bind_for_search(session).await?;
         let mut entries = session.search(self.subtree(&self.user_dn, self.filter_for(name)?, session::NO_ATTRS, 2)).await?;
         // Servers accept a bind with an empty DN as anonymous, whatever the password.
@@ -343,7 +343,7 @@ mod tests {
         let directory = Directory { use_token_groups: true, ..directory(served().await) };
         assert!(matches!(
             directory.authenticate(&directory.servers().unwrap(), "ana", PASSWORD).await,
-            Err(TargetError::Refused(_))
+            Err(LdapError::Other(TargetError::Refused(_)))
         ));
     }
 

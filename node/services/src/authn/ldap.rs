@@ -2,8 +2,8 @@
 
 use super::queue::{AttemptError, Busy, OVERLOAD_PAUSE, Waiter};
 use super::rate_limit::LoginLimiter;
-use node_adapters::ldap::{Directory, LdapUser};
-use node_adapters::{Login, TargetError};
+use node_adapters::Login;
+use node_adapters::ldap::{Directory, LdapError, LdapUser};
 use node_domain::Rejection;
 use node_domain::ids::IdentityName;
 use node_domain::limits;
@@ -40,18 +40,18 @@ impl LdapAuth {
         name: &str,
         password: &str,
         waiter: Waiter,
-    ) -> Result<Result<Option<LdapUser>, TargetError>, AttemptError> {
+    ) -> Result<Result<Option<LdapUser>, LdapError>, AttemptError> {
         let attempt = self.0.acquire(mount, waiter, Some((name, password))).await?;
         // This may read the system's CA certificates from disk.
         let ready = raft::offload(move || (directory.servers(), directory)).await;
         let (routes, directory) = ready.map_err(|error| Rejection::NodeFault(error.to_string()))?;
         let found = match routes {
             Ok(routes) => directory.authenticate(&routes, name, password).await,
-            Err(error) => Err(error),
+            Err(error) => Err(LdapError::Other(error)),
         };
         match &found {
             Ok(Some(_)) => self.0.record_success(&attempt),
-            Err(error) if Directory::is_busy(error) => {
+            Err(error @ LdapError::Busy { .. }) => {
                 tokio::time::sleep(OVERLOAD_PAUSE).await;
                 self.0.refund(&attempt);
                 return Err(Busy::report(mount, &error.to_string()).into());

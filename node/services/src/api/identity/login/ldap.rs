@@ -7,7 +7,7 @@ use crate::authn::queue::AttemptError;
 use crate::authn::trust_digest;
 use crate::authn::user_claim::is_reserved_name;
 use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext};
-use node_adapters::ldap::{Directory, LdapUser};
+use node_adapters::ldap::{LdapError, LdapUser};
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::identity::{Attributes, Issuer, IssuerKeys, JwtLogin, LdapLogin, LoginCommand, LoginFailure, ProviderAssertion};
@@ -157,7 +157,7 @@ impl ServiceContext {
             }
             Err(fault) => {
                 tracing::warn!(%issuer, %fault, "an LDAP login could not be checked with the server");
-                if Directory::rejected_own_login(&fault) {
+                if matches!(fault, LdapError::BindRejected { .. }) {
                     mount_credentials::report_rejection(&self.engine, &view.state, &request.secret, &fault.to_string()).await;
                 }
                 let client_error = Refused::unavailable("the LDAP server is not reachable: try again");
