@@ -103,14 +103,13 @@ impl Postgres {
         };
         let sql = state.begin_sql() + &state.password_sql(login, Some(&format_time(until_unix)?)) + &grants;
         let action = format!("create {user} with its privileges");
-        session.execute(&format!("{sql}{}COMMIT", login_role_guard(user)), &action, &[user, role.unwrap_or(user)]).await.map_err(|error| {
-            match error.to_string().split(LOGIN_ROLE_MARK).nth(1) {
-                Some(role) => TargetError::Refused(format!(
-                    "the lease would be a member of {role}, which can log in. Its holder could change that user's password and keep it after \
-                     the lease. Grant the permissions to a NOLOGIN role, and use that role for leases"
-                )),
-                None => error,
-            }
+        let Err(error) = session.execute_raw(&format!("{sql}{}COMMIT", login_role_guard(user))).await else { return Ok(()) };
+        Err(match error.as_db_error().and_then(|db_error| db_error.message().split(LOGIN_ROLE_MARK).nth(1)) {
+            Some(role) => TargetError::Refused(format!(
+                "the lease would be a member of {role}, which can log in. Its holder could change that user's password and keep it after \
+                 the lease. Grant the permissions to a NOLOGIN role, and use that role for leases"
+            )),
+            None => session.execute_error(&action, &[user, role.unwrap_or(user)], &error),
         })
     }
 }

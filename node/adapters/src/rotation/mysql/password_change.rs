@@ -141,9 +141,10 @@ impl Session {
             return Ok(());
         };
         let code = if let Error::Server(refused) = &error { Some(refused.code) } else { None };
-        let target_error = self.classify_error(&action, &error).await;
-        let validates =
-            matches!(&target_error, TargetError::Refused(why) if self.is_mariadb && why.contains("strict-password-validation"));
+        let server_message = self.server_message(&error).await;
+        let target_error = self.target_error(&action, &error, &server_message);
+        let is_refused = matches!(target_error, TargetError::Refused(_));
+        let validates = self.is_mariadb && is_refused && server_message.contains("strict-password-validation");
         if !validates && code != Some(WRONG_HASH) {
             return Err(Failure(target_error, code));
         }

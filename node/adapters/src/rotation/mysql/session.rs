@@ -208,12 +208,13 @@ impl Session {
     }
 
     pub(super) async fn classify_error(&mut self, action: &str, error: &Error) -> TargetError {
-        let server = self.server.clone();
-        let Error::Server(refused) = error else {
-            return TargetError::Unavailable(format!(
-                "the connection to {server} was lost while trying to {action} ({error}): the change may have been applied"
-            ));
-        };
+        let why = self.server_message(error).await;
+        self.target_error(action, error, &why)
+    }
+
+    /// The server's own message for the last statement's error, with its warnings. Empty if the server did not answer.
+    pub(super) async fn server_message(&mut self, error: &Error) -> String {
+        let Error::Server(refused) = error else { return String::new() };
         let mut why =
             if SYNTAX_ERRORS.contains(&refused.code) { "it does not know this statement" } else { &refused.message }.to_owned();
         if refused.code == FAILED {
@@ -225,6 +226,17 @@ impl Session {
                 .collect::<Vec<_>>();
             why = details.into_iter().fold(why, |why, details| format!("{why}; {details}"));
         }
+        why
+    }
+
+    /// Classifies an error, given its [`server_message`](Self::server_message).
+    pub(super) fn target_error(&self, action: &str, error: &Error, why: &str) -> TargetError {
+        let server = &self.server;
+        let Error::Server(refused) = error else {
+            return TargetError::Unavailable(format!(
+                "the connection to {server} was lost while trying to {action} ({error}): the change may have been applied"
+            ));
+        };
         if TRANSIENT.contains(&refused.code) {
             return TargetError::Unavailable(format!("{server} could not {action} now ({why}): it will be retried"));
         }

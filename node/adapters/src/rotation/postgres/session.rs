@@ -76,12 +76,22 @@ impl Session {
 
     /// Executes `sql`, for which the administrator needs privileges over `users`.
     pub(super) async fn execute(&self, sql: &str, action: &str, users: &[&str]) -> Result<(), TargetError> {
+        self.execute_raw(sql).await.map_err(|error| self.execute_error(action, users, &error))
+    }
+
+    /// Executes `sql`, and returns the driver's own error.
+    pub(super) async fn execute_raw(&self, sql: &str) -> Result<(), tokio_postgres::Error> {
+        self.client.simple_query(&format!("{SAFE_SEARCH_PATH}{sql}")).await.map(drop)
+    }
+
+    /// Classifies the error of a statement for which the administrator needs privileges over `users`.
+    pub(super) fn execute_error(&self, action: &str, users: &[&str], error: &tokio_postgres::Error) -> TargetError {
         let mut fixes = vec![self.createrole_sql()];
         if self.needs_admin_option() {
             fixes.extend(users.iter().filter(|user| **user != self.user).map(|user| self.admin_option_sql(user)));
             fixes.dedup();
         }
-        self.run(sql, action, &fixes.join("; ")).await.map(drop)
+        self.classify_error(action, &fixes.join("; "), error)
     }
 
     /// Ends the sessions of `user`, but never this one.
