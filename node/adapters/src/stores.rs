@@ -72,7 +72,7 @@ pub use gcp::kms::CloudKmsKey;
 pub use kind::StoreKind;
 pub use limits::CALL_TIMEOUT;
 pub use login::StoreLogin;
-pub use proto_cloud::{ErrorKind, REQUEST_TIMEOUT, Reply, StoreContext, StoreError};
+pub use proto_cloud::{Cause, ErrorKind, REQUEST_TIMEOUT, Reply, StoreContext, StoreError};
 pub use remote::{Attributes, Metadata, Origin, RemoteState, Version};
 pub use settings::{OPTIONS, StoreSettings};
 pub use store::{Access, DeniedFolder, Entry, Page, Permissions, Secret, SecretStore, Write, WriteResult};

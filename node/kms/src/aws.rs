@@ -70,7 +70,7 @@ impl AwsKms {
         match error.kind {
             ErrorKind::Unauthenticated => KmsError::Credentials(detail),
             ErrorKind::Misconfigured => KmsError::Settings(detail),
-            ErrorKind::Throttled | ErrorKind::Unavailable if error.message.contains("(HTTP ") => KmsError::Busy(detail),
+            ErrorKind::Throttled | ErrorKind::Unavailable if error.status.is_some() => KmsError::Busy(detail),
             ErrorKind::Unavailable => KmsError::Unreachable { endpoint: self.client.origin(), message: detail },
             _ => KmsError::Other(detail),
         }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use node_adapters::stores::{ErrorKind, StoreError, StoreLogin};
+use node_adapters::stores::{Cause, ErrorKind, StoreError, StoreLogin};
 
 use crate::{CloudAccess, KmsError};
 
@@ -40,21 +40,21 @@ impl RemoteKey {
         let key = self.key_id.clone();
         let detail: String =
             seal_message(error, self.setting_names).chars().filter(|character| !character.is_control()).take(400).collect();
-        let mentions = |words: &[&str]| words.iter().any(|word| error.message.contains(word));
+        let is_caused_by = |cause| error.cause == Some(cause);
         match error.kind {
-            _ if mentions(&["soft-deleted", "too old", "key not usable"]) => KmsError::UnusableKey { key, message: detail },
+            _ if is_caused_by(Cause::KeyUnusable) => KmsError::UnusableKey { key, message: detail },
             ErrorKind::Throttled => KmsError::Busy(detail),
-            ErrorKind::Unavailable | ErrorKind::UnknownOutcome if mentions(&["(HTTP "]) => KmsError::Busy(detail),
+            ErrorKind::Unavailable | ErrorKind::UnknownOutcome if error.status.is_some() => KmsError::Busy(detail),
             ErrorKind::Unavailable | ErrorKind::UnknownOutcome => {
                 KmsError::Unreachable { endpoint: self.address.clone(), message: detail }
             }
             ErrorKind::Unauthenticated | ErrorKind::Blocked => KmsError::Login(detail),
             // Key Vault answers 403 outside a key's validity period, which no permission changes.
-            ErrorKind::Denied if mentions(&["expired key", "not yet valid"]) => KmsError::Other(detail),
+            ErrorKind::Denied if is_caused_by(Cause::KeyOutsideValidity) => KmsError::Other(detail),
             ErrorKind::Denied => KmsError::NotAllowed { key, action, message: detail },
             ErrorKind::Misconfigured => KmsError::Settings(detail),
-            _ if mentions(&["key not found"]) => KmsError::UnknownKey { key, message: detail },
-            _ if matches!(action, "decrypt" | "unwrapKey") && !mentions(&["not supported"]) => KmsError::Mismatch { key },
+            _ if is_caused_by(Cause::KeyNotFound) => KmsError::UnknownKey { key, message: detail },
+            _ if matches!(action, "decrypt" | "unwrapKey") && !is_caused_by(Cause::Unsupported) => KmsError::Mismatch { key },
             _ => KmsError::Other(detail),
         }
     }

@@ -12,6 +12,43 @@ pub struct StoreError {
     pub message: String,
     /// How long the store asked the client to wait.
     pub retry_after: Option<Duration>,
+    /// The HTTP status, if the error reports a response of the store.
+    pub status: Option<u16>,
+    /// What the store gave as the cause, if callers act on it.
+    pub cause: Option<Cause>,
+}
+
+/// A cause that the HTTP status does not show. If several apply, the first in this order is reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Cause {
+    /// The encryption key is disabled or soft-deleted, or its version is no longer allowed.
+    KeyUnusable,
+    /// The encryption key does not exist.
+    KeyNotFound,
+    /// The encryption key has expired, or is not valid yet.
+    KeyOutsideValidity,
+    /// The store or the key does not support the operation.
+    Unsupported,
+    /// The value exceeds the size limit of Vault's integrated storage.
+    ValueTooLarge,
+}
+
+/// The phrases by which Vault and Key Vault report causes that have no error code, in the order of [`Cause`].
+const PHRASES: [(&str, Cause); 7] = [
+    ("soft-deleted", Cause::KeyUnusable),
+    ("too old", Cause::KeyUnusable),
+    ("key not found", Cause::KeyNotFound),
+    ("expired key", Cause::KeyOutsideValidity),
+    ("not yet valid", Cause::KeyOutsideValidity),
+    ("not supported", Cause::Unsupported),
+    ("value being too large", Cause::ValueTooLarge),
+];
+
+impl Cause {
+    /// Recognizes the cause in a store's own error message.
+    pub(crate) fn from_explanation(explanation: &str) -> Option<Cause> {
+        PHRASES.into_iter().find(|(phrase, _)| explanation.contains(phrase)).map(|(_, cause)| cause)
+    }
 }
 
 /// The classes of failure.
@@ -59,7 +96,13 @@ impl StoreError {
     /// An error without a time to wait.
     #[must_use]
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> StoreError {
-        StoreError { kind, message: message.into(), retry_after: None }
+        StoreError { kind, message: message.into(), retry_after: None, status: None, cause: None }
+    }
+
+    /// Adds a cause that the store reported by an error code.
+    #[must_use]
+    pub fn with_cause(self, cause: Cause) -> StoreError {
+        StoreError { cause: Some(self.cause.map_or(cause, |known| known.min(cause))), ..self }
     }
 
     /// An error of the kind `Invalid`.
@@ -109,5 +152,19 @@ impl StoreError {
             self.message = self.message.replace(secret, "[redacted]");
         }
         self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_several_causes_the_first_in_order_is_reported() {
+        assert_eq!(Cause::from_explanation("encryption key not found"), Some(Cause::KeyNotFound));
+        assert_eq!(Cause::from_explanation("permission denied"), None);
+        let cause = Cause::from_explanation("not supported on a soft-deleted key");
+        let error = StoreError { cause, ..StoreError::invalid("refused") };
+        assert_eq!(error.with_cause(Cause::KeyNotFound).cause, Some(Cause::KeyUnusable));
     }
 }

@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::limits::{CONNECT_TIMEOUT, IDLE_TIMEOUT, REQUEST_TIMEOUT, RESPONSE_BYTES_MAX, RETRY_AFTER_MAX};
-use super::{ErrorKind, Reply, StoreError};
+use super::{Cause, ErrorKind, Reply, StoreError};
 use crate::http_client::{self, chain};
 
 pub const FORM: &str = "application/x-www-form-urlencoded";
@@ -166,7 +166,8 @@ impl Response {
         let explanation = self.explanation();
         let separator = if explanation.is_empty() { "" } else { ": " };
         let message = format!("{server} {what} (HTTP {status}{separator}{explanation})");
-        StoreError { kind, message, retry_after: self.retry_after }
+        let cause = Cause::from_explanation(&explanation);
+        StoreError { kind, message, retry_after: self.retry_after, status: Some(status), cause }
     }
 
     /// The error message in any of the stores' formats. Other content is never quoted: it could be a value.

@@ -33,7 +33,7 @@ pub mod token_source;
 use std::pin::Pin;
 
 pub use context::StoreContext;
-pub use error::{ErrorKind, StoreError};
+pub use error::{Cause, ErrorKind, StoreError};
 pub use identity_token::{AUDIENCE_DEFAULT, Cloud, IdentityError, UnknownCloud, identity_token, request_identity_token};
 pub use limits::REQUEST_TIMEOUT;
 use options::Options;

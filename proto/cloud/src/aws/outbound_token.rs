@@ -22,7 +22,7 @@ pub(crate) async fn fetch(http: &Http, node: Node, audience: &str) -> Result<Zer
     let region = match config.region() {
         None => match request_instance_region(&config).await {
             // The metadata service is busy. If it is absent, the region has to be configured.
-            Err(error) if error.kind == ErrorKind::Throttled || error.message.contains("(HTTP 503") => return Err(error),
+            Err(error) if error.kind == ErrorKind::Throttled || error.status == Some(503) => return Err(error),
             found => found.ok().flatten(),
         },
         region => region,

@@ -8,7 +8,7 @@ use storage_crypto::SecretBytes;
 use super::{API_VERSION, Entra, has_code};
 use crate::stores::bearer::BearerSession;
 use crate::stores::http::{escape, required};
-use crate::stores::{ErrorKind, StoreContext, StoreError, StoreLogin, StoreSettings};
+use crate::stores::{Cause, ErrorKind, StoreContext, StoreError, StoreLogin, StoreSettings};
 
 /// One key of a vault.
 pub struct KeyVaultKey {
@@ -74,10 +74,10 @@ impl KeyVaultKey {
     async fn send(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value, StoreError> {
         let response = self.session.send(method, &format!("{}{path}?{API_VERSION}", self.url), body).await?;
         if has_code(&response, "KeyNotFound") {
-            return Err(response.error(ErrorKind::Invalid, "answered: key not found"));
+            return Err(response.error(ErrorKind::Invalid, "answered: key not found").with_cause(Cause::KeyNotFound));
         }
         if has_code(&response, "KeyDisabled") {
-            return Err(response.error(ErrorKind::Invalid, "answered: key not usable"));
+            return Err(response.error(ErrorKind::Invalid, "answered: key not usable").with_cause(Cause::KeyUnusable));
         }
         response.into_body()
     }

@@ -8,7 +8,7 @@ use storage_crypto::SecretBytes;
 use super::{OAuth, status};
 use crate::stores::bearer::BearerSession;
 use crate::stores::http::required;
-use crate::stores::{ErrorKind, StoreContext, StoreError, StoreLogin, StoreSettings};
+use crate::stores::{Cause, ErrorKind, StoreContext, StoreError, StoreLogin, StoreSettings};
 
 /// One key. Its ciphertexts name the key version, so they outlast a rotation.
 pub struct CloudKmsKey {
@@ -68,8 +68,10 @@ impl CloudKmsKey {
         body["additionalAuthenticatedData"] = BASE64.encode(context).into();
         let response = self.session.send(Method::POST, &format!("{}:{operation}", self.url), Some(&body)).await?;
         match status(&response) {
-            "NOT_FOUND" => Err(response.error(ErrorKind::Invalid, "answered: key not found")),
-            "FAILED_PRECONDITION" => Err(response.error(ErrorKind::Invalid, "answered: key not usable")),
+            "NOT_FOUND" => Err(response.error(ErrorKind::Invalid, "answered: key not found").with_cause(Cause::KeyNotFound)),
+            "FAILED_PRECONDITION" => {
+                Err(response.error(ErrorKind::Invalid, "answered: key not usable").with_cause(Cause::KeyUnusable))
+            }
             _ => response.into_body(),
         }
     }

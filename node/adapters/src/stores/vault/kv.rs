@@ -12,7 +12,7 @@ use super::{check, folder_of};
 use crate::stores::http::{Effect, items};
 use crate::stores::store::OWNER_TAG;
 use crate::stores::{
-    Access, Attributes, DeniedFolder, Entry, ErrorKind, Metadata, Origin, Page, Permissions, RemoteState, Reply, Secret,
+    Access, Attributes, Cause, DeniedFolder, Entry, ErrorKind, Metadata, Origin, Page, Permissions, RemoteState, Reply, Secret,
     SecretStore, StoreError, Version, Write, WriteResult, vault_fields, version_id,
 };
 
@@ -105,7 +105,7 @@ impl Kv {
         let path = self.0.path("data", write.name);
         let response = match self.0.send(Method::POST, &path, Some(&body), Effect::Changes).await {
             // Integrated storage reports an entry over its size limit as a server error.
-            Err(error) if error.message.contains("value being too large") => return Err(StoreError::invalid(error.message)),
+            Err(error) if error.cause == Some(Cause::ValueTooLarge) => return Err(StoreError::invalid(error.message)),
             other => other?,
         };
         if response.status == 400 && response.explanation().contains("check-and-set") {

@@ -46,7 +46,7 @@ pub(super) struct Link {
 }
 
 pub(super) fn error(kind: ErrorKind, message: impl Into<String>) -> StoreError {
-    StoreError { kind, message: message.into(), retry_after: None }
+    StoreError::new(kind, message)
 }
 
 /// Whether an error may be about the whole store rather than one secret.
