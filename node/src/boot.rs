@@ -107,7 +107,7 @@ impl Node {
     /// # Errors
     /// If something that it needs is missing, corrupt, or belongs to another node or cluster, or if it must be unsealed manually.
     pub async fn boot(config: Config, platform: Platform) -> Result<Node, BootError> {
-        let base_error = || BootError { action: "unseal".into(), cause: String::new() };
+        let base_error = || BootError::new("unseal", String::new());
         let file = read_seal(&config.seal.file).map_err(|cause| BootError { cause, ..base_error() })?;
         let missing = || BootError { cause: format!("seal file {} is missing", config.seal.file.display()), ..base_error() };
         let file = file.ok_or_else(missing)?;
@@ -118,7 +118,7 @@ impl Node {
         let kms = SealKms::new(&platform, &config.seal);
         let unsealed = auto_unseal(&config, &kms, &file).await.ok_or_else(needs_operator)?.map_err(boot_error("unseal"))?;
         let listener = network::listen(&config.listen.client)
-            .map_err(boot_error(format!("setting listen.client: listen on {}", config.listen.client)))?;
+            .map_err(|error| listen_error("listen.client", &config.listen.client, &error))?;
         let seal = SealManager::new(&config, &platform, None).map_err(boot_error("the seal"))?;
         Node::boot_unsealed(config, platform, unsealed, listener, Arc::new(seal)).await
     }
@@ -134,8 +134,8 @@ impl Node {
         node_core::fencing::check_marker(&config.node.data).map_err(boot_error("this node is superseded"))?;
         let address = &config.listen.peer;
         let peer_listener = platform.peers.listen(address).await;
-        let peer_listener = peer_listener.map_err(boot_error(format!("setting listen.peer: listen on {address}")))?;
-        let client_listener = TcpListener::from_std(client_listener).map_err(boot_error("listen.client"))?;
+        let peer_listener = peer_listener.map_err(|error| listen_error("listen.peer", address, &error))?;
+        let client_listener = TcpListener::from_std(client_listener).map_err(|error| client_port_error(&error))?;
         let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
         let settings = config.clone();
         let clock = Arc::new(AgreedClock::new(platform.clock.clone()));
@@ -202,7 +202,7 @@ impl Node {
         tasks::start_backups(&config, &platform, &backup, &replica, &mut jobs, &stop_clients, &stop_peers);
         tasks::watch_health(&health, &backup, &replica, &mut jobs, &stop_peers);
         features.attach(&components::for_features(&config, &health, &backup, &seal_mgr));
-        let client_address = client_listener.local_addr().map_err(boot_error("listen.client"))?;
+        let client_address = client_listener.local_addr().map_err(|error| client_port_error(&error))?;
         seal_mgr.finish_unseal(local.seal_store.clone(), local.barrier.clone());
         let seal = components::seal_service(&config, &platform, &seal_mgr, &ctx, &replica);
         let to_flush = Arc::downgrade(&backup);
@@ -476,6 +476,16 @@ impl Node {
 
 async fn drain(tasks: &mut JoinSet<Result<(), String>>) {
     while tasks.join_next().await.is_some() {}
+}
+
+/// The address in `setting` cannot be bound.
+pub(crate) fn listen_error(setting: &'static str, address: &str, error: &std::io::Error) -> BootError {
+    BootError::new(&format!("setting {setting}: listen on {address}"), error.to_string()).for_setting(setting)
+}
+
+/// The client port is bound, but its socket cannot be used.
+pub(crate) fn client_port_error(error: &std::io::Error) -> BootError {
+    BootError::new("listen.client", error.to_string()).for_setting("listen.client")
 }
 
 #[cfg(test)]

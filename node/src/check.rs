@@ -8,7 +8,7 @@ mod owner;
 use node_core::certificates::{Certificates, Lifetimes, Validity, covers, missing_key_usage};
 use node_core::config::Config;
 use node_core::network::{self, check_address};
-use node_core::platform::{self, Platform};
+use node_core::platform::{self, BootError, Platform};
 use node_core::seal::manager::load_node_seal;
 use node_core::seal::unseal::open_by_key_file;
 use node_services::connections::file_limit;
@@ -58,12 +58,12 @@ impl Finding {
         Finding { subject, verdict: Verdict::Failed, message: message.into(), fix: fix.into() }
     }
 
-    /// Whether this finding may explain the startup error `why`. A port failure is ignored unless the error names that port or
-    /// the client port (which is bound first), because the node itself may be holding the port.
+    /// Whether this finding may explain a startup error. A port failure is ignored unless the error is about that port or the
+    /// client port (which is bound first), because the node itself may be holding the port.
     #[must_use]
-    pub fn explains(&self, why: &str) -> bool {
+    pub fn explains(&self, error: &BootError) -> bool {
         let is_own_port =
-            self.subject.starts_with("listen") && !["listen.client", self.subject].iter().any(|port| why.contains(port));
+            self.subject.starts_with("listen") && ![Some("listen.client"), Some(self.subject)].contains(&error.setting);
         self.verdict == Verdict::Failed && !is_own_port
     }
 }
@@ -276,7 +276,7 @@ fn certificates(config: &Config, platform: &Platform) -> Vec<Finding> {
             let public = tls.public_files();
             let configured = [&tls.ca, &tls.peer_certificate, &tls.peer_key, &tls.client_certificate, &tls.client_key];
             let files: Vec<_> = configured.into_iter().chain(public.iter().flatten()).map(|file| file.as_path()).collect();
-            let advice = match message.contains("tls.public_certificate") {
+            let advice = match error.setting == Some("tls.public_certificate") {
                 true => "install the public certificate and its own key, as unencrypted PEM with the server's certificate first",
                 false => "copy tls/ of the node's kit here, all files together",
             };
@@ -493,11 +493,13 @@ mod tests {
 
     #[test]
     fn a_port_that_the_node_has_itself_is_no_reason_why_it_does_not_start() {
-        let explains = |about, why: &str| Finding::failed(about, "in use", "").explains(why);
-        let taken = "setting listen.peer: listen on 10.0.0.1:7200: Address already in use";
-        assert!(explains("listen.peer", taken) && explains("data", taken) && !explains("listen.client", taken));
-        assert!(explains("listen.peer", &taken.replace("peer", "client")));
-        assert!(!explains("listen.peer", "unseal: no key") && !Finding::good("seal", "").explains(taken));
+        let explains = |about, error: &BootError| Finding::failed(about, "in use", "").explains(error);
+        let in_use = |setting| crate::boot::listen_error(setting, "10.0.0.1:7200", &std::io::ErrorKind::AddrInUse.into());
+        let taken = in_use("listen.peer");
+        assert!(explains("listen.peer", &taken) && explains("data", &taken) && !explains("listen.client", &taken));
+        assert!(explains("listen.peer", &in_use("listen.client")));
+        assert!(!explains("listen.peer", &BootError::new("unseal", "no key".to_owned())));
+        assert!(!Finding::good("seal", "").explains(&taken));
     }
 
     #[test]

@@ -7,7 +7,7 @@ mod unfence_command;
 
 use clap::{Parser, Subcommand};
 use kit_command::{Lifecycle, PublicFiles, add_read_nodes, create_kit, renew_kit};
-use node::boot::Platform;
+use node::boot::{BootError, Platform};
 use node::check::Verdict;
 use node::config::{Config, LogConfig, LogFormat};
 use node::dev::{DevCluster, DevOptions};
@@ -306,7 +306,7 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
     // Root may have started the node to debug it. `holdfastd check` reports files that the node's user still cannot read.
     let _ = node::ownership::chown_to_owner(&config.node.data);
     result.map_err(|error| match error {
-        ServerError::Boot(_) => startup_failure(&error.to_string(), &config),
+        ServerError::Boot(error) => startup_failure(&error, &config),
         ServerError::Stopped(_) => failed(error),
         ServerError::NeedsNewProcess | ServerError::FenceChanged => {
             failed(format!("{error}, and the program cannot be run again: {}", reexec()))
@@ -315,11 +315,11 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
 }
 
 /// Combines a startup error with the failed checks that may explain it.
-fn startup_failure(why: &str, config: &Config) -> Failure {
+fn startup_failure(error: &BootError, config: &Config) -> Failure {
     let findings = node::check::node(config, &Platform::real());
     let findings: String =
-        findings.iter().filter(|finding| finding.explains(why)).map(|finding| format!("\n{finding}")).collect();
-    failed(format!("{why}{findings}"))
+        findings.iter().filter(|finding| finding.explains(error)).map(|finding| format!("\n{finding}")).collect();
+    failed(format!("{error}{findings}"))
 }
 
 fn check(path: &Path, set: &[String], offline: bool) -> Result<(), Failure> {

@@ -41,7 +41,7 @@ impl ReadNode {
         api.check_files().map_err(boot_error("prepare the read node"))?;
         if !config.seal.file.exists() {
             let cause = format!("{} is missing: copy seal.json from a voter", config.seal.file.display());
-            return Err(BootError { action: "setting seal.file".into(), cause });
+            return Err(BootError::new("setting seal.file", cause));
         }
         let lock = DataDirLock::acquire(&config.node.data).map_err(boot_error("lock the data directory"))?;
         config.node.data.push(DIRECTORY);

@@ -3,7 +3,7 @@
 //! The port is bound once. While the node is uninitialized, sealed or starting, only health, reflection and the seal service
 //! respond. Other calls fail as unavailable, so that clients try another node.
 
-use crate::boot::Node;
+use crate::boot::{Node, client_port_error, listen_error};
 use crate::disk_full::{self, DiskSpace};
 use crate::read_node::ReadNode;
 use crate::serve::{self, SealedApi};
@@ -53,7 +53,7 @@ pub enum ServerError {
 }
 
 fn failed(action: &str, cause: impl std::fmt::Display) -> BootError {
-    BootError { action: action.to_owned(), cause: cause.to_string() }
+    BootError::new(action, cause.to_string())
 }
 
 /// Runs one node until `stop`. `notify` receives a human-readable message at each phase change.
@@ -234,7 +234,7 @@ async fn wait_for_failure(node: &mut Node, read_node: Option<&ReadNode>) -> Stri
 
 fn listen_for_clients(config: &Config) -> Result<std::net::TcpListener, BootError> {
     let address = &config.listen.client;
-    network::listen(address).map_err(|error| failed(&format!("setting listen.client: listen on {address}"), error))
+    network::listen(address).map_err(|error| listen_error("listen.client", address, &error))
 }
 
 /// Creates the seal manager, and the channel on which it delivers the keys.
@@ -270,7 +270,7 @@ async fn boot(
             if health_state.set_paused(false) {
                 tracing::info!("the disk has space again: this node resumes");
             }
-            let socket = listener.try_clone().map_err(|error| failed("listen.client", error))?;
+            let socket = listener.try_clone().map_err(|error| client_port_error(&error))?;
             match Node::boot_unsealed(config.clone(), platform.clone(), keys(), socket, seal.clone()).await {
                 Err(error) if disk_full::is_cause_of(&error.cause) => error.to_string(),
                 booted => return Ok(booted?),
@@ -331,7 +331,7 @@ impl HealthPort {
         let stop = CancellationToken::new();
         if let Some(address) = &config.listen.health {
             let bound = network::listen(address).and_then(tokio::net::TcpListener::from_std);
-            let listener = bound.map_err(|error| failed(&format!("setting listen.health: listen on {address}"), error))?;
+            let listener = bound.map_err(|error| listen_error("listen.health", address, &error))?;
             tokio::spawn(endpoints::serve(listener, health_state.clone(), stop.clone()));
         }
         Ok(HealthPort { state: health_state, _stop: stop.drop_guard() })
@@ -408,7 +408,7 @@ impl SealedPort {
         members: Arc<MemberList>,
     ) -> Result<SealedPort, BootError> {
         let socket = listener.try_clone().and_then(tokio::net::TcpListener::from_std);
-        let socket = socket.map_err(|error| failed("listen.client", error))?;
+        let socket = socket.map_err(|error| client_port_error(&error))?;
         let certificates = Arc::new(Certificates::load(&config.tls, config.node.id)?);
         let tls = certificates.client();
         let stop = CancellationToken::new();

@@ -20,7 +20,7 @@ pub use forwarding::FORWARDING_PROTOCOL;
 pub use member::member_tls;
 pub(crate) use names::{CertificateNames, LOOPBACK_NAMES, host_names};
 pub use public::PublicCertificate;
-pub use renewal::{CaStep, Renewal};
+pub use renewal::{CaStep, KitAction, Renewal};
 pub use resolver::covers;
 pub use shared_names::MissingNames;
 pub(crate) use shared_names::{ClusterNames, MemberNames, NodeGroup};
@@ -277,7 +277,11 @@ impl TlsFiles {
             (renewal::CA, "tls.ca", &self.peer.ca_pem),
         ];
         let public = self.public.as_ref().map(|certificate| (renewal::PUBLIC, public::CERTIFICATE_SETTING, &certificate.chain));
-        files.into_iter().chain(public).map(|(name, key, pem)| Ok((name, earliest_expiry(key, pem)?))).collect()
+        files
+            .into_iter()
+            .chain(public)
+            .map(|(name, key, pem)| Ok((name, earliest_expiry(key, pem).map_err(|error| error.for_setting(key))?)))
+            .collect()
     }
 
     /// Keeps the certificates to serve on `day`, and describes them.

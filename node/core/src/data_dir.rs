@@ -109,7 +109,7 @@ pub fn open_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> R
     if identity.node != config.node.id {
         let cause =
             format!("{} is the data of node {}, not of node {}", config.node.data.display(), identity.node, config.node.id);
-        return Err(BootError { action: "setting node.id".into(), cause });
+        return Err(BootError::new("setting node.id", cause));
     }
     let identity_key = unsealed.keyring.identity().duplicate();
     let barrier = Arc::new(Barrier::new(cluster, unsealed.keyring.duplicate(), platform.entropy.clone()));
@@ -179,7 +179,7 @@ fn lost_log_error(path: &Path, node: u64) -> BootError {
          empty directory and a new id (holdfastd kit --add, holdfast cluster add-learner)",
         path.display()
     );
-    BootError { action: "open the write-ahead log".into(), cause }
+    BootError::new("open the write-ahead log", cause)
 }
 
 /// Loads the starting state from the newest snapshot, or from another member if a needed snapshot is missing or the state has

@@ -62,6 +62,11 @@ pub(crate) fn is_address(text: &str) -> bool {
 /// # Errors
 /// A message with the problem and the expected form.
 pub fn check_address(text: &str) -> Result<(), String> {
+    check_address_shown_as(text, text)
+}
+
+/// Like [`check_address`], but the message quotes `shown`, because `text` may contain a credential.
+pub(crate) fn check_address_shown_as(text: &str, shown: &str) -> Result<(), String> {
     let socket = text.parse::<SocketAddr>().ok();
     let host = text.rsplit_once(':').map_or("", |(host, _)| host);
     let why = if text.contains('/') {
@@ -76,7 +81,7 @@ pub fn check_address(text: &str) -> Result<(), String> {
         return Ok(());
     };
     Err(format!(
-        "invalid node address {text:?}: {why}; write host:port, such as 10.0.0.1:7200, node1.example.com:7200 or [fd00::1]:7200"
+        "invalid node address {shown:?}: {why}; write host:port, such as 10.0.0.1:7200, node1.example.com:7200 or [fd00::1]:7200"
     ))
 }
 

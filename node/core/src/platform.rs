@@ -58,11 +58,27 @@ pub struct BootError {
     pub action: String,
     /// What went wrong.
     pub cause: String,
+    /// The key of the setting at fault, for the ports and certificates that `holdfastd check` has advice on.
+    pub setting: Option<&'static str>,
+}
+
+impl BootError {
+    /// An error that is attributed to no setting.
+    #[must_use]
+    pub fn new(action: &str, cause: String) -> BootError {
+        BootError { action: action.to_owned(), cause, setting: None }
+    }
+
+    /// Attributes the error to the setting `key`.
+    #[must_use]
+    pub fn for_setting(self, key: &'static str) -> BootError {
+        BootError { setting: Some(key), ..self }
+    }
 }
 
 pub fn boot_error<E: std::fmt::Display>(step: impl Into<String>) -> impl FnOnce(E) -> BootError {
     let step = step.into();
-    move |cause| BootError { action: step, cause: cause.to_string() }
+    move |cause| BootError { action: step, cause: cause.to_string(), setting: None }
 }
 
 /// Reads the file that the setting `key` names. Text is normalized to UTF-8 with Unix line endings; binary content is returned

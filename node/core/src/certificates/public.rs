@@ -28,16 +28,23 @@ impl PublicCertificate {
     }
 
     pub(super) fn read_unchecked(certificate: &Path, key: &Path) -> Result<PublicCertificate, BootError> {
-        let chain = platform::read_setting_file(CERTIFICATE_SETTING, certificate)?;
-        Ok(PublicCertificate { chain, key: Zeroizing::new(platform::read_setting_file(KEY_SETTING, key)?) })
+        let read = |setting: &str, path: &Path| platform::read_setting_file(setting, path).map_err(attribute);
+        let chain = read(CERTIFICATE_SETTING, certificate)?;
+        Ok(PublicCertificate { chain, key: Zeroizing::new(read(KEY_SETTING, key)?) })
     }
 
     pub(super) fn certified_key(&self) -> Result<Arc<CertifiedKey>, BootError> {
-        let pair = certified_key((CERTIFICATE_SETTING, self.chain.as_slice()), (KEY_SETTING, self.key.as_slice()))?;
+        let pair =
+            certified_key((CERTIFICATE_SETTING, self.chain.as_slice()), (KEY_SETTING, self.key.as_slice())).map_err(attribute)?;
         if alternative_names(&pair.cert[0]).is_empty() {
             let why = "the certificate has no subject alternative name, so it is valid for no host";
-            return Err(boot_error(format!("setting {CERTIFICATE_SETTING}"))(why));
+            return Err(attribute(boot_error(format!("setting {CERTIFICATE_SETTING}"))(why)));
         }
         Ok(pair)
     }
+}
+
+/// Attributes an error to the public certificate, also if its key is at fault: they are installed together.
+fn attribute(error: BootError) -> BootError {
+    error.for_setting(CERTIFICATE_SETTING)
 }

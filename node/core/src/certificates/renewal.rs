@@ -34,6 +34,15 @@ impl CaStep {
     }
 }
 
+/// How the kit renews a certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KitAction {
+    /// It issues new certificates for the nodes.
+    Renew,
+    /// It takes this step of replacing the CA.
+    ReplaceCa(CaStep),
+}
+
 /// How the certificates in use are renewed, by their names in health.
 #[derive(Clone, Debug, Default)]
 pub struct Renewal {
@@ -85,13 +94,22 @@ impl Renewal {
     /// The renewal command, to run on the host that has the kit (bootstrap bundle). `None` for a certificate from another CA.
     #[must_use]
     pub fn command(&self, name: &str) -> Option<String> {
-        let flags = match self.ca_step {
-            _ if name != CA => "--renew --auto-renew on",
-            Some(CaStep::Prepare) => "--replace-ca switch",
-            Some(CaStep::Switch) => "--replace-ca finish",
-            Some(CaStep::Finish) | None => "--replace-ca prepare",
+        Some(match self.kit_action(name)? {
+            KitAction::Renew => "holdfastd kit --out kit --renew --auto-renew on".to_owned(),
+            KitAction::ReplaceCa(step) => format!("holdfastd kit --out kit --replace-ca {}", step.name()),
+        })
+    }
+
+    /// What [`command`](Self::command) does.
+    #[must_use]
+    pub fn kit_action(&self, name: &str) -> Option<KitAction> {
+        let action = match self.ca_step {
+            _ if name != CA => KitAction::Renew,
+            Some(CaStep::Prepare) => KitAction::ReplaceCa(CaStep::Switch),
+            Some(CaStep::Switch) => KitAction::ReplaceCa(CaStep::Finish),
+            Some(CaStep::Finish) | None => KitAction::ReplaceCa(CaStep::Prepare),
         };
-        self.from_kit.contains(&name).then(|| format!("holdfastd kit --out kit {flags}"))
+        self.from_kit.contains(&name).then_some(action)
     }
 }
 

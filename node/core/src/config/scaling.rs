@@ -2,7 +2,7 @@
 
 use super::ConfigError;
 use super::text::redact;
-use crate::network::check_address;
+use crate::network::check_address_shown_as;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -44,8 +44,8 @@ impl ScalingConfig {
 
     pub(super) fn check(&self, node_id: u64) -> Result<(), ConfigError> {
         let invalid = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
-        if let Some((address, why)) = self.addresses().find_map(|address| Some((address, check_address(address).err()?))) {
-            return invalid("scaling.join", &why.replace(&format!("{address:?}"), &format!("{:?}", redact(address))));
+        if let Some(why) = self.addresses().find_map(|address| check_address_shown_as(address, redact(address)).err()) {
+            return invalid("scaling.join", &why);
         }
         match (self.is_read_node(), self.token_file.is_some()) {
             (true, _) if node_id != 0 => invalid("node.id", "a read node chooses its own id: use 0, or remove scaling.join"),

@@ -81,7 +81,7 @@ impl StartupRepair {
             quarantine_damaged(&*self.disk, &self.data.join("journal"), damaged)
                 .map_err(boot_error("move a damaged journal aside"))?;
         }
-        Err(BootError { action: "open the journal".into(), cause: "it was found damaged repeatedly".into() })
+        Err(BootError::new("open the journal", "it was found damaged repeatedly".into()))
     }
 
     /// Returns the divergence marker, if any, and reports the repair. Fails if all attempts to replace the state are used up.
@@ -152,7 +152,7 @@ impl StartupRepair {
                 let cause = format!(
                     "a snapshot that includes log entry {index_min} is needed, and no other member provided one: {details}"
                 );
-                return Err(BootError { action: "restore the newest snapshot".into(), cause });
+                return Err(BootError::new("restore the newest snapshot", cause));
             }
             std::thread::sleep(RETRY);
         }

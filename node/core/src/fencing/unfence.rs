@@ -122,7 +122,7 @@ fn check_span(epoch: u32, saved_ms: &[u64]) -> Result<(), BootError> {
 }
 
 fn refused(cause: String) -> BootError {
-    BootError { action: "unfence".to_owned(), cause }
+    BootError::new("unfence", cause)
 }
 
 #[cfg(test)]

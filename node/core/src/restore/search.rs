@@ -94,9 +94,9 @@ pub(super) async fn read_newest(
                 return Ok(read);
             }
             Err(_) if has_point && !options.reapply => {}
-            Err(BootError { action, cause }) => {
+            Err(BootError { action, cause, setting }) => {
                 let hint = "To use that instead, without the later revocations, give a restore point and --no-reapply";
-                return Err(BootError { action, cause: format!("{cause}. {newer} is newer than {named}. {hint}") });
+                return Err(BootError { action, cause: format!("{cause}. {newer} is newer than {named}. {hint}"), setting });
             }
         }
     }

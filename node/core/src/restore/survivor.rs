@@ -115,7 +115,7 @@ pub(super) async fn open_stopped(
     // Opening a missing log would create it.
     if !data.join("wal").exists() && !is_interrupted(data) {
         let cause = format!("{} contains no log, so the cluster cannot be recovered from this node", data.display());
-        return Err(BootError { action: "the data directory".into(), cause });
+        return Err(BootError::new("the data directory", cause));
     }
     let unsealed = crate::seal::unseal::unseal_offline(config, platform, inputs).await.map_err(boot_error("unseal"))?;
     let local = open_local(config, platform, unsealed).map_err(|mut error| {

@@ -181,9 +181,14 @@ impl Observations {
         let Lifetimes { certificates, revocations, reload_error, renewal } = &self.certificates;
         let graded = certificates.iter().map(|&(name, left)| {
             let message = renewal.describe(name, left);
+            let with_renewal = |indicator: Indicator| Indicator {
+                fix: renewal.command(name),
+                kit_action: renewal.kit_action(name),
+                ..indicator
+            };
             let indicator = match left.days {
-                days if days < 0.0 => Indicator { fix: renewal.command(name), ..fail(name, message) },
-                _ if renewal.is_due(name, left) => Indicator { fix: renewal.command(name), ..warn(name, message) },
+                days if days < 0.0 => with_renewal(fail(name, message)),
+                _ if renewal.is_due(name, left) => with_renewal(warn(name, message)),
                 _ => pass(name, message),
             };
             indicator.with_value(left.days, "days left")
@@ -241,15 +246,15 @@ impl Observations {
 }
 
 pub fn pass(name: &'static str, message: String) -> Indicator {
-    Indicator { name, status: Grade::Pass, says: message, why: None, fix: None, value: None, unit: "" }
+    Indicator { name, status: Grade::Pass, says: message, why: None, fix: None, kit_action: None, value: None, unit: "" }
 }
 
 pub fn warn(name: &'static str, message: String) -> Indicator {
-    Indicator { name, status: Grade::Warn, says: message, why: None, fix: None, value: None, unit: "" }
+    Indicator { name, status: Grade::Warn, says: message, why: None, fix: None, kit_action: None, value: None, unit: "" }
 }
 
 pub fn fail(name: &'static str, message: impl Into<String>) -> Indicator {
-    Indicator { name, status: Grade::Fail, says: message.into(), why: None, fix: None, value: None, unit: "" }
+    Indicator { name, status: Grade::Fail, says: message.into(), why: None, fix: None, kit_action: None, value: None, unit: "" }
 }
 
 impl Indicator {

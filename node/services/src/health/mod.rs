@@ -26,7 +26,7 @@ use indicators::Observations;
 use integrity::IntegrityHealth;
 use node_core::archive::Archive;
 use node_core::backups::SettingsBackup;
-use node_core::certificates::Certificates;
+use node_core::certificates::{Certificates, KitAction};
 use node_core::clock::Clock;
 use node_core::clock::agreed::AgreedClock;
 use node_core::config::{BackupConfig, Config};
@@ -86,6 +86,9 @@ pub struct Indicator {
     /// The command that fixes it.
     #[serde(skip)]
     pub fix: Option<String>,
+    /// What `fix` does, if it renews a certificate with the kit.
+    #[serde(skip)]
+    pub kit_action: Option<KitAction>,
     /// The measured value, in `unit`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value: Option<f64>,

@@ -1,7 +1,7 @@
 //! One finding for each secret with an open exposure, also if it is deleted or one of Holdfast's own credentials.
 
 use super::finding::{Finding, Kind};
-use super::subject::Subject;
+use super::subject::{Fix, Subject};
 use super::{Inputs, Survey};
 use node_domain::areas::exposures::ExposureCause;
 use node_domain::areas::posture::Action;
@@ -73,7 +73,7 @@ fn finding(subject: &Subject<'_>, open: &ExposedCredential<'_>, may_audit: bool,
     }
     if is_setting(environment, &secret.path) || !(is_current || state.is_revoked_by_rotation(open.location)) {
         let fix = format!("holdfast exposure sign-off {environment}:{} --reason revoked", secret.path);
-        return with_fix(fix).needs("its revocation in the system that accepts it");
+        return with_fix(Fix::new(fix)).needs("its revocation in the system that accepts it");
     }
     let found = with_fix(subject.replace_command(flags));
     match open.cause {

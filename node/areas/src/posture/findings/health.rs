@@ -4,6 +4,7 @@ use super::access::begin_section;
 use super::finding::{Finding, Kind};
 use super::{Inputs, Survey, recovery};
 use crate::feature::NodeParts;
+use node_core::certificates::{CaStep, KitAction};
 use node_domain::guard::Severity;
 use node_domain::policy::Capability;
 use node_services::health::{Grade, Indicator, Report};
@@ -26,10 +27,10 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, sur
         let found =
             |fix| Finding::new(kind, severity, subject, format!("{} (node {})", indicator.full_message(), report.node), fix);
         survey.findings.push(match indicator.fix.clone().or(default_fix) {
-            Some(fix) if fix.ends_with("--replace-ca switch") => {
+            Some(fix) if indicator.kit_action == Some(KitAction::ReplaceCa(CaStep::Switch)) => {
                 found(fix).needs("the kit's ca.pem on every client first, and its tls/ on every node afterwards")
             }
-            Some(fix) if fix.starts_with("holdfastd kit ") => found(fix).needs("the kit's tls/ on every node afterwards"),
+            Some(fix) if indicator.kit_action.is_some() => found(fix).needs("the kit's tls/ on every node afterwards"),
             Some(fix) => found(fix),
             None if subject.starts_with("certificate-") => {
                 found("holdfast cluster health".to_owned()).needs("a renewed certificate from its CA on every node first")

@@ -76,7 +76,7 @@ fn check_environment(inputs: &Inputs<'_>, env: &Environment, reuses: &Reuses<'_>
                 Ok(true) => {}
                 Ok(false) => {
                     let detail = format!("it was not read in the last {}", time_between(usage.since, now));
-                    survey.findings.push(subject.finding(Kind::Unused, Severity::Note, detail, subject.command("rm", "")));
+                    survey.findings.push(subject.finding(Kind::Unused, Severity::Note, detail, subject.write_command("rm", "")));
                 }
                 Err(why) => survey.skip(format!("unused secrets, because {why}")),
             }

@@ -21,13 +21,35 @@ pub(super) struct Subject<'a> {
     pub(super) version: &'a Version,
 }
 
+/// A command that fixes a finding.
+pub(super) struct Fix {
+    command: String,
+    kind: FixKind,
+}
+
+/// What a fix does to its secret, which determines what else it needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FixKind {
+    /// Changes the secret directly. A protected secret needs a change request instead.
+    Write,
+    /// A write of a value that a person must provide.
+    WriteProvidedValue,
+    Other,
+}
+
+impl Fix {
+    /// A command that does not change the secret directly.
+    pub(super) fn new(command: String) -> Fix {
+        Fix { command, kind: FixKind::Other }
+    }
+}
+
 impl Subject<'_> {
-    pub(super) fn finding(&self, kind: Kind, severity: Severity, detail: String, fix: String) -> Finding {
-        let needs_value = fix.starts_with("holdfast put ") && !fix.contains(" --generate ");
-        let is_write =
-            ["holdfast put ", "holdfast rm ", "holdfast secret metadata "].into_iter().any(|verb| fix.starts_with(verb));
+    pub(super) fn finding(&self, kind: Kind, severity: Severity, detail: String, fix: Fix) -> Finding {
+        let needs_value = fix.kind == FixKind::WriteProvidedValue;
+        let is_write = fix.kind != FixKind::Other;
         let is_protected = is_write && !self.state.areas().changes.covering(self.environment, &self.secret.path).is_empty();
-        let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix);
+        let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix.command);
         let found = match (needs_value, is_protected) {
             (true, true) => found.proposed().needs("the new value, an approval, and then `holdfast change apply`"),
             (true, false) => found.needs("the new value"),
@@ -38,28 +60,37 @@ impl Subject<'_> {
     }
 
     /// `holdfast VERB PATH -e ENVIRONMENT` and `flags`, which begin with a space. Paths contain nothing that a shell would expand.
-    pub(super) fn command(&self, verb: &str, flags: &str) -> String {
+    pub(super) fn command(&self, verb: &str, flags: &str) -> Fix {
         let path = self.secret.path.as_str();
         let environment = self.environment;
         // Without the environment prefix, the CLI would parse such a path as a flag or as `environment:path`.
         let prefix = if path.starts_with(['-', '=']) || path.contains(':') { format!("{environment}:") } else { String::new() };
-        format!("holdfast {verb} {prefix}{path} -e {environment}{flags}")
+        Fix::new(format!("holdfast {verb} {prefix}{path} -e {environment}{flags}"))
+    }
+
+    /// Like [`command`](Self::command), for a verb that changes the secret directly.
+    pub(super) fn write_command(&self, verb: &str, flags: &str) -> Fix {
+        Fix { kind: FixKind::Write, ..self.command(verb, flags) }
     }
 
     /// The command that stores a value which a person provides, or asks the external store that owns the secret for one.
-    pub(super) fn put_command(&self, flags: &str) -> String {
+    pub(super) fn put_command(&self, flags: &str) -> Fix {
         if self.is_pulled() {
             return self.command("rotate now", " --by-store");
         }
-        self.command("put", &format!("{}{flags}", if self.version.seal.structured { " - --json" } else { "" }))
+        let input = if self.version.seal.structured { " - --json" } else { "" };
+        Fix { kind: FixKind::WriteProvidedValue, ..self.command("put", &format!("{input}{flags}")) }
     }
 
     /// The command that replaces the value. A random value would be useless for a secret that another system issues.
-    pub(super) fn replace_command(&self, rotate_flags: &str) -> String {
+    pub(super) fn replace_command(&self, rotate_flags: &str) -> Fix {
         if !self.state.custody(self.environment, self.secret).is_rotatable() {
             self.put_command("")
         } else if self.state.is_rotation_protected(self.environment, self.secret) {
-            self.put_command(&self.generate_flag().unwrap_or_default())
+            match self.generate_flag() {
+                Some(flag) if !self.is_pulled() => self.write_command("put", &flag),
+                _ => self.put_command(""),
+            }
         } else {
             self.command("rotate now", rotate_flags)
         }
@@ -145,7 +176,7 @@ impl Subject<'_> {
             "it was due for rotation {} ago, but its previous value is still in its grace period",
             time_between(date, now)
         );
-        Some(Finding { alert: Some(AlertKind::Rotation), ..self.finding(Kind::Overdue, severity, detail, fix) })
+        Some(Finding { alert: Some(AlertKind::Rotation), ..self.finding(Kind::Overdue, severity, detail, Fix::new(fix)) })
     }
 
     fn overdue(&self, severity: Severity, date: Stamp, now: Stamp) -> Finding {
@@ -158,7 +189,7 @@ impl Subject<'_> {
         {
             Some(paused) => {
                 let fix = format!("holdfast connection check {} -e {}", paused.name, self.environment);
-                self.finding(Kind::Overdue, severity, format!("{detail}, and its connection is paused"), fix)
+                self.finding(Kind::Overdue, severity, format!("{detail}, and its connection is paused"), Fix::new(fix))
             }
             None => {
                 self.with_rotation(self.finding(Kind::Overdue, severity, detail, self.replace_command("")), Action::RotateOverdue)
@@ -178,8 +209,8 @@ impl Subject<'_> {
         let can_retype =
             metadata.kind == SecretType::Generic && self.state.areas().posture.expiry().period_ms(SecretType::Password).is_some();
         let fix = match can_retype {
-            true => self.command("secret metadata", " --type password"),
-            false => format!("holdfast expiry set --type {} --period 90d", metadata.kind.word()),
+            true => self.write_command("secret metadata", " --type password"),
+            false => Fix::new(format!("holdfast expiry set --type {} --period 90d", metadata.kind.word())),
         };
         let mut detail = match schedule.and(self.state.custody(self.environment, self.secret).objection(Trigger::Schedule)) {
             Some(why) => format!("it has no date when it is due, and its schedule skips it: {why}"),
