@@ -33,6 +33,7 @@ mod derived_token;
 mod entities;
 mod exposures;
 mod feature;
+mod legacy_text;
 mod lockout;
 mod objects;
 mod offboarding;

@@ -27,6 +27,7 @@ pub mod fencing;
 pub mod gate;
 pub mod journal_index;
 pub mod kit;
+mod legacy_text;
 pub mod members;
 pub mod network;
 pub mod ownership;

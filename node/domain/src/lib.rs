@@ -38,6 +38,7 @@ pub mod head;
 pub mod identity;
 pub mod ids;
 pub mod keys;
+mod legacy_text;
 pub mod limits;
 pub mod members;
 pub mod mount_names;

@@ -12,6 +12,7 @@ pub mod api;
 pub mod authn;
 pub mod connections;
 pub mod health;
+mod legacy_text;
 pub mod member_list;
 pub mod outgoing;
 pub mod periodic;

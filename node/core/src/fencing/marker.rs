@@ -1,5 +1,6 @@
 //! The files that record that a node is fenced, and which fences were lifted.
 
+use crate::legacy_text::{BEFORE_SUCCESSOR, successor_epoch};
 use std::io;
 use std::path::Path;
 use storage::Disk;
@@ -11,7 +12,6 @@ pub(crate) const MARKER: &str = "superseded";
 const REVOKED_FILE: &str = "revoked-epochs";
 /// This file exists from the lifting of a fence until the journal has recorded that.
 pub(super) const UNREPORTED_FILE: &str = "unfenced";
-const BEFORE_SUCCESSOR: &str = "superseded by epoch ";
 
 /// Why a node is fenced.
 pub struct Marker {
@@ -31,7 +31,7 @@ impl Marker {
     }
 
     pub(super) fn successor(&self) -> Option<u32> {
-        self.reason.split_once(BEFORE_SUCCESSOR)?.1.split(' ').next()?.parse().ok()
+        successor_epoch(&self.reason)
     }
 }
 

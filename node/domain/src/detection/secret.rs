@@ -6,7 +6,8 @@ use super::access::AccessKind;
 use super::alarm::{Alarm, Evaluation};
 use super::counter::Counter;
 use super::replicas::Repetition;
-use crate::areas::protection::{Finding, RuleKind};
+use crate::areas::protection::RuleKind;
+use crate::legacy_text::stored::WITH_REPLICAS;
 
 /// The recent accesses to one path.
 #[derive(Default)]
@@ -53,8 +54,7 @@ impl SecretActivity {
         let raised = evaluation.raise(kind, alarm, |rule| {
             let window = single_unit(rule.window_ms);
             let threshold = rule.threshold;
-            let start = Finding::WITH_REPLICAS;
-            format!("{start}{count} reads within {window} exceed the threshold of {threshold} for {environment}:{path}")
+            format!("{WITH_REPLICAS}{count} reads within {window} exceed the threshold of {threshold} for {environment}:{path}")
         });
         if let Some(finding) = raised {
             finding.subject = format!("{environment}:{path}");

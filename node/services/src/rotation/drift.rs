@@ -5,6 +5,7 @@
 
 use super::Rotator;
 use super::stored_value::{StoredValue, TESTED_MAX};
+use crate::legacy_text::alert_names_secret;
 use node_core::alert::NodeAlert;
 use node_core::engine::View;
 use node_core::fault;
@@ -122,12 +123,10 @@ impl Rotator {
             (format!("{environment}:{path} {what} rejected"), text)
         };
         let subject = limits::truncate(subject, limits::ALERT_SUBJECT_BYTES_MAX);
-        let named = format!(" {path} ");
-        let is_raised = state
-            .guard()
-            .outbox
-            .alerts()
-            .any(|alert| alert.subject == subject && alert.last >= newest.created && alert.text.contains(&named));
+        let is_raised =
+            state.guard().outbox.alerts().any(|alert| {
+                alert.subject == subject && alert.last >= newest.created && alert_names_secret(alert, path.as_str())
+            });
         let node_alert = NodeAlert { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text, manual: MANUAL };
         is_raised || node_alert.raise(&self.engine, "rotation").await
     }

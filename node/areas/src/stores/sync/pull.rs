@@ -3,6 +3,7 @@
 use super::job::{Job, Outcome, inconsistent, invalid};
 use super::link::is_outage;
 use super::value::Plaintext;
+use crate::legacy_text::{NOT_USED, is_backup_value_rejected};
 use crate::stores::client::primary_kind;
 use crate::stores::names::counterpart;
 use node_adapters::stores::{ErrorKind, Secret, StoreError, Version};
@@ -13,8 +14,6 @@ use node_domain::limits;
 const ROTATION_MS_MAX: u64 = 15 * 60 * 1000;
 /// A scheduled rotation that has failed is tried again after this long, or after its interval if that is shorter.
 const ROTATION_RETRY_MS: u64 = 60 * 60 * 1000;
-/// Suffix of the error for a rejected backup value. It persists until that value changes, unlike a failure of the primary store.
-const NOT_USED: &str = ", which is not used";
 
 pub(super) async fn pull(job: &Job) -> Outcome {
     if job.link.store.name != job.route.store {
@@ -83,7 +82,7 @@ async fn from_backup(job: &Job) -> Outcome {
     let Some(current) = link.describe(&name).await?.state.current().cloned() else {
         return Ok(job.if_changed(CopyStep::Failed, unconfirmed("does not have it")).filter(|_| old.version > 0));
     };
-    if Some(&current.id) == old.other_remote.as_ref() && (old.error.is_empty() || old.error.ends_with(NOT_USED)) {
+    if Some(&current.id) == old.other_remote.as_ref() && (old.error.is_empty() || is_backup_value_rejected(old)) {
         return Ok(None);
     }
     let found = link.read(&name, Some(&current.id)).await?.ok_or_else(inconsistent)?;

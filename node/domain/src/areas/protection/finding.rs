@@ -2,6 +2,7 @@
 
 use super::{Rule, RuleKind};
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
+use crate::legacy_text::stored::counts_replicas;
 use proto_time::duration::single_unit;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -35,14 +36,10 @@ pub struct Escalation {
 }
 
 impl Finding {
-    /// The prefix of `text` if a threshold is exceeded only by all of a client's replicas together. It serves as a flag, because
-    /// the stored format of `Finding` cannot gain a field.
-    pub(crate) const WITH_REPLICAS: &str = "counting every replica, ";
-
     /// Whether the finding only reports that a secret has many readers, which requires no action.
     #[must_use]
     pub fn is_informational(&self) -> bool {
-        self.rule == RuleKind::SecretReads && self.text.starts_with(Finding::WITH_REPLICAS)
+        self.rule == RuleKind::SecretReads && counts_replicas(&self.text)
     }
 
     /// Findings on the journal are reported in this order.

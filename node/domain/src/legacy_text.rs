@@ -1,0 +1,3 @@
+//! Recognizes text that released versions stored. It must never change.
+
+pub(crate) mod stored;
