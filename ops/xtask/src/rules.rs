@@ -5,6 +5,7 @@ mod edges;
 mod features;
 mod layout;
 mod manual;
+mod messages;
 mod naming;
 mod order;
 mod places;
@@ -35,6 +36,7 @@ pub(crate) const ALL: &[Rule] = &[
     Rule { name: "naming", purpose: "no utils, no handle_, do_, get_", check: naming::check },
     Rule { name: "vocabulary", purpose: "names use standard terms, not retired words", check: vocabulary::check },
     Rule { name: "secrecy", purpose: "types that hold secrets are not printable", check: secrecy::check },
+    Rule { name: "messages", purpose: "no search in the text of our own errors, alerts or hints", check: messages::check },
     Rule {
         name: "places",
         purpose: "sled, bincode, tonic, clock, entropy and disk are named only where they belong",
