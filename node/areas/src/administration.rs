@@ -44,13 +44,7 @@ fn expiry_commands(state: &State, now: Stamp) -> Vec<AreaSystemCommand> {
 
 struct AdministrationService(Arc<ServiceContext>);
 
-served! {
-    administration_server::Administration for AdministrationService {
-        grant(v1::GrantPoliciesRequest) -> v1::AdministrationResponse;
-        list_grants(v1::ListPolicyGrantsRequest) -> v1::ListPolicyGrantsResponse;
-        confirm_user(v1::ConfirmUserRequest) -> v1::AdministrationResponse;
-    }
-}
+served! { administration_server::Administration for AdministrationService }
 
 impl AdministrationService {
     async fn grant(&self, call: Call<v1::GrantPoliciesRequest>) -> Reply<v1::AdministrationResponse> {

@@ -51,14 +51,7 @@ struct BranchesService {
     verifying: Mutex<()>,
 }
 
-served! {
-    branches_server::Branches for BranchesService {
-        list(v1::ListBranchesRequest) -> v1::ListBranchesResponse;
-        upload(v1::UploadBranchRequest) -> v1::UploadBranchResponse;
-        verify(v1::BranchRequest) -> v1::VerifyBranchResponse;
-        close(v1::BranchRequest) -> v1::Branch;
-    }
-}
+served! { branches_server::Branches for BranchesService }
 
 impl BranchesService {
     async fn list(&self, call: Call<v1::ListBranchesRequest>) -> Reply<v1::ListBranchesResponse> {

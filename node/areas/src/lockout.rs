@@ -26,12 +26,7 @@ impl Feature for Lockout {
 
 struct LockoutService(Arc<ServiceContext>);
 
-served! {
-    lockout_server::Lockout for LockoutService {
-        get(v1::GetLockoutRequest) -> v1::LockoutSettings;
-        set(v1::SetLockoutRequest) -> v1::LockoutSettings;
-    }
-}
+served! { lockout_server::Lockout for LockoutService }
 
 impl LockoutService {
     async fn get(&self, call: Call<v1::GetLockoutRequest>) -> Reply<v1::LockoutSettings> {

@@ -43,7 +43,7 @@ pub(super) struct AccessService {
 }
 
 served! {
-    access_inventory_server::AccessInventory for AccessService {}
+    access_inventory_server::AccessInventory for AccessService
     streams {
         list(v1::ListAccessRequest) -> ListStream = Responses;
     }

@@ -11,12 +11,7 @@ use std::sync::Arc;
 
 pub(super) struct RetentionService(pub(super) Arc<ServiceContext>);
 
-served! {
-    audit_retention_server::AuditRetention for RetentionService {
-        set(v1::SetAuditRetentionRequest) -> v1::AuditRetentionSettings;
-        get(v1::GetAuditRetentionRequest) -> v1::AuditRetentionSettings;
-    }
-}
+served! { audit_retention_server::AuditRetention for RetentionService }
 
 impl RetentionService {
     async fn set(&self, call: Call<v1::SetAuditRetentionRequest>) -> Reply<v1::AuditRetentionSettings> {

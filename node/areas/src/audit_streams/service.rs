@@ -18,13 +18,7 @@ pub(super) fn audit_streams(command: AuditStreamsCommand) -> Command {
     Command::Area(Box::new(AreaCommand::AuditStreams(command)))
 }
 
-served! {
-    audit_streams_server::AuditStreams for StreamsService {
-        put(v1::PutAuditStreamRequest) -> v1::AuditStream;
-        list(v1::ListAuditStreamsRequest) -> v1::ListAuditStreamsResponse;
-        delete(v1::DeleteAuditStreamRequest) -> v1::DeleteAuditStreamResponse;
-    }
-}
+served! { audit_streams_server::AuditStreams for StreamsService }
 
 impl StreamsService {
     async fn put(&self, call: Call<v1::PutAuditStreamRequest>) -> Reply<v1::AuditStream> {

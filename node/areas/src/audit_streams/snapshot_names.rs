@@ -14,13 +14,7 @@ use storage_crypto::hex;
 
 pub(super) struct NamesService(pub(super) Arc<ServiceContext>);
 
-served! {
-    snapshot_names_server::SnapshotNames for NamesService {
-        put(v1::PutSnapshotNameRequest) -> v1::SnapshotName;
-        list(v1::ListSnapshotNamesRequest) -> v1::ListSnapshotNamesResponse;
-        delete(v1::DeleteSnapshotNameRequest) -> v1::DeleteSnapshotNameResponse;
-    }
-}
+served! { snapshot_names_server::SnapshotNames for NamesService }
 
 impl NamesService {
     async fn put(&self, call: Call<v1::PutSnapshotNameRequest>) -> Reply<v1::SnapshotName> {

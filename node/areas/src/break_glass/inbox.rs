@@ -23,11 +23,7 @@ const GRANTS_MAX: usize = 20;
 
 pub(super) struct ApprovalsService(pub(super) Arc<ServiceContext>);
 
-served! {
-    approvals_server::Approvals for ApprovalsService {
-        list(v1::ListApprovalsRequest) -> v1::ListApprovalsResponse;
-    }
-}
+served! { approvals_server::Approvals for ApprovalsService }
 
 impl ApprovalsService {
     async fn list(&self, call: Call<v1::ListApprovalsRequest>) -> Reply<v1::ListApprovalsResponse> {

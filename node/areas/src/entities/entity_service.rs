@@ -18,19 +18,7 @@ use uuid::Uuid;
 
 pub(super) struct EntitiesService(pub(super) Arc<ServiceContext>);
 
-served! {
-    entities_server::Entities for EntitiesService {
-        put(v1::PutEntityRequest) -> v1::Entity;
-        get(v1::EntityRequest) -> v1::Entity;
-        list(v1::ListEntitiesRequest) -> v1::ListEntitiesResponse;
-        delete(v1::EntityRequest) -> v1::DeleteEntityResponse;
-        link(v1::LinkEntityRequest) -> v1::Entity;
-        unlink(v1::UnlinkEntityRequest) -> v1::Entity;
-        merge(v1::MergeEntitiesRequest) -> v1::Entity;
-        list_duplicates(v1::ListDuplicatesRequest) -> v1::ListDuplicatesResponse;
-        mark_distinct(v1::MarkDistinctRequest) -> v1::MarkDistinctResponse;
-    }
-}
+served! { entities_server::Entities for EntitiesService }
 
 impl EntitiesService {
     async fn put(&self, call: Call<v1::PutEntityRequest>) -> Reply<v1::Entity> {

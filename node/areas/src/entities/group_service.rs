@@ -14,14 +14,7 @@ use std::sync::Arc;
 
 pub(super) struct GroupsService(pub(super) Arc<ServiceContext>);
 
-served! {
-    groups_server::Groups for GroupsService {
-        put(v1::PutGroupRequest) -> v1::Group;
-        get(v1::GroupRequest) -> v1::Group;
-        list(v1::ListGroupsRequest) -> v1::ListGroupsResponse;
-        delete(v1::GroupRequest) -> v1::DeleteGroupResponse;
-    }
-}
+served! { groups_server::Groups for GroupsService }
 
 impl GroupsService {
     async fn put(&self, call: Call<v1::PutGroupRequest>) -> Reply<v1::Group> {

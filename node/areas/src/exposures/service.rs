@@ -18,13 +18,7 @@ const PAGE_SIZE: usize = 5_000;
 
 pub(super) struct ExposuresService(pub(super) Arc<ServiceContext>);
 
-served! {
-    exposures_server::Exposures for ExposuresService {
-        list(v1::ListExposuresRequest) -> v1::ListExposuresResponse;
-        sign_off(v1::SignOffExposureRequest) -> v1::SignOffResponse;
-        sign_off_account(v1::SignOffAccountRequest) -> v1::SignOffResponse;
-    }
-}
+served! { exposures_server::Exposures for ExposuresService }
 
 impl ExposuresService {
     async fn list(&self, call: Call<v1::ListExposuresRequest>) -> Reply<v1::ListExposuresResponse> {

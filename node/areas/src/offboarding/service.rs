@@ -16,12 +16,7 @@ use std::sync::Arc;
 
 pub(super) struct OffboardingService(pub(super) Arc<ServiceContext>);
 
-served! {
-    offboarding_server::Offboarding for OffboardingService {
-        get(v1::GetOffboardingRequest) -> v1::OffboardingInventory;
-        apply(v1::ApplyOffboardingRequest) -> v1::ApplyOffboardingResponse;
-    }
-}
+served! { offboarding_server::Offboarding for OffboardingService }
 
 impl OffboardingService {
     async fn get(&self, call: Call<v1::GetOffboardingRequest>) -> Reply<v1::OffboardingInventory> {

@@ -11,7 +11,6 @@ use node_domain::{Command, CommandReply, State};
 use node_services::health::Indicator;
 use node_services::request::{Committed, Reply, ServiceContext, served};
 use parking_lot::Mutex;
-use proto::v1;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::{Notify, Semaphore};
 
@@ -84,37 +83,7 @@ pub(super) fn new_id(committed: &Committed) -> Reply<u64> {
     }
 }
 
-served! {
-    posture_server::Posture for PostureService {
-        report(v1::PostureReportRequest) -> v1::PostureReport;
-        review_access(v1::ReviewAccessRequest) -> v1::AccessReview;
-    }
-}
-
-served! {
-    expiry_server::Expiry for ExpiryService {
-        status(v1::ExpiryStatusRequest) -> v1::ExpiryStatus;
-        set(v1::SetExpiryRequest) -> v1::ExpirySettings;
-    }
-}
-
-served! {
-    pdca_server::Pdca for PdcaService {
-        plan_phase(v1::PlanPdcaRequest) -> v1::PdcaCycle;
-        do_phase(v1::PdcaCycleRequest) -> v1::PdcaCycle;
-        check_phase(v1::PdcaCycleRequest) -> v1::PdcaCycle;
-        act_phase(v1::PdcaCycleRequest) -> v1::PdcaCycle;
-        get(v1::PdcaCycleRequest) -> v1::PdcaCycle;
-        list(v1::ListPdcaCyclesRequest) -> v1::ListPdcaCyclesResponse;
-        get_settings(v1::GetPdcaSettingsRequest) -> v1::PdcaSettings;
-        set_settings(v1::SetPdcaSettingsRequest) -> v1::PdcaSettings;
-    }
-}
-
-served! {
-    maintenance_server::Maintenance for MaintenanceService {
-        announce(v1::AnnounceMaintenanceRequest) -> v1::PlannedMaintenance;
-        list(v1::ListMaintenanceRequest) -> v1::ListMaintenanceResponse;
-        cancel(v1::CancelMaintenanceRequest) -> v1::PlannedMaintenance;
-    }
-}
+served! { posture_server::Posture for PostureService }
+served! { expiry_server::Expiry for ExpiryService }
+served! { pdca_server::Pdca for PdcaService }
+served! { maintenance_server::Maintenance for MaintenanceService }

@@ -25,17 +25,7 @@ pub(super) struct ProofsService {
     readers: Semaphore,
 }
 
-served! {
-    proofs_server::Proofs for ProofsService {
-        create_checkpoint(v1::CreateCheckpointRequest) -> v1::Checkpoint;
-        get_checkpoint(v1::GetCheckpointRequest) -> v1::Checkpoint;
-        get_keys(v1::GetCheckpointKeysRequest) -> v1::CheckpointKeys;
-        prove(v1::ProveRequest) -> v1::ProveResponse;
-        prove_consistency(v1::ProveConsistencyRequest) -> v1::ProveConsistencyResponse;
-        summarize(v1::SummarizeRequest) -> v1::SummarizeResponse;
-        record_report(v1::RecordReportRequest) -> v1::RecordReportResponse;
-    }
-}
+served! { proofs_server::Proofs for ProofsService }
 
 fn proofs(command: ProofsCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Proofs(command)))

@@ -28,24 +28,10 @@ pub(super) fn action_names(actions: &[Action]) -> Vec<String> {
 }
 
 served! {
-    detection_server::Detection for DetectionService {
-        list_rules(v1::ListDetectionRulesRequest) -> v1::ListDetectionRulesResponse;
-        set_rule(v1::SetDetectionRuleRequest) -> v1::DetectionRule;
-        silence(v1::SilenceDetectionRequest) -> v1::DetectionSilence;
-        unsilence(v1::UnsilenceDetectionRequest) -> v1::UnsilenceDetectionResponse;
-        add_canary(v1::CanaryRequest) -> v1::Canary;
-        remove_canary(v1::CanaryRequest) -> v1::RemoveCanaryResponse;
-        list_canaries(v1::ListCanariesRequest) -> v1::ListCanariesResponse;
-    }
+    detection_server::Detection for DetectionService
     streams {
         replay(v1::ReplayDetectionRequest) -> ReplayStream = ReplayEvents;
     }
 }
 
-served! {
-    protection_server::Protection for ProtectionService {
-        list(v1::ListMeasuresRequest) -> v1::ListMeasuresResponse;
-        list_of_person(v1::ListPersonMeasuresRequest) -> v1::ListMeasuresResponse;
-        lift(v1::LiftMeasureRequest) -> v1::Measure;
-    }
-}
+served! { protection_server::Protection for ProtectionService }

@@ -28,14 +28,7 @@ pub(super) struct ScanService {
     buckets: Mutex<Buckets<PrincipalName>>,
 }
 
-served! {
-    scan_server::Scan for ScanService {
-        export_index(v1::ExportScanIndexRequest) -> v1::ScanIndex;
-        report_matches(v1::ReportScanMatchesRequest) -> v1::ReportScanMatchesResponse;
-        set_consent(v1::SetScanConsentRequest) -> v1::SetScanConsentResponse;
-        list_consents(v1::ListScanConsentsRequest) -> v1::ListScanConsentsResponse;
-    }
-}
+served! { scan_server::Scan for ScanService }
 
 impl ScanService {
     pub(super) fn new(services: Arc<ServiceContext>) -> ScanService {

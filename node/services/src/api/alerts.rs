@@ -21,16 +21,7 @@ fn guard_command(command: GuardCommand) -> Command {
     Command::Guard(Box::new(command))
 }
 
-served! {
-    alerts_server::Alerts for AlertsService {
-        list(v1::ListAlertsRequest) -> v1::ListAlertsResponse;
-        acknowledge(v1::AcknowledgeAlertRequest) -> v1::AcknowledgeAlertResponse;
-        test(v1::TestAlertRequest) -> v1::TestAlertResponse;
-        put_sink(v1::PutSinkRequest) -> v1::AlertSink;
-        delete_sink(v1::DeleteSinkRequest) -> v1::DeleteSinkResponse;
-        list_sinks(v1::ListSinksRequest) -> v1::ListSinksResponse;
-    }
-}
+served! { alerts_server::Alerts for AlertsService }
 
 impl AlertsService {
     async fn list(&self, call: Call<v1::ListAlertsRequest>) -> Reply<v1::ListAlertsResponse> {

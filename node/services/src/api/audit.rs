@@ -50,13 +50,7 @@ impl AuditService {
 }
 
 served! {
-    audit_server::Audit for AuditService {
-        head(v1::HeadRequest) -> v1::HeadResponse;
-        readers(v1::ReadersRequest) -> v1::ReadersResponse;
-        seen(v1::SeenRequest) -> v1::SeenResponse;
-        totals(v1::TotalsRequest) -> v1::TotalsResponse;
-        record_event(v1::RecordEventRequest) -> v1::RecordEventResponse;
-    }
+    audit_server::Audit for AuditService
     streams {
         query(v1::QueryRequest) -> QueryStream = Records<v1::AuditRecord>;
         search(v1::QueryRequest) -> SearchStream = Records<v1::AuditSearchEvent>;

@@ -34,24 +34,7 @@ pub(crate) struct ClusterService {
     pub(crate) settings: Arc<SettingsBackup>,
 }
 
-served! {
-    cluster_server::Cluster for ClusterService {
-        status(v1::StatusRequest) -> v1::StatusResponse;
-        add_learner(v1::AddLearnerRequest) -> v1::MembershipResponse;
-        promote(v1::MemberRequest) -> v1::MembershipResponse;
-        demote(v1::MemberRequest) -> v1::MembershipResponse;
-        remove(v1::MemberRequest) -> v1::MembershipResponse;
-        replace(v1::ReplaceRequest) -> v1::MembershipResponse;
-        transfer_leader(v1::MemberRequest) -> v1::MembershipResponse;
-        health(v1::HealthRequest) -> v1::HealthResponse;
-        drain(v1::MemberRequest) -> v1::MembershipResponse;
-        resume(v1::MemberRequest) -> v1::MembershipResponse;
-        trigger_snapshot(v1::TriggerSnapshotRequest) -> v1::TriggerSnapshotResponse;
-        add_standby(v1::AddStandbyRequest) -> v1::MembershipResponse;
-        switch_voters(v1::SwitchVotersRequest) -> v1::MembershipResponse;
-        export_settings(v1::ExportSettingsRequest) -> v1::ExportSettingsResponse;
-    }
-}
+served! { cluster_server::Cluster for ClusterService }
 
 impl ClusterService {
     async fn status(&self, call: Call<v1::StatusRequest>) -> Reply<v1::StatusResponse> {

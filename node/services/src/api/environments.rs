@@ -15,14 +15,7 @@ use std::sync::Arc;
 
 pub(crate) struct EnvironmentsService(pub(crate) Arc<ServiceContext>);
 
-served! {
-    environments_server::Environments for EnvironmentsService {
-        list(v1::ListEnvironmentsRequest) -> v1::ListEnvironmentsResponse;
-        create(v1::CreateEnvironmentRequest) -> v1::Environment;
-        set(v1::SetEnvironmentRequest) -> v1::Environment;
-        delete(v1::DeleteEnvironmentRequest) -> v1::DeleteEnvironmentResponse;
-    }
-}
+served! { environments_server::Environments for EnvironmentsService }
 
 impl EnvironmentsService {
     async fn list(&self, call: Call<v1::ListEnvironmentsRequest>) -> Reply<v1::ListEnvironmentsResponse> {

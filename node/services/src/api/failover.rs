@@ -35,12 +35,7 @@ pub(super) struct FailoverService {
     pub(super) promoter: Arc<Promoter>,
 }
 
-served! {
-    failover_server::Failover for FailoverService {
-        promote(v1::PromoteStandbysRequest) -> v1::PromoteStandbysResponse;
-        progress(v1::FailoverProgressRequest) -> v1::FailoverProgressResponse;
-    }
-}
+served! { failover_server::Failover for FailoverService }
 
 impl FailoverService {
     async fn promote(&self, call: Call<v1::PromoteStandbysRequest>) -> Reply<v1::PromoteStandbysResponse> {

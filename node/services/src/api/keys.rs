@@ -83,19 +83,7 @@ impl KeysService {
     }
 }
 
-served! {
-    keys_server::Keys for KeysService {
-        status(v1::KeyStatusRequest) -> v1::KeyStatusResponse;
-        rotate(v1::RotateKeyRequest) -> v1::RotateKeyResponse;
-        seal_environment(v1::SealEnvironmentRequest) -> v1::SealEnvironmentResponse;
-        unseal_environment(v1::SealEnvironmentRequest) -> v1::SealEnvironmentResponse;
-        rotate_root(v1::RotateRootRequest) -> v1::RotateRootResponse;
-        drop_roots(v1::DropRootsRequest) -> v1::DropRootsResponse;
-        rekey(v1::RekeyRequest) -> v1::RekeyResponse;
-        confirm_rekey(v1::ConfirmRekeyRequest) -> v1::ConfirmRekeyResponse;
-        seal_file(v1::SealFileRequest) -> v1::SealFileResponse;
-    }
-}
+served! { keys_server::Keys for KeysService }
 
 impl KeysService {
     async fn status(&self, call: Call<v1::KeyStatusRequest>) -> Reply<v1::KeyStatusResponse> {

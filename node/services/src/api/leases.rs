@@ -38,14 +38,7 @@ fn leases(command: LeasesCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Leases(command)))
 }
 
-served! {
-    credentials_server::Credentials for CredentialsService {
-        put_role(v1::CredentialRole) -> v1::CredentialRole;
-        list_roles(v1::ListCredentialRolesRequest) -> v1::ListCredentialRolesResponse;
-        delete_role(v1::DeleteCredentialRoleRequest) -> v1::DeleteCredentialRoleResponse;
-        create(v1::CreateCredentialsRequest) -> v1::CreateCredentialsResponse;
-    }
-}
+served! { credentials_server::Credentials for CredentialsService }
 
 impl CredentialsService {
     async fn put_role(&self, call: Call<v1::CredentialRole>) -> Reply<v1::CredentialRole> {
@@ -97,13 +90,7 @@ impl CredentialsService {
     }
 }
 
-served! {
-    leases_server::Leases for LeasesService {
-        list(v1::ListLeasesRequest) -> v1::ListLeasesResponse;
-        renew(v1::RenewLeaseRequest) -> v1::Lease;
-        revoke(v1::RevokeLeasesRequest) -> v1::RevokeLeasesResponse;
-    }
-}
+served! { leases_server::Leases for LeasesService }
 
 impl LeasesService {
     async fn list(&self, call: Call<v1::ListLeasesRequest>) -> Reply<v1::ListLeasesResponse> {

@@ -19,19 +19,7 @@ pub(crate) struct PoliciesService(pub(crate) Arc<ServiceContext>);
 
 pub(crate) struct RolesService(pub(crate) Arc<ServiceContext>);
 
-served! {
-    policies_server::Policies for PoliciesService {
-        put(v1::PutPolicyRequest) -> v1::Policy;
-        get(v1::GetPolicyRequest) -> v1::Policy;
-        list(v1::ListPoliciesRequest) -> v1::ListPoliciesResponse;
-        delete(v1::DeletePolicyRequest) -> v1::DeletePolicyResponse;
-        test(v1::TestPolicyRequest) -> v1::TestPolicyResponse;
-        test_many(v1::TestManyRequest) -> v1::TestManyResponse;
-        simulate(v1::SimulatePolicyRequest) -> v1::SimulatePolicyResponse;
-        check_upgrade(v1::CheckPolicyUpgradeRequest) -> v1::CheckPolicyUpgradeResponse;
-        confirm_upgrade(v1::ConfirmPolicyUpgradeRequest) -> v1::ConfirmPolicyUpgradeResponse;
-    }
-}
+served! { policies_server::Policies for PoliciesService }
 
 impl PoliciesService {
     async fn put(&self, call: Call<v1::PutPolicyRequest>) -> Reply<v1::Policy> {
@@ -249,14 +237,7 @@ fn parse_address(text: &str) -> Result<Option<IpAddr>, Rejection> {
     (!text.is_empty()).then(|| text.parse::<IpAddr>().map(|address| address.to_canonical()).map_err(invalid)).transpose()
 }
 
-served! {
-    roles_server::Roles for RolesService {
-        put(v1::PutRoleRequest) -> v1::Role;
-        get(v1::GetRoleRequest) -> v1::Role;
-        list(v1::ListRolesRequest) -> v1::ListRolesResponse;
-        delete(v1::DeleteRoleRequest) -> v1::DeleteRoleResponse;
-    }
-}
+served! { roles_server::Roles for RolesService }
 
 impl RolesService {
     async fn put(&self, call: Call<v1::PutRoleRequest>) -> Reply<v1::Role> {

@@ -32,17 +32,7 @@ fn guard_command(command: GuardCommand) -> Command {
     Command::Guard(Box::new(command))
 }
 
-served! {
-    promotions_server::Promotions for PromotionsService {
-        plan(v1::PlanPromotionRequest) -> v1::Promotion;
-        get(v1::PromotionRequest) -> v1::Promotion;
-        list(v1::ListPromotionsRequest) -> v1::ListPromotionsResponse;
-        approve(v1::PromotionRequest) -> v1::Promotion;
-        reject(v1::PromotionRequest) -> v1::Promotion;
-        cancel(v1::PromotionRequest) -> v1::Promotion;
-        apply(v1::PromotionRequest) -> v1::Promotion;
-    }
-}
+served! { promotions_server::Promotions for PromotionsService }
 
 impl PromotionsService {
     async fn plan(&self, call: Call<v1::PlanPromotionRequest>) -> Reply<v1::Promotion> {

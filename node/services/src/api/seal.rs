@@ -57,17 +57,7 @@ impl SealService {
     }
 }
 
-served! {
-    seal_server::Seal for SealService {
-        status(v1::SealStatusRequest) -> v1::SealStatusResponse;
-        init(v1::InitRequest) -> v1::InitResponse;
-        adopt(v1::AdoptRequest) -> v1::SealStatusResponse;
-        unseal(v1::UnsealRequest) -> v1::SealStatusResponse;
-        seal(v1::SealRequest) -> v1::SealStatusResponse;
-        root_token(v1::RootTokenRequest) -> v1::RootTokenResponse;
-        members(v1::MembersRequest) -> v1::MembersResponse;
-    }
-}
+served! { seal_server::Seal for SealService }
 
 impl SealService {
     async fn status(&self, call: Call<v1::SealStatusRequest>) -> Reply<v1::SealStatusResponse> {

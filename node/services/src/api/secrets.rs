@@ -151,25 +151,7 @@ fn parse_versions(
 }
 
 served! {
-    secrets_server::Secrets for SecretsService {
-        put(v1::PutRequest) -> v1::PutResponse;
-        patch(v1::PatchRequest) -> v1::PutResponse;
-        get(v1::GetRequest) -> v1::GetResponse;
-        get_many(v1::GetManyRequest) -> v1::GetManyResponse;
-        set_metadata(v1::SetMetadataRequest) -> v1::SetMetadataResponse;
-        list(v1::ListRequest) -> v1::ListResponse;
-        search(v1::SearchRequest) -> v1::ListResponse;
-        find_names(v1::FindNamesRequest) -> v1::ListResponse;
-        history(v1::HistoryRequest) -> v1::HistoryResponse;
-        rollback(v1::RollbackRequest) -> v1::PutResponse;
-        delete(v1::VersionsRequest) -> v1::VersionsResponse;
-        undelete(v1::VersionsRequest) -> v1::VersionsResponse;
-        destroy(v1::VersionsRequest) -> v1::VersionsResponse;
-        copy(v1::CopyRequest) -> v1::PutResponse;
-        r#move(v1::CopyRequest) -> v1::PutResponse;
-        transact(v1::TransactRequest) -> v1::TransactResponse;
-        transact_many(v1::TransactManyRequest) -> v1::TransactManyResponse;
-    }
+    secrets_server::Secrets for SecretsService
     streams {
         get_stream(Messages<v1::GetStreamRequest>) -> GetStreamStream = ReadStream;
         watch(v1::WatchRequest) -> WatchStream = watch::Events;

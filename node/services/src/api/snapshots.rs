@@ -36,13 +36,7 @@ pub(crate) struct SnapshotsService {
 type PartSender = mpsc::Sender<Reply<v1::SnapshotPart>>;
 
 served! {
-    snapshots_server::Snapshots for SnapshotsService {
-        save_to_store(v1::SaveToStoreRequest) -> v1::SaveToStoreResponse;
-        list(v1::ListSnapshotsRequest) -> v1::ListSnapshotsResponse;
-        prune(v1::PruneSnapshotsRequest) -> v1::PruneSnapshotsResponse;
-        get_chain_hash(v1::GetChainHashRequest) -> v1::GetChainHashResponse;
-        report_drill(v1::ReportDrillRequest) -> v1::ReportDrillResponse;
-    }
+    snapshots_server::Snapshots for SnapshotsService
     streams {
         save(v1::SaveSnapshotRequest) -> SaveStream = ReceiverStream<Reply<v1::SnapshotPart>>;
         restore(v1::RestoreInPlaceRequest) -> RestoreStream = ReceiverStream<Reply<v1::RestoreInPlaceEvent>>;

@@ -27,16 +27,7 @@ impl TokensService {
     }
 }
 
-served! {
-    tokens_server::Tokens for TokensService {
-        create(v1::CreateTokenRequest) -> v1::CreateTokenResponse;
-        lookup_self(v1::LookupSelfRequest) -> v1::Token;
-        lookup(v1::LookupTokenRequest) -> v1::Token;
-        renew(v1::RenewTokenRequest) -> v1::Token;
-        list(v1::ListTokensRequest) -> v1::ListTokensResponse;
-        revoke(v1::RevokeTokenRequest) -> v1::RevokeTokenResponse;
-    }
-}
+served! { tokens_server::Tokens for TokensService }
 
 impl TokensService {
     async fn create(&self, call: Call<v1::CreateTokenRequest>) -> Reply<v1::CreateTokenResponse> {

@@ -22,11 +22,7 @@ use std::sync::Arc;
 
 pub(crate) struct TransfersService(pub(crate) Arc<ServiceContext>);
 
-served! {
-    transfers_server::Transfers for TransfersService {
-        apply(v1::TransferRequest) -> v1::TransferResponse;
-    }
-}
+served! { transfers_server::Transfers for TransfersService }
 
 impl TransfersService {
     async fn apply(&self, call: Call<v1::TransferRequest>) -> Reply<v1::TransferResponse> {

@@ -35,14 +35,7 @@ impl ValueRulesService {
     }
 }
 
-served! {
-    value_rules_server::ValueRules for ValueRulesService {
-        put(v1::PutValueRuleRequest) -> v1::ValueRule;
-        delete(v1::DeleteValueRuleRequest) -> v1::DeleteValueRuleResponse;
-        list(v1::ListValueRulesRequest) -> v1::ListValueRulesResponse;
-        check(v1::CheckValueRulesRequest) -> v1::CheckValueRulesResponse;
-    }
-}
+served! { value_rules_server::ValueRules for ValueRulesService }
 
 impl ValueRulesService {
     async fn put(&self, call: Call<v1::PutValueRuleRequest>) -> Reply<v1::ValueRule> {

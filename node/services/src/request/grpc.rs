@@ -4,7 +4,7 @@
 //! compiler proves again for each service that the whole node is `Send`, which doubles their build time. Unary calls share one
 //! copy of tonic's framing (`proto/src/unary.rs`).
 //!
-//! **Streams** are in a service's list of calls, under `streams`. All but one are plain response streams. `Secrets.GetStream`
+//! **Streams** are listed in `served!`, under `streams`. All but one are plain response streams. `Secrets.GetStream`
 //! also reads a stream, as `Messages`. That is an alias of tonic's type, because no other protocol has request streams.
 
 use crate::request::call::Call;
@@ -75,20 +75,18 @@ impl<T> From<Request<T>> for Call<T> {
     }
 }
 
-/// Implements a generated gRPC service trait by delegating to inherent methods of the same names. Each line declares one RPC with
-/// its request type and its response type or stream.
+/// Implements a generated gRPC service trait by delegating to inherent methods of the same names. The unary methods come from the
+/// contract, so a missing handler is a compile error. Streaming methods are listed, because each names the type of its stream.
 #[macro_export]
 macro_rules! served {
     (
-        $module:ident::$contract:ident for $service:ident {
-            $($call:ident($message:ty) -> $response:ty;)*
-        }
+        $module:ident::$contract:ident for $service:ident
         $(streams {
             $($streaming:ident($request_type:ty) -> $name:ident = $responses:ty;)*
         })?
     ) => {
         impl proto::v1::$module::$contract for $service {
-            $($crate::request::grpc::method!($service, $call($message) -> $response, std::convert::identity);)*
+            proto::with_unary_methods!($contract, $crate::request::grpc::unary_methods, $service);
 
             $($(
                 type $name = $crate::request::grpc::StatusStream<$responses>;
@@ -96,6 +94,14 @@ macro_rules! served {
                 $crate::request::grpc::method!($service, $streaming($request_type) -> $crate::request::grpc::StatusStream<$responses>, $crate::request::grpc::status_stream);
             )*)?
         }
+    };
+}
+
+/// The unary methods of a service. `proto/build/service_macros.rs` writes its input.
+#[macro_export]
+macro_rules! unary_methods {
+    ($service:ident; $($call:ident($message:ident) -> $response:ident;)*) => {
+        $($crate::request::grpc::method!($service, $call(proto::v1::$message) -> proto::v1::$response, std::convert::identity);)*
     };
 }
 
@@ -151,7 +157,7 @@ macro_rules! gated {
     };
 }
 
-pub use {gated, method, served, sized};
+pub use {gated, method, served, sized, unary_methods};
 
 #[cfg(test)]
 mod tests {

@@ -14,7 +14,6 @@ use node_domain::ids::{EnvironmentName, IdentityName};
 use node_domain::policy::Capability;
 use node_domain::{Command, Rejection};
 use node_services::request::{Caller, Committed, served};
-use proto::v1;
 use std::time::Duration;
 
 /// How long a call waits for a store: less than the 10 s that a client waits by default.
@@ -23,30 +22,8 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(8);
 pub(super) struct StoresService(pub(super) FeatureContext);
 pub(super) struct RoutesService(pub(super) FeatureContext);
 
-served! {
-    stores_server::Stores for StoresService {
-        put(v1::PutStoreRequest) -> v1::Store;
-        list(v1::ListStoresRequest) -> v1::ListStoresResponse;
-        check(v1::CheckStoreRequest) -> v1::CheckStoreResponse;
-        delete(v1::DeleteStoreRequest) -> v1::DeleteStoreResponse;
-    }
-}
-
-served! {
-    routes_server::Routes for RoutesService {
-        put(v1::PutRouteRequest) -> v1::Route;
-        plan(v1::PutRouteRequest) -> v1::RoutePlan;
-        list(v1::ListRoutesRequest) -> v1::ListRoutesResponse;
-        status(v1::RouteStatusRequest) -> v1::RouteStatusResponse;
-        check(v1::RouteRequest) -> v1::Route;
-        pause(v1::RouteRequest) -> v1::Route;
-        resume(v1::RouteRequest) -> v1::Route;
-        delete(v1::DeleteRouteRequest) -> v1::DeleteRouteResponse;
-        list_copies(v1::ListStoreCopiesRequest) -> v1::ListStoreCopiesResponse;
-        resolve(v1::ResolveDriftRequest) -> v1::StoreCopy;
-        rotate(v1::RotateByStoreRequest) -> v1::StoreCopy;
-    }
-}
+served! { stores_server::Stores for StoresService }
+served! { routes_server::Routes for RoutesService }
 
 fn command(command: StoresCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Stores(command)))

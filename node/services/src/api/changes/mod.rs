@@ -21,20 +21,7 @@ use std::sync::Arc;
 
 pub(crate) struct ChangesService(pub(crate) Arc<ServiceContext>);
 
-served! {
-    changes_server::Changes for ChangesService {
-        set_rule(v1::SetChangeRuleRequest) -> v1::SetChangeRuleResponse;
-        list_rules(v1::ListChangeRulesRequest) -> v1::ListChangeRulesResponse;
-        propose(v1::ProposeChangeRequest) -> v1::ChangeRequest;
-        get(v1::ChangeRequestId) -> v1::ChangeRequest;
-        list(v1::ListChangesRequest) -> v1::ListChangesResponse;
-        approve(v1::ChangeRequestId) -> v1::ChangeRequest;
-        reject(v1::RejectChangeRequest) -> v1::ChangeRequest;
-        cancel(v1::ChangeRequestId) -> v1::ChangeRequest;
-        apply(v1::ChangeRequestId) -> v1::ChangeRequest;
-        reveal(v1::ChangeRequestId) -> v1::RevealChangeResponse;
-    }
-}
+served! { changes_server::Changes for ChangesService }
 
 impl ChangesService {
     async fn set_rule(&self, call: Call<v1::SetChangeRuleRequest>) -> Reply<v1::SetChangeRuleResponse> {

@@ -28,13 +28,7 @@ const FEATURE: &str = "an invitation";
 
 pub(crate) struct InvitationsService(pub(crate) Arc<ServiceContext>);
 
-served! {
-    invitations_server::Invitations for InvitationsService {
-        create(v1::CreateInvitationRequest) -> v1::Invitation;
-        lookup(v1::LookupInvitationRequest) -> v1::LookupInvitationResponse;
-        accept(v1::AcceptInvitationRequest) -> v1::AcceptInvitationResponse;
-    }
-}
+served! { invitations_server::Invitations for InvitationsService }
 
 impl InvitationsService {
     async fn create(&self, call: Call<v1::CreateInvitationRequest>) -> Reply<v1::Invitation> {

@@ -229,14 +229,7 @@ impl LoginService {
     }
 }
 
-served! {
-    login_server::Login for LoginService {
-        password(v1::LoginPasswordRequest) -> v1::LoginResponse;
-        machine(v1::LoginMachineRequest) -> v1::LoginResponse;
-        certificate(v1::LoginCertificateRequest) -> v1::LoginResponse;
-        jwt(v1::LoginJwtRequest) -> v1::LoginResponse;
-    }
-}
+served! { login_server::Login for LoginService }
 
 impl LoginService {
     async fn password(&self, call: Call<v1::LoginPasswordRequest>) -> Reply<v1::LoginResponse> {

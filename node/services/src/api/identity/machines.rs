@@ -83,17 +83,7 @@ fn new_secret_id(
     Ok(Zeroizing::new(custom.to_owned()))
 }
 
-served! {
-    machines_server::Machines for MachinesService {
-        create(v1::CreateMachineRequest) -> v1::Machine;
-        set_grants(v1::SetGrantsRequest) -> v1::Machine;
-        list(v1::ListMachinesRequest) -> v1::ListMachinesResponse;
-        delete(v1::MachineRequest) -> v1::MachineResponse;
-        issue_secret_id(v1::IssueSecretIdRequest) -> v1::IssueSecretIdResponse;
-        list_secret_ids(v1::MachineRequest) -> v1::ListSecretIdsResponse;
-        revoke_secret_id(v1::RevokeSecretIdRequest) -> v1::MachineResponse;
-    }
-}
+served! { machines_server::Machines for MachinesService }
 
 impl MachinesService {
     async fn create(&self, call: Call<v1::CreateMachineRequest>) -> Reply<v1::Machine> {

@@ -112,13 +112,7 @@ fn check_size(keys: &str, max: usize) -> Result<(), Rejection> {
     Ok(())
 }
 
-served! {
-    cert_roles_server::CertRoles for CertRolesService {
-        put(v1::CertRole) -> v1::CertRole;
-        list(v1::ListCertRolesRequest) -> v1::ListCertRolesResponse;
-        delete(v1::CertRoleRequest) -> v1::CertRoleResponse;
-    }
-}
+served! { cert_roles_server::CertRoles for CertRolesService }
 
 impl CertRolesService {
     async fn put(&self, call: Call<v1::CertRole>) -> Reply<v1::CertRole> {
@@ -155,13 +149,7 @@ impl CertRolesService {
     }
 }
 
-served! {
-    issuers_server::Issuers for IssuersService {
-        put(v1::Issuer) -> v1::Issuer;
-        list(v1::ListIssuersRequest) -> v1::ListIssuersResponse;
-        delete(v1::IssuerRequest) -> v1::IssuerResponse;
-    }
-}
+served! { issuers_server::Issuers for IssuersService }
 
 impl IssuersService {
     async fn put(&self, call: Call<v1::Issuer>) -> Reply<v1::Issuer> {

@@ -156,24 +156,7 @@ fn to_proto(done: &Committed, user: &User) -> v1::User {
     }
 }
 
-served! {
-    users_server::Users for UsersService {
-        create(v1::CreateUserRequest) -> v1::User;
-        list(v1::ListUsersRequest) -> v1::ListUsersResponse;
-        get(v1::UserRequest) -> v1::User;
-        disable(v1::UserRequest) -> v1::UserResponse;
-        enable(v1::UserRequest) -> v1::UserResponse;
-        delete(v1::UserRequest) -> v1::UserResponse;
-        unlock(v1::UserRequest) -> v1::UserResponse;
-        set_grants(v1::SetGrantsRequest) -> v1::User;
-        set_password(v1::SetPasswordRequest) -> v1::UserResponse;
-        enrol_totp(v1::UserRequest) -> v1::EnrolTotpResponse;
-        confirm_totp(v1::ConfirmTotpRequest) -> v1::UserResponse;
-        remove_totp(v1::UserRequest) -> v1::UserResponse;
-        require_totp(v1::UserRequest) -> v1::User;
-        lift_totp_requirement(v1::UserRequest) -> v1::User;
-    }
-}
+served! { users_server::Users for UsersService }
 
 impl UsersService {
     async fn create(&self, call: Call<v1::CreateUserRequest>) -> Reply<v1::User> {

@@ -123,14 +123,7 @@ pub(super) fn extract_wrapped(reply: CommandReply) -> Result<Wrapped, Refused> {
     }
 }
 
-served! {
-    wrapping_server::Wrapping for WrappingService {
-        wrap(v1::WrapRequest) -> v1::WrapToken;
-        wrap_secret(v1::WrapSecretRequest) -> v1::WrapToken;
-        unwrap(v1::UnwrapRequest) -> v1::UnwrapResponse;
-        lookup(v1::UnwrapRequest) -> v1::WrapToken;
-    }
-}
+served! { wrapping_server::Wrapping for WrappingService }
 
 impl WrappingService {
     async fn wrap(&self, call: Call<v1::WrapRequest>) -> Reply<v1::WrapToken> {

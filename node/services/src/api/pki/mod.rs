@@ -133,29 +133,7 @@ fn parse_delete(message: &v1::DeletePkiRequest) -> Result<PkiAction, Rejection> 
     }))
 }
 
-served! {
-    pki_server::Pki for PkiService {
-        list(v1::ListPkiRequest) -> v1::ListPkiResponse;
-        get(v1::PkiRequest) -> v1::PkiAuthority;
-        create(v1::CreatePkiRequest) -> v1::CreatePkiResponse;
-        import(v1::ImportPkiRequest) -> v1::ImportPkiResponse;
-        configure(v1::ConfigurePkiRequest) -> v1::PkiAuthority;
-        change_issuer(v1::ChangePkiIssuerRequest) -> v1::PkiAuthority;
-        delete(v1::DeletePkiRequest) -> v1::DeletePkiResponse;
-        list_roles(v1::PkiRequest) -> v1::ListPkiRolesResponse;
-        get_role(v1::PkiRoleRequest) -> v1::PkiRole;
-        put_role(v1::PkiRole) -> v1::PkiRole;
-        delete_role(v1::PkiRoleRequest) -> v1::DeletePkiResponse;
-        issue(v1::IssueCertificateRequest) -> v1::IssuedCertificate;
-        sign(v1::SignCertificateRequest) -> v1::IssuedCertificate;
-        list_certificates(v1::ListCertificatesRequest) -> v1::ListCertificatesResponse;
-        get_certificate(v1::CertificateRequest) -> v1::Certificate;
-        revoke(v1::CertificateRequest) -> v1::Certificate;
-        tidy(v1::TidyCertificatesRequest) -> v1::TidyCertificatesResponse;
-        next_crl(v1::PkiRequest) -> v1::PkiAuthority;
-        published(v1::PublishedRequest) -> v1::PublishedResponse;
-    }
-}
+served! { pki_server::Pki for PkiService }
 
 impl PkiService {
     async fn list(&self, call: Call<v1::ListPkiRequest>) -> Reply<v1::ListPkiResponse> {

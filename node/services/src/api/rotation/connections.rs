@@ -192,14 +192,7 @@ impl ConnectionsService {
     }
 }
 
-served! {
-    connections_server::Connections for ConnectionsService {
-        put(v1::Connection) -> v1::Connection;
-        check(v1::ConnectionRequest) -> v1::CheckConnectionResponse;
-        list(v1::ListConnectionsRequest) -> v1::ListConnectionsResponse;
-        delete(v1::ConnectionRequest) -> v1::DeleteConnectionResponse;
-    }
-}
+served! { connections_server::Connections for ConnectionsService }
 
 impl ConnectionsService {
     async fn put(&self, call: Call<v1::Connection>) -> Reply<v1::Connection> {

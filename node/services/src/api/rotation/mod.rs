@@ -125,17 +125,7 @@ impl RotationsService {
     }
 }
 
-served! {
-    rotations_server::Rotations for RotationsService {
-        now(v1::RotateNowRequest) -> v1::RotateNowResponse;
-        status(v1::RotationStatusRequest) -> v1::RotationStatusResponse;
-        resume(v1::RotationRequest) -> v1::Rotation;
-        cancel(v1::RotationRequest) -> v1::Rotation;
-        approve(v1::EmergencyRequest) -> v1::RotateNowResponse;
-        reject(v1::EmergencyRequest) -> v1::RejectEmergencyResponse;
-        set_generator(v1::SetGeneratorRequest) -> v1::SetGeneratorResponse;
-    }
-}
+served! { rotations_server::Rotations for RotationsService }
 
 impl RotationsService {
     async fn now(&self, call: Call<v1::RotateNowRequest>) -> Reply<v1::RotateNowResponse> {

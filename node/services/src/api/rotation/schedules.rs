@@ -35,13 +35,7 @@ const INTERVALS: [(&str, When); 5] = [
 ];
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
-served! {
-    schedules_server::Schedules for SchedulesService {
-        put(v1::Schedule) -> v1::Schedule;
-        list(v1::ListSchedulesRequest) -> v1::ListSchedulesResponse;
-        delete(v1::DeleteScheduleRequest) -> v1::DeleteScheduleResponse;
-    }
-}
+served! { schedules_server::Schedules for SchedulesService }
 
 impl SchedulesService {
     async fn put(&self, call: Call<v1::Schedule>) -> Reply<v1::Schedule> {

@@ -120,27 +120,7 @@ fn find_key<T: KeyRequest>(message: &T, done: &Committed) -> Result<(Environment
     Ok((environment, name, key))
 }
 
-served! {
-    transit_server::Transit for TransitService {
-        create(v1::CreateTransitKeyRequest) -> v1::TransitKey;
-        get(v1::TransitKeyRequest) -> v1::TransitKey;
-        list(v1::ListTransitKeysRequest) -> v1::ListTransitKeysResponse;
-        configure(v1::ConfigureTransitKeyRequest) -> v1::TransitKey;
-        rotate(v1::TransitKeyRequest) -> v1::TransitKey;
-        trim(v1::TrimTransitKeyRequest) -> v1::TransitKey;
-        delete(v1::DeleteTransitKeyRequest) -> v1::DeleteTransitKeyResponse;
-        encrypt(v1::EncryptRequest) -> v1::EncryptResponse;
-        decrypt(v1::DecryptRequest) -> v1::DecryptResponse;
-        rewrap(v1::DecryptRequest) -> v1::EncryptResponse;
-        data_key(v1::DataKeyRequest) -> v1::DataKeyResponse;
-        sign(v1::SignRequest) -> v1::SignResponse;
-        hmac(v1::SignRequest) -> v1::SignResponse;
-        verify(v1::SignRequest) -> v1::VerifyResponse;
-        export(v1::ExportTransitKeyRequest) -> v1::ExportTransitKeyResponse;
-        backup(v1::TransitKeyRequest) -> v1::BackupTransitKeyResponse;
-        restore(v1::RestoreTransitKeyRequest) -> v1::TransitKey;
-    }
-}
+served! { transit_server::Transit for TransitService }
 
 impl TransitService {
     async fn create(&self, call: Call<v1::CreateTransitKeyRequest>) -> Reply<v1::TransitKey> {
