@@ -2,10 +2,12 @@
 //!
 //! # This crate never
 //! holds logic: only what the `.proto` files say, how their calls reach tonic, a `Debug` without content for messages that carry secrets,
-//! the format of the timeline header, which methods are edits, and the sentences for warnings that responses carry as numbers.
+//! the format of the timeline header, which methods are edits, enums for string fields with a closed set of values, and the sentences
+//! for warnings that responses carry as numbers.
 
 pub mod edits;
 mod redacted;
+mod sets;
 mod timeline;
 pub mod tls;
 mod transfers;
@@ -30,6 +32,8 @@ include!(concat!(env!("OUT_DIR"), "/service_macros.rs"));
 /// The client API.
 #[allow(missing_docs, unreachable_pub, clippy::all)]
 pub mod v1 {
+    pub use crate::sets::*;
+
     tonic::include_proto!("holdfast.v1");
 }
 

@@ -29,6 +29,15 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// All outcomes, by number.
+    pub const ALL: [Outcome; 4] = [Outcome::Done, Outcome::Denied, Outcome::Refused, Outcome::Violation];
+
+    /// Parses the result of [`word`](Outcome::word).
+    #[must_use]
+    pub fn parse(word: &str) -> Option<Outcome> {
+        Outcome::ALL.into_iter().find(|known| known.word() == word)
+    }
+
     /// The outcome with this number.
     #[must_use]
     pub fn from_number(number: u16) -> Option<Outcome> {
