@@ -42,7 +42,7 @@ pub(super) async fn explain_wrong_kind(client: &Client, id: u64, failure: Failur
     }
     let waiting = client.approvals().list(v1::ListApprovalsRequest::default()).await.unwrap_or_default().items;
     let (kind, command) = match waiting.into_iter().find(|item| item.id == id) {
-        Some(item) if item.kind == "change" => return failure,
+        Some(item) if item.kind() == Some(v1::ApprovalKind::Change) => return failure,
         Some(item) => (item.kind, item.command),
         None if client.promotions().get(v1::PromotionRequest { id, reason: String::new() }).await.is_ok() => {
             ("promotion".to_owned(), format!("holdfast promote get {id}"))

@@ -136,7 +136,8 @@ impl Archive {
                 if !versions.is_sorted_by(|older, newer| older.version < newer.version) {
                     return Some(format!("the versions of {name}:{path} are not in ascending order"));
                 }
-                if versions.iter().any(|version| version.value.is_some() && version.state != "live") {
+                let is_live = |version: &Version| super::secret::parse_state(&version.state) == Some(v1::VersionState::Live);
+                if versions.iter().any(|version| version.value.is_some() && !is_live(version)) {
                     return Some(format!("a version of {name}:{path} has a value, but its state is not \"live\""));
                 }
                 names.push(format!("{name}:{path}"));

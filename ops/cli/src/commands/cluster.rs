@@ -258,7 +258,7 @@ async fn status(session: &Session, node: Option<&NodeName>) -> Result<(), Failur
 
 fn describe_responder(status: &v1::StatusResponse) -> String {
     let drained = if status.draining { ", drained" } else { "" };
-    let copy = if status.timeline_role == "test-copy" { ", a test copy" } else { "" };
+    let copy = if status.timeline_role() == Some(v1::TimelineRole::TestCopy) { ", a test copy" } else { "" };
     format!("node {}, version {}{drained}{copy}", status.node_id, status.version)
 }
 

@@ -123,7 +123,11 @@ impl Put {
         let message = if connection.is_paused {
             format!("connection {name} is at v{version}, and is not used until `holdfast connection check {name}` passes")
         } else {
-            let credentials = if ["key-webhook", "aws-iam"].contains(&connection.kind.as_str()) { "keys" } else { "passwords" };
+            let credentials = if matches!(connection.kind(), Some(v1::ConnectionKind::KeyWebhook | v1::ConnectionKind::AwsIam)) {
+                "keys"
+            } else {
+                "passwords"
+            };
             format!(
                 "connection {name} is at v{version}; use `holdfast rotate schedule create --connection {name}` to rotate {credentials} there"
             )

@@ -82,14 +82,16 @@ pub(super) fn qualified_path(entry: &v1::ExposedValue) -> String {
 
 /// Whether the value was replaced or deleted without a confirmed revocation, so it may still work where it was issued.
 pub(super) fn may_still_work(entry: &v1::ExposedValue) -> bool {
-    !entry.revoked && ["replaced", "deleted"].contains(&entry.state.as_str())
+    !entry.revoked && matches!(entry.state(), Some(v1::ExposureState::Replaced | v1::ExposureState::Deleted))
 }
 
 pub(super) fn write_table(out: &mut dyn Write, entries: &[v1::ExposedValue]) -> io::Result<()> {
     let row = |entry: &v1::ExposedValue| {
-        let detail = match entry.state.as_str() {
-            "signed-off" => format!("{}: {}", entry.signed_off_by, entry.sign_off_reason),
-            "open" if !entry.manual_reason.is_empty() => format!("{}; it needs a person: {}", entry.detail, entry.manual_reason),
+        let detail = match entry.state() {
+            Some(v1::ExposureState::SignedOff) => format!("{}: {}", entry.signed_off_by, entry.sign_off_reason),
+            Some(v1::ExposureState::Open) if !entry.manual_reason.is_empty() => {
+                format!("{}; it needs a person: {}", entry.detail, entry.manual_reason)
+            }
             _ if may_still_work(entry) => format!("{}; Holdfast did not see it revoked", entry.detail),
             _ => entry.detail.clone(),
         };

@@ -198,10 +198,12 @@ pub(super) async fn poll_until_ready(client: &Client, id: u64, must_vote: bool, 
             Err(failure) => failure.why().to_owned(),
             Ok(health) if health.node_id != id => format!("node {} answers at its address", health.node_id),
             Ok(health) if !health.ready => {
-                let failed = health.indicators.into_iter().find(|indicator| indicator.status == "fail");
+                let failed = health.indicators.into_iter().find(|indicator| indicator.status() == Some(v1::HealthStatus::Fail));
                 failed.map_or_else(|| "it is still starting".to_owned(), |indicator| indicator.says)
             }
-            Ok(health) if !must_vote || matches!(health.role.as_str(), "leader" | "follower") => return Ok(()),
+            Ok(health) if !must_vote || matches!(health.role(), Some(v1::NodeRole::Leader | v1::NodeRole::Follower)) => {
+                return Ok(());
+            }
             Ok(_) => format!("it has no vote; `holdfast cluster promote {id}` gives it one, or says why it cannot"),
         };
         if started.elapsed() > timeout {

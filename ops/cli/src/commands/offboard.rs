@@ -16,7 +16,7 @@ use crate::{
 };
 use checklist::Checklist;
 use reads::Reads;
-use report::{Report, Step};
+use report::{Action, Report, Step};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -30,10 +30,20 @@ Without a flag, nothing is changed. All environments are covered. The exit code 
 and 3 if nobody has the name.";
 
 /// Kinds of items through which a person could learn a new value.
-const GIVES_ACCESS: [&str; 10] =
-    ["user", "login", "duplicate", "tokens", "orphan-token", "secret-id", "pipeline", "route", "store", "connection"];
+const GIVES_ACCESS: [v1::OffboardingKind; 10] = [
+    v1::OffboardingKind::User,
+    v1::OffboardingKind::Login,
+    v1::OffboardingKind::Duplicate,
+    v1::OffboardingKind::Tokens,
+    v1::OffboardingKind::OrphanToken,
+    v1::OffboardingKind::SecretId,
+    v1::OffboardingKind::Pipeline,
+    v1::OffboardingKind::Route,
+    v1::OffboardingKind::Store,
+    v1::OffboardingKind::Connection,
+];
 /// Kinds of items whose revocation removes other items.
-const CASCADING: [&str; 3] = ["user", "entity", "tokens"];
+const CASCADING: [v1::OffboardingKind; 3] = [v1::OffboardingKind::User, v1::OffboardingKind::Entity, v1::OffboardingKind::Tokens];
 
 /// The arguments of `holdfast offboard`.
 #[derive(Args)]
@@ -103,7 +113,7 @@ impl Offboard {
         }
         if self.rotate {
             match self.rotation_blocker(&inventory) {
-                Some(why) => steps.push(Step::failed("rotate", "secrets", why)),
+                Some(why) => steps.push(Step::failed(Action::Rotate, "secrets", why)),
                 None => steps.extend(checklist.rotate(session, &client, &self.name).await),
             }
             checklist = Checklist::fetch(&client, &inventory.principals).await;
@@ -120,8 +130,12 @@ impl Offboard {
 
     /// Returns the requested actions in execution order. Pausing precedes the transfer, after which the item belongs to someone
     /// else.
-    fn actions(&self) -> Vec<&'static str> {
-        let all = [("revoke", self.revoke), ("pause", self.pause), ("transfer", self.transfer_to.is_some())];
+    fn actions(&self) -> Vec<v1::OffboardingAction> {
+        let all = [
+            (v1::OffboardingAction::Revoke, self.revoke),
+            (v1::OffboardingAction::Pause, self.pause),
+            (v1::OffboardingAction::Transfer, self.transfer_to.is_some()),
+        ];
         all.into_iter().filter_map(|(action, is_wanted)| is_wanted.then_some(action)).collect()
     }
 
@@ -129,10 +143,10 @@ impl Offboard {
         (self.only.is_empty() || matches_any(item, &self.only)) && !matches_any(item, &self.except)
     }
 
-    fn plan<'a>(&self, inventory: &'a v1::OffboardingInventory) -> Vec<(&'static str, &'a v1::OffboardingItem)> {
+    fn plan<'a>(&self, inventory: &'a v1::OffboardingInventory) -> Vec<(v1::OffboardingAction, &'a v1::OffboardingItem)> {
         let selected = inventory.items.iter().filter(|item| self.is_selected(item));
         let wanted = selected.flat_map(|item| self.actions().into_iter().map(move |action| (action, item)));
-        wanted.filter(|(action, item)| item.actions.iter().any(|possible| possible == action)).collect()
+        wanted.filter(|(action, item)| item.actions.iter().any(|possible| possible == action.as_str())).collect()
     }
 
     /// Rejects selectors and names that match nothing. A mistyped exception would revoke what was meant to stay, and a mistyped
@@ -187,50 +201,61 @@ impl Offboard {
 
     /// Applies the actions to the items of the cascading `kind`, or to all non-cascading items if it is `None`. Continues after a
     /// failure, so that the other credentials are still revoked.
-    async fn apply(&self, client: &Client, inventory: &v1::OffboardingInventory, kind: Option<&str>) -> Vec<Step> {
+    async fn apply(&self, client: &Client, inventory: &v1::OffboardingInventory, kind: Option<v1::OffboardingKind>) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::new();
         for (action, item) in self.plan(inventory) {
             // Skip an item whose previous step failed: transferring an item that could not be paused would drop it from this
             // person's inventory.
             let has_failed = steps.last().is_some_and(|last| last.item == item.id && last.error.is_some());
-            if has_failed || CASCADING.into_iter().find(|cascading| *cascading == item.kind) != kind {
+            if has_failed || item.kind().filter(|own| CASCADING.contains(own)) != kind {
                 continue;
             }
-            let new_owner = self.transfer_to.clone().filter(|_| action == "transfer").unwrap_or_default();
+            let new_owner = self.transfer_to.clone().filter(|_| action == v1::OffboardingAction::Transfer).unwrap_or_default();
             let request = v1::ApplyOffboardingRequest {
                 name: self.name.clone(),
                 item: item.id.clone(),
-                action: action.to_owned(),
+                action: action.to_string(),
                 new_owner,
             };
             let response = client.offboarding().apply(request).await;
-            steps.push(Step::from_result(action, &item.id, response.context(|| format!("{action} {}", item.id))));
+            steps.push(Step::from_result(Action::Apply(action), &item.id, response.context(|| format!("{action} {}", item.id))));
         }
         steps
     }
 
     /// Returns a failed step for each requested action that no API call can perform.
     fn impossible_steps(&self, inventory: &v1::OffboardingInventory) -> Vec<Step> {
-        let logins =
-            inventory.items.iter().filter(|item| self.revoke && item.kind == "login" && item.active && self.is_selected(item));
+        let logins = inventory.items.iter().filter(|item| {
+            self.revoke && item.kind() == Some(v1::OffboardingKind::Login) && item.active && self.is_selected(item)
+        });
         let why = "it can still log in: link it to an entity with `holdfast entity link`, and run this again";
-        let mut steps: Vec<Step> = logins.map(|item| Step::failed("revoke", &item.id, why)).collect();
+        let mut steps: Vec<Step> =
+            logins.map(|item| Step::failed(Action::Apply(v1::OffboardingAction::Revoke), &item.id, why)).collect();
         // A duplicate is another login that probably belongs to the same person. It is reported even if --only does not select
         // it, because the person would otherwise seem offboarded while they can still log in.
-        let duplicates = inventory.items.iter().filter(|item| self.revoke && item.kind == "duplicate" && item.active);
+        let duplicates = inventory
+            .items
+            .iter()
+            .filter(|item| self.revoke && item.kind() == Some(v1::OffboardingKind::Duplicate) && item.active);
         let why =
             "this is probably their login too: offboard it, decide with `holdfast entity duplicates`, or name it with --exclude";
-        steps
-            .extend(duplicates.filter(|item| !matches_any(item, &self.except)).map(|item| Step::failed("revoke", &item.id, why)));
+        steps.extend(
+            duplicates
+                .filter(|item| !matches_any(item, &self.except))
+                .map(|item| Step::failed(Action::Apply(v1::OffboardingAction::Revoke), &item.id, why)),
+        );
         if inventory.omitted > 0 && self.only.is_empty() {
             let why = "ask someone who may manage them";
-            steps.extend(self.actions().into_iter().map(|action| Step::failed(action, "items that are not listed", why)));
+            steps.extend(
+                self.actions().into_iter().map(|action| Step::failed(Action::Apply(action), "items that are not listed", why)),
+            );
         }
         steps
     }
 
     fn rotation_blocker(&self, inventory: &v1::OffboardingInventory) -> Option<String> {
-        let open = inventory.items.iter().filter(|item| item.active && GIVES_ACCESS.contains(&item.kind.as_str()));
+        let open =
+            inventory.items.iter().filter(|item| item.active && item.kind().is_some_and(|kind| GIVES_ACCESS.contains(&kind)));
         let mut open: Vec<&str> = open.filter(|item| !matches_any(item, &self.except)).map(|item| item.id.as_str()).collect();
         open.extend((inventory.omitted > 0).then_some("items that are not listed"));
         let advice = "revoke, pause or transfer them first, or name them with --exclude";

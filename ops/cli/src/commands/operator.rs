@@ -143,8 +143,8 @@ impl Command {
 }
 
 /// Whether a key management service opens a seal of this kind.
-fn is_kms(kind: &str) -> bool {
-    storage_crypto::SealKind::parse(kind).is_some_and(|kind| kind.service_prefix().is_some())
+fn is_kms(kind: Option<storage_crypto::SealKind>) -> bool {
+    kind.is_some_and(|kind| kind.service_prefix().is_some())
 }
 
 /// A node with its seal status, or the error that prevented fetching it.
@@ -163,8 +163,9 @@ async fn seal_status(node: &Node) -> Result<v1::SealStatusResponse, Failure> {
 async fn status(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
     let statuses = fetch_statuses(&nodes::select(session, only).await?).await;
     show(session, &statuses)?;
-    let (unsealed, others): (Vec<&NodeStatus>, Vec<&NodeStatus>) =
-        statuses.iter().partition(|(_, result)| result.as_ref().is_ok_and(|status| status.phase == "unsealed"));
+    let (unsealed, others): (Vec<&NodeStatus>, Vec<&NodeStatus>) = statuses
+        .iter()
+        .partition(|(_, result)| result.as_ref().is_ok_and(|status| status.phase() == Some(v1::SealPhase::Unsealed)));
     if let Some((node, _)) = unsealed.first() {
         note_root_token(session, node.client()?).await;
     }
@@ -181,7 +182,9 @@ async fn status(session: &Session, only: Option<&NodeName>) -> Result<(), Failur
 async fn note_root_token(session: &Session, node: &Client) {
     let health = node.with_timeout(STATUS_TIMEOUT).cluster().health(v1::HealthRequest {}).await;
     let indicators = health.map(|health| health.indicators).unwrap_or_default();
-    let overdue = indicators.iter().filter(|indicator| indicator.name == "root-token" && indicator.status != "pass");
+    let overdue = indicators
+        .iter()
+        .filter(|indicator| indicator.name == "root-token" && indicator.status() != Some(v1::HealthStatus::Pass));
     overdue.for_each(|indicator| session.out.note(&indicator.says));
 }
 
@@ -193,9 +196,11 @@ fn show(session: &Session, statuses: &[NodeStatus]) -> Result<(), Failure> {
 fn write_table(out: &mut dyn Write, statuses: &[NodeStatus]) -> io::Result<()> {
     let row = |(node, result): &NodeStatus| match (node.columns(), result) {
         ((id, address), Ok(status)) => {
-            let shares = match (status.shares, status.phase.as_str()) {
+            let shares = match (status.shares, status.phase()) {
                 (0, _) => String::new(),
-                (shares, "sealed") => format!("{} given, {} of {shares} needed", status.progress, status.threshold),
+                (shares, Some(v1::SealPhase::Sealed)) => {
+                    format!("{} given, {} of {shares} needed", status.progress, status.threshold)
+                }
                 (shares, _) => format!("{} of {shares}", status.threshold),
             };
             let roots: Vec<String> = status.root_versions.iter().map(|version| format!("v{version}")).collect();

@@ -105,7 +105,11 @@ impl Run {
         {}
         let cycle = pdca.act_phase(request).await.context(action("act"))?;
         show::cycle(session, &cycle)?;
-        let forbidden = cycle.tasks.iter().filter(|task| task.state == "not-allowed").map(|task| task.action.as_str());
+        let forbidden = cycle
+            .tasks
+            .iter()
+            .filter(|task| task.state() == Some(v1::PdcaTaskState::NotAllowed))
+            .map(|task| task.action.as_str());
         let forbidden = Vec::from_iter(std::collections::BTreeSet::from_iter(forbidden)).join(",");
         if !forbidden.is_empty() {
             session

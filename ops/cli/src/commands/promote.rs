@@ -190,7 +190,7 @@ fn write_plan(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
 
 /// The size before and after. The server sends 0 for a size that it withholds, so 0 is shown only if the target's value is known.
 fn sizes(item: &v1::PromotionDifference) -> String {
-    let is_known = item.to_bytes > 0 || item.kind == "same";
+    let is_known = item.to_bytes > 0 || item.kind() == Some(v1::DifferenceKind::Same);
     let [from, to] =
         [item.from_bytes, item.to_bytes].map(|bytes| if bytes > 0 || is_known { bytes.to_string() } else { "?".to_owned() });
     if item.to_version == 0 { from } else { format!("{to} → {from}") }

@@ -71,11 +71,13 @@ async fn fetch_for_person(client: &Client, name: &str) -> Result<Vec<v1::Measure
 async fn list(session: &Session, all: bool) -> Result<(), Failure> {
     let measures = fetch(&session.client().await?, all).await?;
     let row = |measure: &v1::Measure| {
-        let action = match measure.action.as_str() {
-            "seal" => format!("seal {}", measure.environment),
-            "rate-limit" => format!("rate-limit {}/min", measure.reads_per_minute),
-            "rotate" => format!("rotate ({} started, {} not possible)", measure.rotated, measure.not_rotated),
-            other => other.to_owned(),
+        let action = match measure.action() {
+            Some(v1::ProtectionAction::Seal) => format!("seal {}", measure.environment),
+            Some(v1::ProtectionAction::RateLimit) => format!("rate-limit {}/min", measure.reads_per_minute),
+            Some(v1::ProtectionAction::Rotate) => {
+                format!("rotate ({} started, {} not possible)", measure.rotated, measure.not_rotated)
+            }
+            _ => measure.action.clone(),
         };
         let state = if measure.lifted_by.is_empty() { measure.state.clone() } else { format!("lifted by {}", measure.lifted_by) };
         let id = measure.id.to_string();

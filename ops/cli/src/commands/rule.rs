@@ -154,7 +154,7 @@ fn requirements(rule: &v1::ValueRule) -> String {
     add(!rule.classes.is_empty(), rule.classes.join(", "));
     add(!rule.regex.is_empty(), format!("/{}/", rule.regex));
     add(!rule.json_schema.is_empty(), "a schema".to_owned());
-    add(rule.reuse != "allow", format!("reuse: {}", rule.reuse));
+    add(rule.reuse() != Some(v1::ReusePolicy::Allow), format!("reuse: {}", rule.reuse));
     add(rule.ttl_ms_max > 0, format!("valid for at most {}", time::span(rule.ttl_ms_max)));
     parts.join("; ")
 }

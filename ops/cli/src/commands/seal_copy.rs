@@ -78,7 +78,7 @@ fn prompt_key(path: &Path, file: &SealFile) -> Result<SealKey, Failure> {
     let key = match file.sealed_with() {
         SealedWith::Shamir(set) => {
             let mut shares = Shares::new(set);
-            for text in seal_input::prompt_current_keys("shamir", set.threshold.into())? {
+            for text in seal_input::prompt_current_keys(Some(storage_crypto::SealKind::Shamir), set.threshold.into())? {
                 shares.add(&text).map_err(|error| open_failure(path, error))?;
             }
             SealKey::from_shares(&shares).map_err(Into::into)

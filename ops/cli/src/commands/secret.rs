@@ -149,7 +149,17 @@ fn report_write(session: &Session, path: &str, environment: &str, response: &v1:
 }
 
 pub(super) fn state(version: &v1::Version) -> &'static str {
-    match version.state() {
+    state_name(version.state())
+}
+
+/// Parses the result of [`state`].
+pub(super) fn parse_state(name: &str) -> Option<v1::VersionState> {
+    let states = [v1::VersionState::Live, v1::VersionState::Deleted, v1::VersionState::Destroyed];
+    states.into_iter().find(|state| state_name(*state) == name)
+}
+
+fn state_name(state: v1::VersionState) -> &'static str {
+    match state {
         v1::VersionState::Live => "live",
         v1::VersionState::Deleted => "deleted",
         v1::VersionState::Destroyed => "destroyed",

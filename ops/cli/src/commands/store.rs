@@ -262,10 +262,10 @@ async fn list(session: &Session) -> Result<(), Failure> {
     let stores = listed.context(|| format!("list the stores of {environment}"))?.stores;
     let row = |store: &v1::Store| {
         let login = if store.credential.is_empty() { "node identity".to_owned() } else { store.credential.clone() };
-        let state = match (store.paused, store.routes.is_empty(), store.breaker.as_str()) {
+        let state = match (store.paused, store.routes.is_empty(), store.breaker()) {
             (true, ..) => "paused since a restore or an offboarding".to_owned(),
             (false, true, _) => "unused".to_owned(),
-            (false, false, "open") => format!("down: {}", store.last_error),
+            (false, false, Some(v1::BreakerState::Open)) => format!("down: {}", store.last_error),
             (false, false, _) => "up".to_owned(),
         };
         [

@@ -278,7 +278,7 @@ async fn lookup(session: &Session, accessor: Option<String>) -> Result<(), Failu
 }
 
 fn write_details(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
-    let method = if token.login == "founding" { "initial setup" } else { &token.login };
+    let method = if token.login() == Some(v1::LoginMethod::Founding) { "initial setup" } else { &token.login };
     table::key_values(
         out,
         [

@@ -202,7 +202,9 @@ async fn watch_environment(
         };
         let is_read = folders().any(|folder| folder.contains(environment, &event.path)) || paths().any(|path| path == event.path);
         // In a folder, a move is reported at its destination only, so any move may have taken a secret away.
-        if !event.progress && (event.change == "move" || (is_read && event.change != "metadata")) {
+        if !event.progress
+            && (event.change() == Some(v1::WatchChange::Move) || (is_read && event.change() != Some(v1::WatchChange::Metadata)))
+        {
             break;
         }
     }

@@ -40,7 +40,7 @@ pub(crate) fn note(out: &Output, coverage: Option<&v1::Coverage>) {
 pub(crate) fn note_search(out: &Output, coverage: Option<&v1::Coverage>, count: usize, chosen_limit: Option<u32>) {
     let is_at_limit = chosen_limit.is_some_and(|limit| limit as usize == count);
     let Some(coverage) = coverage.filter(|coverage| is_at_limit && !coverage.complete) else { return note(out, coverage) };
-    let (limits, gaps): (Vec<_>, Vec<_>) = coverage.gaps.iter().cloned().partition(|gap| gap.kind == "limit");
+    let (limits, gaps): (Vec<_>, Vec<_>) = coverage.gaps.iter().cloned().partition(|gap| gap.kind() == Some(v1::GapKind::Limit));
     if gaps.is_empty() {
         coverage.notes.iter().for_each(|note| out.note(note));
     } else {

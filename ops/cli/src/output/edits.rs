@@ -97,9 +97,9 @@ fn heading(report: &v1::EditReport) -> String {
 
 fn lines(report: &v1::EditReport) -> Vec<String> {
     // Omit the fields of a newly created object, which the user has just typed.
-    let changes = report.changes.iter().filter(|_| !report.applied || report.action != "create");
+    let changes = report.changes.iter().filter(|_| !report.applied || report.action() != Some(v1::EditAction::Create));
     let mut lines: Vec<String> = changes.map(|change| change.text.clone()).collect();
-    if lines.is_empty() && report.access.is_empty() && report.action == "update" {
+    if lines.is_empty() && report.access.is_empty() && report.action() == Some(v1::EditAction::Update) {
         lines.push("all fields stay as they were".to_owned());
     }
     for change in &report.access {
@@ -110,7 +110,7 @@ fn lines(report: &v1::EditReport) -> Vec<String> {
     let adds_grant = |change: &v1::FieldChange| {
         matches!(change.field.as_str(), "grants.policies" | "grants.roles") && !change.added.is_empty()
     };
-    if report.action == "update" && report.changes.iter().any(adds_grant) {
+    if report.action() == Some(v1::EditAction::Update) && report.changes.iter().any(adds_grant) {
         lines.push("applies from the next login".to_owned());
     }
     lines.extend((report.revoked_tokens > 0).then(|| format!("revoked tokens: {}", report.revoked_tokens)));

@@ -184,7 +184,7 @@ fn remarks(entry: &v1::AccessEntry) -> String {
 }
 
 fn secret_id_count(entry: &v1::AccessEntry) -> Option<u32> {
-    (entry.kind == "machine" && entry.to_ms == 0).then_some(entry.secret_ids)
+    (entry.kind() == Some(v1::AccessKind::Machine) && entry.to_ms == 0).then_some(entry.secret_ids)
 }
 
 pub(crate) fn entry_json(entry: &v1::AccessEntry) -> Value {

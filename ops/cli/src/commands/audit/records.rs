@@ -2,6 +2,7 @@
 
 use clap::Args;
 use proto_client::v1;
+use proto_record::leaf::Outcome;
 use serde_json::{Value, json};
 
 use super::detail::summary;
@@ -161,7 +162,7 @@ fn alternative_subjects(subject: &str) -> Vec<String> {
 
 /// Whether a record suggests that its subject exists. Audit operations and refused requests (such as "not found") do not.
 fn is_relevant(record: &v1::AuditRecord) -> bool {
-    record.outcome != "refused" && !record.operation.starts_with("audit.")
+    Outcome::parse(&record.outcome) != Some(Outcome::Refused) && !record.operation.starts_with("audit.")
 }
 
 fn parse_request_id(text: &str) -> Result<uuid::Uuid, String> {
@@ -255,7 +256,7 @@ fn merge_coverage(mut first: v1::Coverage, mut second: v1::Coverage, omitted: Op
     first.gaps.extend(second.gaps);
     if let Some(&v1::AuditRecord { seq, .. }) = omitted {
         let text = format!("more records match than the limit allows, starting with record {seq}; raise the limit");
-        first.gaps.retain(|gap| gap.kind != "limit");
+        first.gaps.retain(|gap| gap.kind() != Some(v1::GapKind::Limit));
         first.gaps.push(v1::CoverageGap { kind: "limit".to_owned(), seq, text, ..Default::default() });
     }
     v1::Coverage { complete: first.gaps.is_empty(), ..first }

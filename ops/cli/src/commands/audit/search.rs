@@ -2,6 +2,7 @@
 
 use futures::TryStreamExt;
 use proto_client::v1;
+use proto_record::leaf::Outcome;
 use tonic::Code;
 
 use crate::{
@@ -24,7 +25,7 @@ pub(super) async fn for_each(
         event.record.map_or(Ok(()), &mut visit)?;
         coverage = event.coverage;
     }
-    match coverage.iter().flat_map(|coverage| &coverage.gaps).find(|gap| gap.kind == "unknown-actor") {
+    match coverage.iter().flat_map(|coverage| &coverage.gaps).find(|gap| gap.kind() == Some(v1::GapKind::UnknownActor)) {
         Some(gap) => Err(Failure::new(Exit::NotFound, "cannot search the journal", gap.text.clone())
             .hint("check the name with `holdfast entity list` or `holdfast user list`")),
         None => Ok(coverage),
@@ -34,7 +35,7 @@ pub(super) async fn for_each(
 /// Whether the record proves that its environment existed. Failed requests and policy tests are also recorded under mistyped
 /// names.
 pub(super) fn is_success(record: &v1::AuditRecord) -> bool {
-    record.outcome == "done" && record.operation != "policy.test"
+    Outcome::parse(&record.outcome) == Some(Outcome::Done) && record.operation != "policy.test"
 }
 
 /// Like [`for_each`], for older servers that report no coverage.

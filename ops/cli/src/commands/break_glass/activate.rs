@@ -61,7 +61,7 @@ impl Activate {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
         let id = self.id;
         let request = if self.wait { await_approval(session, client, id).await? } else { status::fetch(client, id).await? };
-        let is_drill = request.kind == "drill";
+        let is_drill = request.kind() == Some(v1::BreakGlassKind::Drill);
         // A grant can be activated only once, so create its token file first.
         let file = if is_drill || session.out.format() == Format::Raw { None } else { Some(self.token_file(session)?) };
         let response = client.break_glass().activate(v1::ActivateBreakGlassRequest { id }).await;
@@ -93,9 +93,11 @@ impl Activate {
 }
 
 fn with_hint(failure: Failure, request: &v1::BreakGlassRequest) -> Failure {
-    match request.state.as_str() {
-        "pending" => failure.hint(format!("wait for the approvals with `holdfast break-glass activate {} --wait`", request.id)),
-        "active" => failure.hint(format!(
+    match request.state() {
+        Some(v1::BreakGlassState::Pending) => {
+            failure.hint(format!("wait for the approvals with `holdfast break-glass activate {} --wait`", request.id))
+        }
+        Some(v1::BreakGlassState::Active) => failure.hint(format!(
             "use the token that you received; if it is lost, run `holdfast break-glass end {}` and request again",
             request.id
         )),
@@ -110,7 +112,7 @@ async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v
     let mut expires_at_ms = 0;
     loop {
         let progress = match status::fetch(client, id).await {
-            Ok(request) if request.state == "pending" => {
+            Ok(request) if request.state() == Some(v1::BreakGlassState::Pending) => {
                 if expires_at_ms == 0 {
                     expires_at_ms = request.expires_at_ms;
                     session.out.note(&format!("send this to the approvers: holdfast break-glass approve {id}"));
@@ -118,8 +120,13 @@ async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v
                 }
                 status::summary(&request)
             }
-            Ok(request) if matches!(request.state.as_str(), "denied" | "withdrawn" | "expired") => {
-                let exit = if request.state == "denied" { Exit::Denied } else { Exit::Conflict };
+            Ok(request)
+                if matches!(
+                    request.state(),
+                    Some(v1::BreakGlassState::Denied | v1::BreakGlassState::Withdrawn | v1::BreakGlassState::Expired)
+                ) =>
+            {
+                let exit = if request.state() == Some(v1::BreakGlassState::Denied) { Exit::Denied } else { Exit::Conflict };
                 let failure = Failure::new(exit, "no access was granted", status::summary(&request));
                 return Err(failure.hint("talk to the approvers; `holdfast break-glass request` starts a new request"));
             }

@@ -56,7 +56,7 @@ impl Approve {
         let id = self.id;
         let request = status::fetch(client, id).await?;
         // The approval is sent even if the request does not allow it, so that the cluster records the attempt and gives the reason.
-        let signature = if status::allows(&request, "approve") {
+        let signature = if status::allows(&request, v1::BreakGlassStep::Approve) {
             self.confirm_and_sign(session, client, &request).await?
         } else {
             String::new()
@@ -84,8 +84,8 @@ impl Approve {
             output::to_stderr(&sanitize_lines(&format!("policy {}: {}", rule.policy, rule.text)));
         }
         if io::stdin().is_terminal() {
-            let question = match request.kind.as_str() {
-                "drill" => "This is a drill. Approve it?".to_owned(),
+            let question = match request.kind() {
+                Some(v1::BreakGlassKind::Drill) => "This is a drill. Approve it?".to_owned(),
                 _ => format!(
                     "Have you confirmed with {} that this request is theirs?",
                     sanitize(&display_names::lookup(&request.display_names, &request.requester))

@@ -75,7 +75,7 @@ impl Report {
             }
             None => session.out.text(&text)?,
         }
-        if status::allows(&request, "review") {
+        if status::allows(&request, v1::BreakGlassStep::Review) {
             session.out.note(&format!("sign it off with: holdfast break-glass review {id} --comment '…'"));
         }
         Ok(())

@@ -20,8 +20,8 @@ pub(super) async fn fetch(client: &Client, id: u64) -> Result<Request, Failure> 
     client.break_glass().get(v1::GetBreakGlassRequest { id }).await.context(|| format!("show the request {id}"))
 }
 
-pub(super) fn allows(request: &Request, action: &str) -> bool {
-    request.allowed_actions.iter().any(|allowed| allowed == action)
+pub(super) fn allows(request: &Request, action: v1::BreakGlassStep) -> bool {
+    request.allowed_actions.iter().any(|allowed| allowed == action.as_str())
 }
 
 /// Reports a request that the command has changed.
@@ -31,12 +31,14 @@ pub(super) fn print_change(session: &Session, request: &Request) -> Result<(), F
 
 /// The state in a few words, for tables.
 pub(super) fn state(request: &Request) -> String {
-    let state = match request.state.as_str() {
-        "pending" => format!("pending ({} of {})", approved_by(request).len(), request.approvals_needed),
-        "active" if request.ends_at_ms > 0 => format!("active (ends {})", time::relative(request.ends_at_ms)),
-        "ended" if request.review_overdue => "ended, review overdue".to_owned(),
-        "ended" if request.review_due_at_ms > 0 => "ended, review due".to_owned(),
-        state => state.to_owned(),
+    let state = match request.state() {
+        Some(v1::BreakGlassState::Pending) => format!("pending ({} of {})", approved_by(request).len(), request.approvals_needed),
+        Some(v1::BreakGlassState::Active) if request.ends_at_ms > 0 => {
+            format!("active (ends {})", time::relative(request.ends_at_ms))
+        }
+        Some(v1::BreakGlassState::Ended) if request.review_overdue => "ended, review overdue".to_owned(),
+        Some(v1::BreakGlassState::Ended) if request.review_due_at_ms > 0 => "ended, review due".to_owned(),
+        _ => request.state.clone(),
     };
     if request.open_exposures > 0 { format!("{state}, {} exposed", request.open_exposures) } else { state }
 }
@@ -47,7 +49,7 @@ fn approved_by(request: &Request) -> Vec<&str> {
 
 /// Summarizes the request's status. The text changes only when the request does.
 pub(super) fn summary(request: &Request) -> String {
-    let name = format!("{} {}", if request.kind == "drill" { "drill" } else { "request" }, request.id);
+    let name = format!("{} {}", if request.kind() == Some(v1::BreakGlassKind::Drill) { "drill" } else { "request" }, request.id);
     let approved = approved_by(request);
     let names = &request.display_names;
     let approvers = display_names::list(names, &approved);
@@ -57,8 +59,8 @@ pub(super) fn summary(request: &Request) -> String {
         format!(" by {}", display_names::lookup(names, &request.closed_by))
     };
     let why = if request.close_reason.is_empty() { String::new() } else { format!(": {}", request.close_reason) };
-    sanitize(&match request.state.as_str() {
-        "pending" => {
+    sanitize(&match request.state() {
+        Some(v1::BreakGlassState::Pending) => {
             let others: Vec<&str> =
                 request.approvers.iter().map(String::as_str).filter(|approver| !approved.contains(approver)).collect();
             let so_far = if approved.is_empty() { String::new() } else { format!(" ({approvers})") };
@@ -69,20 +71,22 @@ pub(super) fn summary(request: &Request) -> String {
                 display_names::list(names, others)
             )
         }
-        "approved" => {
+        Some(v1::BreakGlassState::Approved) => {
             format!("{name} is approved by {approvers}; {} can activate it", display_names::lookup(names, &request.requester))
         }
-        "active" if request.ends_at_ms == 0 => format!("{name} is active and does not expire"),
-        "active" => format!("{name} is active until {}", time::local(request.ends_at_ms)),
-        "ended" if request.kind == "drill" => {
+        Some(v1::BreakGlassState::Active) if request.ends_at_ms == 0 => format!("{name} is active and does not expire"),
+        Some(v1::BreakGlassState::Active) => format!("{name} is active until {}", time::local(request.ends_at_ms)),
+        Some(v1::BreakGlassState::Ended) if request.kind() == Some(v1::BreakGlassKind::Drill) => {
             let last = request.approvals.iter().map(|approval| approval.approved_at_ms).max().unwrap_or_default();
             let took = time::span(last.saturating_sub(request.requested_at_ms));
             format!("{name} is complete: {approvers} approved within {took}. Nothing was granted")
         }
-        "ended" if by.is_empty() => format!("{name} has ended{why}"),
-        "reviewed" => format!("{name} was reviewed by {}", display_names::lookup(names, &request.reviewed_by)),
-        "expired" => format!("{name} has expired{why}"),
-        state => format!("{name} was {state}{by}{why}"),
+        Some(v1::BreakGlassState::Ended) if by.is_empty() => format!("{name} has ended{why}"),
+        Some(v1::BreakGlassState::Reviewed) => {
+            format!("{name} was reviewed by {}", display_names::lookup(names, &request.reviewed_by))
+        }
+        Some(v1::BreakGlassState::Expired) => format!("{name} has expired{why}"),
+        _ => format!("{name} was {}{by}{why}", request.state),
     })
 }
 
@@ -100,25 +104,29 @@ fn next_steps(request: &Request) -> Vec<(String, String)> {
     let id = request.id;
     let deadline = time::relative(request.expires_at_ms);
     let step = |what: &str, verb: &str, flags: &str| (what.to_owned(), format!("holdfast break-glass {verb} {id}{flags}"));
-    let is_pending = request.state == "pending";
-    let is_own = allows(request, "withdraw");
-    let has_report = request.activated_at_ms > 0 && request.kind != "drill";
-    let report = match (request.state.as_str(), request.open_exposures) {
-        ("active", _) => "See what was done so far".to_owned(),
+    let is_pending = request.state() == Some(v1::BreakGlassState::Pending);
+    let is_own = allows(request, v1::BreakGlassStep::Withdraw);
+    let has_report = request.activated_at_ms > 0 && request.kind() != Some(v1::BreakGlassKind::Drill);
+    let report = match (request.state(), request.open_exposures) {
+        (Some(v1::BreakGlassState::Active), _) => "See what was done so far".to_owned(),
         (_, 0) => "Read the report".to_owned(),
         (_, count) => format!("Read the report; {count} of the versions that were read are not replaced yet"),
     };
-    let reviewer = if allows(request, "review") { "Sign off the review" } else { "A reviewer signs it off with" };
+    let reviewer =
+        if allows(request, v1::BreakGlassStep::Review) { "Sign off the review" } else { "A reviewer signs it off with" };
     let review = format!("{reviewer} (due {})", time::relative(request.review_due_at_ms));
     [
         (is_pending && is_own, step(&format!("Send this to the approvers (it expires {deadline})"), "approve", "")),
         (is_pending && is_own, step("Wait for them and start", "activate", " --wait")),
-        (allows(request, "approve"), step(&format!("Approve it (it expires {deadline})"), "approve", "")),
-        (allows(request, "approve"), step("Or reject it", "reject", " --reason '…'")),
-        (allows(request, "activate"), step(&format!("Start it (the approval expires {deadline})"), "activate", "")),
-        (allows(request, "end"), step("End it early", "end", "")),
+        (allows(request, v1::BreakGlassStep::Approve), step(&format!("Approve it (it expires {deadline})"), "approve", "")),
+        (allows(request, v1::BreakGlassStep::Approve), step("Or reject it", "reject", " --reason '…'")),
+        (
+            allows(request, v1::BreakGlassStep::Activate),
+            step(&format!("Start it (the approval expires {deadline})"), "activate", ""),
+        ),
+        (allows(request, v1::BreakGlassStep::End), step("End it early", "end", "")),
         (has_report, step(&report, "report", "")),
-        (has_report && request.state == "ended", step(&review, "review", " --comment '…'")),
+        (has_report && request.state() == Some(v1::BreakGlassState::Ended), step(&review, "review", " --comment '…'")),
     ]
     .into_iter()
     .filter_map(|(applies, step)| applies.then_some(step))
@@ -137,7 +145,7 @@ pub(super) fn details(request: &Request, format_time: fn(u64) -> String) -> Vec<
             format!("{} by {}", timestamp(stamp_ms), display_names::lookup(names, who))
         }
     };
-    let is_open = matches!(request.state.as_str(), "pending" | "approved");
+    let is_open = matches!(request.state(), Some(v1::BreakGlassState::Pending | v1::BreakGlassState::Approved));
     let mut rows = vec![
         ("request", request.id.to_string()),
         ("kind", request.kind.clone()),
@@ -165,7 +173,10 @@ pub(super) fn details(request: &Request, format_time: fn(u64) -> String) -> Vec<
     }));
     rows.extend([
         ("activated", timestamp(request.activated_at_ms)),
-        ("ends", if request.state == "active" { timestamp(request.ends_at_ms) } else { String::new() }),
+        (
+            "ends",
+            if request.state() == Some(v1::BreakGlassState::Active) { timestamp(request.ends_at_ms) } else { String::new() },
+        ),
         ("closed", by(request.closed_at_ms, &request.closed_by)),
         ("closed because", request.close_reason.clone()),
         ("cleaned up", timestamp(request.cleaned_up_at_ms)),

@@ -107,7 +107,7 @@ fn approvers(request: &v1::ChangeRequest) -> String {
     let first = display_names::list(&request.display_names, request.approvers.iter().take(SHOWN));
     match request.approvers.len() {
         // A server of an earlier release sends neither approvers nor consequences.
-        0 if request.state == "open" && !request.consequences.is_empty() => "no known login".to_owned(),
+        0 if request.state() == Some(v1::RequestState::Open) && !request.consequences.is_empty() => "no known login".to_owned(),
         count if count > SHOWN => format!("{first} and {} more", count - SHOWN),
         _ => first,
     }
@@ -115,18 +115,20 @@ fn approvers(request: &v1::ChangeRequest) -> String {
 
 fn next_step(request: &v1::ChangeRequest) -> Option<String> {
     let id = request.id;
-    let may = |verb: &str| request.actions.iter().any(|action| action.allowed && action.action == verb);
-    Some(match request.state.as_str() {
-        "open" if may("approve") => format!("run `holdfast change approve {id}` or `holdfast change reject {id}`"),
-        "open" => {
+    let may = |step: v1::RequestStep| request.actions.iter().any(|action| action.allowed && action.action() == Some(step));
+    Some(match request.state() {
+        Some(v1::RequestState::Open) if may(v1::RequestStep::Approve) => {
+            format!("run `holdfast change approve {id}` or `holdfast change reject {id}`")
+        }
+        Some(v1::RequestState::Open) => {
             format!("another person must run `holdfast change approve {id}`, and then `holdfast change apply {id}` applies it")
         }
-        "approved" if may("apply") => format!("run `holdfast change apply {id}`"),
-        "approved" if request.kind == "secrets" => {
+        Some(v1::RequestState::Approved) if may(v1::RequestStep::Apply) => format!("run `holdfast change apply {id}`"),
+        Some(v1::RequestState::Approved) if request.kind() == Some(v1::ChangeKind::Secrets) => {
             format!("someone who may change these secrets must run `holdfast change apply {id}`")
         }
-        "approved" => format!("the requester can now run `holdfast change apply {id}`"),
-        "stale" => stale_hint(id),
+        Some(v1::RequestState::Approved) => format!("the requester can now run `holdfast change apply {id}`"),
+        Some(v1::RequestState::Stale) => stale_hint(id),
         _ => return None,
     })
 }

@@ -30,8 +30,9 @@ pub(super) async fn run(session: &Session, only: Option<&NodeName>) -> Result<()
     let results: Vec<NodeHealth> = futures::future::join_all(requests).await;
     let documents: Vec<Value> = results.iter().map(|(node, result)| to_json(node, result)).collect();
     session.out.show(&json!({ "nodes": documents }), |out| write_table(out, &results))?;
-    let unhealthy =
-        results.iter().filter(|(_, results)| !results.as_ref().is_ok_and(|health| health.ready && health.status != "fail"));
+    let unhealthy = results.iter().filter(|(_, results)| {
+        !results.as_ref().is_ok_and(|health| health.ready && health.status() != Some(v1::HealthStatus::Fail))
+    });
     let unhealthy: Vec<&Node> = unhealthy.map(|(node, _)| node).collect();
     if unhealthy.is_empty() {
         return Ok(());
@@ -67,7 +68,7 @@ fn write_table(out: &mut dyn Write, results: &[NodeHealth]) -> io::Result<()> {
 
 /// Formats the indicators that do not pass.
 fn problems(health: &v1::HealthResponse) -> String {
-    let failing = health.indicators.iter().filter(|indicator| indicator.status != "pass");
+    let failing = health.indicators.iter().filter(|indicator| indicator.status() != Some(v1::HealthStatus::Pass));
     failing.map(|indicator| format!("{}: {}", indicator.name, indicator.says)).collect::<Vec<_>>().join("; ")
 }
 

@@ -135,9 +135,11 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
 }
 
 fn format_actions(rule: &v1::DetectionRule, actions: &[String]) -> String {
-    let described = actions.iter().map(|action| match action.as_str() {
-        "rotate" => action.clone(),
-        "rate-limit" => format!("rate-limit to {}/min for {}", rule.reads_per_minute, time::span(rule.duration_ms)),
+    let described = actions.iter().map(|action| match v1::ProtectionAction::parse(action) {
+        Some(v1::ProtectionAction::Rotate) => action.clone(),
+        Some(v1::ProtectionAction::RateLimit) => {
+            format!("rate-limit to {}/min for {}", rule.reads_per_minute, time::span(rule.duration_ms))
+        }
         _ => format!("{action} for {}", time::span(rule.duration_ms)),
     });
     std::iter::once("alert".to_owned()).chain(described).collect::<Vec<_>>().join(", ")

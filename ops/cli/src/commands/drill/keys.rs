@@ -63,7 +63,7 @@ impl KeySource {
             return Ok(Zeroizing::default());
         }
         let threshold = file.shamir().map_or(0, |set| set.threshold.into());
-        let keys = seal_input::prompt_current_keys(&file.kind().to_string(), threshold)?;
+        let keys = seal_input::prompt_current_keys(Some(file.kind()), threshold)?;
         Ok(Zeroizing::new(keys.iter().map(|key| key.as_str()).collect::<Vec<_>>().join("\n")))
     }
 

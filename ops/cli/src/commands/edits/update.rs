@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use proto_client::v1::FieldAction;
 use proto_client::{
     Client,
     v1::{self, admin_request},
@@ -62,12 +63,12 @@ pub(super) fn is_proposal(matches: &ArgMatches) -> bool {
 }
 
 /// Returns the actions that a flag type supports. Each gets its own argument.
-fn actions(flag_type: FlagType) -> &'static [&'static str] {
+fn actions(flag_type: FlagType) -> &'static [FieldAction] {
     match flag_type {
-        FlagType::List | FlagType::Names => &["set", "add", "remove"],
-        FlagType::Entries => &["set", "remove"],
-        FlagType::Rules => &["remove", "add"],
-        _ => &["set"],
+        FlagType::List | FlagType::Names => &[FieldAction::Set, FieldAction::Add, FieldAction::Remove],
+        FlagType::Entries => &[FieldAction::Set, FieldAction::Remove],
+        FlagType::Rules => &[FieldAction::Remove, FieldAction::Add],
+        _ => &[FieldAction::Set],
     }
 }
 
@@ -80,7 +81,7 @@ fn arguments(id: &'static str, flag_type: FlagType, base: &Arg) -> impl Iterator
         let argument = Arg::new(leak(format!("{action}:{id}")));
         let argument = match (*action, flag_type) {
             // An omitted flag keeps its value here, so the base command's default does not apply.
-            ("set", _) => {
+            (FieldAction::Set, _) => {
                 let help = base.get_help().map(ToString::to_string).unwrap_or_default();
                 let end = [" (default", "; ", ". "].into_iter().filter_map(|mark| help.find(mark)).min().unwrap_or(help.len());
                 argument
@@ -92,7 +93,7 @@ fn arguments(id: &'static str, flag_type: FlagType, base: &Arg) -> impl Iterator
                 .long(leak(format!("{action}-{long}")))
                 .help(format!(
                     "{} this {}{}",
-                    if *action == "add" { "Add" } else { "Remove" },
+                    if *action == FieldAction::Add { "Add" } else { "Remove" },
                     alias.unwrap_or(long),
                     if flag_type == FlagType::Rules { " rule" } else { "" }
                 ))
@@ -101,7 +102,7 @@ fn arguments(id: &'static str, flag_type: FlagType, base: &Arg) -> impl Iterator
         if matches!(flag_type, FlagType::Switch | FlagType::Credential) {
             return argument.action(ArgAction::SetTrue);
         }
-        let names = base.get_value_names().filter(|_| (*action, flag_type) != ("remove", FlagType::Entries));
+        let names = base.get_value_names().filter(|_| (*action, flag_type) != (FieldAction::Remove, FlagType::Entries));
         argument
             .action(base.get_action().clone())
             .value_name(names.and_then(<[_]>::first).cloned().unwrap_or_else(|| "NAME".into()))
@@ -138,7 +139,7 @@ impl Update {
         let client = session.client().await?;
         let mut updates = self.other_fields()?;
         for flag in self.kind.flags() {
-            for action in actions(flag.2) {
+            for &action in actions(flag.2) {
                 updates.extend(self.flag_updates(session, &client, flag, action).await?);
             }
         }
@@ -153,13 +154,12 @@ impl Update {
                     )));
                 }
             };
-            if updates
-                .iter()
-                .any(|other| other.action != "unset" && format!("{}.", other.field).starts_with(&format!("{field}.")))
-            {
+            if updates.iter().any(|other| {
+                other.action() != Some(FieldAction::Unset) && format!("{}.", other.field).starts_with(&format!("{field}."))
+            }) {
                 return Err(self.usage_error(format!("{name} is both given and unset")));
             }
-            updates.push(update(field, "unset", Vec::new()));
+            updates.push(update(field, FieldAction::Unset, Vec::new()));
         }
         if updates.is_empty() {
             return Err(self.usage_error("no flag says what to change"));
@@ -182,8 +182,12 @@ impl Update {
         if self.kind.api_name == "policy" {
             let stored =
                 client.policies().get(v1::GetPolicyRequest { name }).await.context(|| format!("read {}", self.subject()))?;
-            let removed = [self.rules("remove", "allow")?, self.rules("remove", "deny")?].concat();
-            return propose::update(stored, &removed, [self.rules("add", "allow")?, self.rules("add", "deny")?].concat());
+            let removed = [self.rules(FieldAction::Remove, "allow")?, self.rules(FieldAction::Remove, "deny")?].concat();
+            return propose::update(
+                stored,
+                &removed,
+                [self.rules(FieldAction::Add, "allow")?, self.rules(FieldAction::Add, "deny")?].concat(),
+            );
         }
         let grantee = format!("{}/{name}", self.kind.api_name);
         let added = self.values("add:policies");
@@ -200,9 +204,9 @@ impl Update {
     }
 
     /// The rules of a flag such as `--add-allow`.
-    fn rules(&self, action: &str, effect: &str) -> Result<Vec<v1::Rule>, Failure> {
+    fn rules(&self, action: FieldAction, effect: &str) -> Result<Vec<v1::Rule>, Failure> {
         // When a rule is replaced, `--when` applies only to the new rule.
-        let is_replaced = action == "remove" && ["add:allow", "add:deny"].iter().any(|id| !self.values(id).is_empty());
+        let is_replaced = action == FieldAction::Remove && ["add:allow", "add:deny"].iter().any(|id| !self.values(id).is_empty());
         let when = if is_replaced { Vec::new() } else { self.values("set:when") };
         self.values(&format!("{action}:{effect}")).iter().map(|rule| policy::parse_rule(rule, effect == "deny", &when)).collect()
     }
@@ -212,7 +216,7 @@ impl Update {
         session: &Session,
         client: &Client,
         flag: Flag,
-        action: &str,
+        action: FieldAction,
     ) -> Result<Vec<v1::FieldUpdate>, Failure> {
         let (id, _, flag_type) = flag;
         let argument = format!("{action}:{id}");
@@ -228,9 +232,13 @@ impl Update {
         if values.iter().any(|value| value.trim().is_empty()) {
             return Err(self.usage_error(format!("a value for {field} is empty; to remove it, use --unset")));
         }
-        let set = |field: &str, value: &str| update(field, "set", vec![value.to_owned()]);
+        let set = |field: &str, value: &str| update(field, FieldAction::Set, vec![value.to_owned()]);
         let replace = |other: &str, value: &str| {
-            (!other.is_empty()).then(|| update(other, "unset", Vec::new())).into_iter().chain([set(field, value)]).collect()
+            (!other.is_empty())
+                .then(|| update(other, FieldAction::Unset, Vec::new()))
+                .into_iter()
+                .chain([set(field, value)])
+                .collect()
         };
         Ok(match flag_type {
             FlagType::List if field.ends_with("_folders") => {
@@ -261,8 +269,8 @@ impl Update {
                 let (host, port) = first.rsplit_once(':').ok_or_else(|| self.usage_error(format!("{first} has no port")))?;
                 vec![set(&format!("{field}.host"), host), set(&format!("{field}.port"), port)]
             }
-            FlagType::Entries if action == "remove" => {
-                values.iter().map(|name| update(&format!("{field}.{name}"), "unset", Vec::new())).collect()
+            FlagType::Entries if action == FieldAction::Remove => {
+                values.iter().map(|name| update(&format!("{field}.{name}"), FieldAction::Unset, Vec::new())).collect()
             }
             FlagType::Entries => {
                 let pairs =
@@ -302,7 +310,7 @@ impl Update {
             let (field, value) = self.parse_pair(&pair)?;
             fields.entry(field.to_owned()).or_default().push(value.to_owned());
         }
-        Ok(fields.into_iter().map(|(field, values)| update(&field, "set", values)).collect())
+        Ok(fields.into_iter().map(|(field, values)| update(&field, FieldAction::Set, values)).collect())
     }
 
     fn parse_pair<'a>(&self, text: &'a str) -> Result<(&'a str, &'a str), Failure> {
@@ -328,6 +336,6 @@ impl Update {
     }
 }
 
-fn update(field: &str, action: &str, values: Vec<String>) -> v1::FieldUpdate {
-    v1::FieldUpdate { field: field.to_owned(), action: action.to_owned(), values }
+fn update(field: &str, action: FieldAction, values: Vec<String>) -> v1::FieldUpdate {
+    v1::FieldUpdate { field: field.to_owned(), action: action.to_string(), values }
 }

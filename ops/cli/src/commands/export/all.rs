@@ -14,7 +14,7 @@ use crate::{
         bulk, count_secrets,
         location::Location,
         permissions::{has_permission, listable_environments},
-        secret::state,
+        secret::{parse_state, state},
     },
     exit::{ErrorContext, Exit, Failure},
     output::time,
@@ -120,10 +120,10 @@ impl FullExport {
         let mut wanted = Vec::new();
         for Secret { path, versions, .. } in &mut secrets {
             for version in versions {
-                match version.state.as_str() {
-                    "live" => wanted.push((path.as_str(), version)),
-                    "destroyed" => {}
-                    state => self.add_unreadable(format!("{name}:{path} v{}: {state}", version.version)),
+                match parse_state(&version.state) {
+                    Some(v1::VersionState::Live) => wanted.push((path.as_str(), version)),
+                    Some(v1::VersionState::Destroyed) => {}
+                    _ => self.add_unreadable(format!("{name}:{path} v{}: {}", version.version, version.state)),
                 }
             }
         }

@@ -105,7 +105,10 @@ async fn wait_for_records(root: &Client, first: u64, grace_period: Duration) -> 
             last_progress = Instant::now();
         }
         let health = root.cluster().health(v1::HealthRequest {}).await.context(|| "read the node's health".to_owned())?;
-        let problem = health.indicators.into_iter().find(|indicator| indicator.name == INDICATOR && indicator.status != "pass");
+        let problem = health
+            .indicators
+            .into_iter()
+            .find(|indicator| indicator.name == INDICATOR && indicator.status() != Some(v1::HealthStatus::Pass));
         if let Some(problem) = problem.filter(|_| last_progress.elapsed() >= grace_period) {
             return Ok(Some(problem.says));
         }

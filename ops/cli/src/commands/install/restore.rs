@@ -11,7 +11,7 @@ use std::{
 };
 
 use clap::Args;
-use proto_client::Client;
+use proto_client::{Client, v1};
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -208,7 +208,7 @@ impl<'a> RestoreRun<'a> {
             let receipt = self.restore_into(work)?;
             let kit = work.join("kit");
             let earlier = work.join("earlier");
-            if self.options.take_over && receipt.report["role"] != "live" {
+            if self.options.take_over && receipt.report["role"] != v1::TimelineRole::Live.as_str() {
                 return Err(
                     conflict("the snapshot is from a test copy".into()).hint("name the backup location of the real cluster")
                 );

@@ -4,6 +4,7 @@ use std::{path::Path, time::Duration};
 
 use proto_client::{Client, Token, v1};
 use serde::Deserialize;
+use storage_crypto::SealKind;
 
 use super::POLL_INTERVAL;
 use crate::{exit::Failure, input, settings::Session};
@@ -37,15 +38,15 @@ pub(in crate::commands) async fn submit_unseal_keys(client: &Client, node_id: u6
     for key in keys.lines().map(str::trim).filter(|key| !key.is_empty()) {
         let status = loop {
             match client.seal().status(v1::SealStatusRequest {}).await {
-                Ok(status) if status.node_id == node_id && status.phase == "sealed" => break status,
+                Ok(status) if status.node_id == node_id && status.phase() == Some(v1::SealPhase::Sealed) => break status,
                 _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         };
         let key = key.to_owned();
         let empty = v1::UnsealRequest::default();
-        let request = match status.kind.as_str() {
-            "shamir" => v1::UnsealRequest { share: key, ..empty },
-            "passphrase" => v1::UnsealRequest { passphrase: key, ..empty },
+        let request = match SealKind::parse(&status.kind) {
+            Some(SealKind::Shamir) => v1::UnsealRequest { share: key, ..empty },
+            Some(SealKind::Passphrase) => v1::UnsealRequest { passphrase: key, ..empty },
             _ => v1::UnsealRequest { key_file: key, ..empty },
         };
         if let Err(error) = client.seal().unseal(request).await {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proto_client::{Client, v1};
 
-use super::report::Step;
+use super::report::{Action, Step};
 use crate::{
     commands::exposure::qualified_path,
     exit::{ErrorContext, Exit},
@@ -47,7 +47,9 @@ impl Checklist {
 
     /// The entries whose value is in use, and not signed off.
     pub(super) fn open_entries(&self) -> impl Iterator<Item = &v1::ExposedValue> {
-        self.list.exposures.iter().filter(|entry| ["open", "known", "rotating"].contains(&entry.state.as_str()))
+        self.list.exposures.iter().filter(|entry| {
+            matches!(entry.state(), Some(v1::ExposureState::Open | v1::ExposureState::Known | v1::ExposureState::Rotating))
+        })
     }
 
     /// Returns the distinct (environment, principal) pairs of the open entries.
@@ -72,15 +74,15 @@ impl Checklist {
         let entries: Vec<&v1::ExposedValue> = self.open_entries().filter(|entry| is_selected(entry, selectors)).collect();
         for entry in entries {
             let item = qualified_path(entry);
-            if entry.state == "known" {
-                steps.push(Step::failed("sign-off", &item, "they have not left yet: run --revoke or --rotate first"));
+            if entry.state() == Some(v1::ExposureState::Known) {
+                steps.push(Step::failed(Action::SignOff, &item, "they have not left yet: run --revoke or --rotate first"));
                 continue;
             }
             let v1::ExposedValue { environment, path, version, cause, .. } = entry.clone();
             let request =
                 v1::SignOffExposureRequest { environment, path, version, causes: vec![cause], reason: reason.to_owned() };
             steps.push(Step::from_result(
-                "sign-off",
+                Action::SignOff,
                 &item,
                 client.exposures().sign_off(request).await.context(|| format!("sign off {item}")),
             ));
@@ -92,16 +94,17 @@ impl Checklist {
                 reason: reason.to_owned(),
             };
             let response = client.exposures().sign_off_account(request).await;
-            steps.push(Step::from_result("sign-off", item, response.context(|| format!("sign off {item}"))));
+            steps.push(Step::from_result(Action::SignOff, item, response.context(|| format!("sign off {item}"))));
         }
         steps
     }
 
     /// Requests the rotation of the open secrets, and returns a step with the outcome for each.
     pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str) -> Vec<Step> {
-        let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed("rotate", "secrets", why)).collect();
-        let archived = self.list.coverage.iter().flat_map(|coverage| &coverage.gaps).filter(|gap| gap.kind == "archived");
-        steps.extend(archived.map(|gap| Step::failed("rotate", "secrets in archived audit records", &gap.text)));
+        let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed(Action::Rotate, "secrets", why)).collect();
+        let archived =
+            self.list.coverage.iter().flat_map(|coverage| &coverage.gaps).filter(|gap| gap.kind() == Some(v1::GapKind::Archived));
+        steps.extend(archived.map(|gap| Step::failed(Action::Rotate, "secrets in archived audit records", &gap.text)));
         let mut started = BTreeSet::<String>::new();
         let mut refusals = BTreeMap::<String, String>::new();
         for (environment, principal) in self.rotation_scopes() {
@@ -128,13 +131,15 @@ impl Checklist {
             self.open_entries().map(|entry| (qualified_path(entry), entry)).collect();
         steps.extend(secrets.iter().map(|(item, entry)| {
             let why = match (entry.manual_reason.as_str(), refusals.get(item).or(refusals.get(&entry.environment))) {
-                _ if started.contains(item) || entry.state == "rotating" => return Step::done("rotate", item),
+                _ if started.contains(item) || entry.state() == Some(v1::ExposureState::Rotating) => {
+                    return Step::done(Action::Rotate, item);
+                }
                 ("", Some(why)) => why.clone(),
                 ("", None) => "it changed meanwhile, or the request was full: run this again".to_owned(),
                 (why, _) if why.contains("--propose") => why.to_owned(),
                 (why, _) => format!("it is pinned or issued elsewhere ({why}): replace it by hand, or use --sign-off"),
             };
-            Step::failed("rotate", item, why)
+            Step::failed(Action::Rotate, item, why)
         }));
         steps
     }
@@ -145,10 +150,14 @@ fn exposed_to(entry: &v1::ExposedValue) -> &str {
 }
 
 fn is_selected(entry: &v1::ExposedValue, selectors: &[String]) -> bool {
-    selectors.contains(&qualified_path(entry)) || (entry.state != "rotating" && selectors.iter().any(|text| text == ALL_SECRETS))
+    selectors.contains(&qualified_path(entry))
+        || (entry.state() != Some(v1::ExposureState::Rotating) && selectors.iter().any(|text| text == ALL_SECRETS))
 }
 
 fn accounts<'a>(inventory: &'a v1::OffboardingInventory, selectors: &[String]) -> Vec<&'a str> {
-    let selected = inventory.items.iter().filter(|item| item.kind == "account" && super::matches_any(item, selectors));
+    let selected = inventory
+        .items
+        .iter()
+        .filter(|item| item.kind() == Some(v1::OffboardingKind::Account) && super::matches_any(item, selectors));
     selected.map(|item| item.id.as_str()).collect()
 }

@@ -54,8 +54,11 @@ impl Reads {
         match (&mut self.coverage, seen.coverage) {
             // Gaps are the same for all of a person's logins, except those of kind `duplicate`, so only those are merged.
             (Some(all), Some(next)) => {
-                let new: Vec<_> =
-                    next.gaps.into_iter().filter(|gap| gap.kind == "duplicate" && !all.gaps.contains(gap)).collect();
+                let new: Vec<_> = next
+                    .gaps
+                    .into_iter()
+                    .filter(|gap| gap.kind() == Some(v1::GapKind::Duplicate) && !all.gaps.contains(gap))
+                    .collect();
                 all.complete &= new.is_empty();
                 all.gaps.extend(new);
             }

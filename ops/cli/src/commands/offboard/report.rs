@@ -25,33 +25,51 @@ pub(super) struct Report {
     pub(super) other_readers: Vec<String>,
 }
 
+/// What a step does.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Apply(v1::OffboardingAction),
+    Rotate,
+    SignOff,
+}
+
+impl Action {
+    fn as_str(self) -> &'static str {
+        match self {
+            Action::Apply(action) => action.as_str(),
+            Action::Rotate => "rotate",
+            Action::SignOff => "sign-off",
+        }
+    }
+}
+
 /// One action on one item or secret.
 pub(super) struct Step {
-    action: &'static str,
+    action: Action,
     pub(super) item: String,
     pub(super) error: Option<String>,
 }
 
 impl Step {
-    pub(super) fn done(action: &'static str, item: &str) -> Step {
+    pub(super) fn done(action: Action, item: &str) -> Step {
         Step { action, item: item.to_owned(), error: None }
     }
 
-    pub(super) fn failed(action: &'static str, item: &str, why: impl Into<String>) -> Step {
+    pub(super) fn failed(action: Action, item: &str, why: impl Into<String>) -> Step {
         Step { action, item: item.to_owned(), error: Some(why.into()) }
     }
 
-    pub(super) fn from_result<T>(action: &'static str, item: &str, result: Result<T, Failure>) -> Step {
+    pub(super) fn from_result<T>(action: Action, item: &str, result: Result<T, Failure>) -> Step {
         Step { action, item: item.to_owned(), error: result.err().map(|failure| failure.why().to_owned()) }
     }
 
     fn row(&self) -> [String; 3] {
         let result = match &self.error {
             Some(why) => format!("failed: {why}"),
-            None if self.action == "rotate" => "requested; see `holdfast rotate status`".to_owned(),
+            None if self.action == Action::Rotate => "requested; see `holdfast rotate status`".to_owned(),
             None => "done".to_owned(),
         };
-        [self.action.to_owned(), self.item.clone(), result]
+        [self.action.as_str().to_owned(), self.item.clone(), result]
     }
 }
 
@@ -79,7 +97,7 @@ impl Report {
         if self.inventory.items.iter().any(|item| !item.actions.is_empty()) {
             out.note("to act on the items, add --revoke, --pause or --transfer-to; --only and --exclude select some of them");
         }
-        if self.checklist.open_entries().next().is_some() && !self.steps.iter().any(|step| step.action == "rotate") {
+        if self.checklist.open_entries().next().is_some() && !self.steps.iter().any(|step| step.action == Action::Rotate) {
             out.note(&format!(
                 "`holdfast offboard {quoted} --rotate` rotates what they know, and --sign-off accepts it. Without a grace period:"
             ));
@@ -123,7 +141,7 @@ impl Report {
         let item = |item: &v1::OffboardingItem| {
             let state = match item.active {
                 true => "active",
-                false if item.actions.iter().any(|action| action == "transfer") => "paused",
+                false if item.actions.iter().any(|action| action == v1::OffboardingAction::Transfer.as_str()) => "paused",
                 false => "disabled",
             };
             [item.id.clone(), state.to_owned(), item.actions.join(","), item.detail.clone()]
@@ -160,7 +178,7 @@ impl Report {
                 "last": time::utc(secret.last_at_ms),
             })
         };
-        let step = |step: &Step| json!({ "action": step.action, "item": step.item, "error": step.error });
+        let step = |step: &Step| json!({ "action": step.action.as_str(), "item": step.item, "error": step.error });
         let document = json!({
             "name": self.inventory.name,
             "principals": self.inventory.principals,

@@ -92,7 +92,7 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
 fn check_uninitialized(statuses: &[NodeStatus]) -> Result<(), Failure> {
     for (node, result) in statuses {
         let why = match result {
-            Ok(status) if status.phase == "uninitialized" => continue,
+            Ok(status) if status.phase() == Some(v1::SealPhase::Uninitialized) => continue,
             Ok(status) => format!("{node} is {}", status.phase),
             Err(failure) => format!("{node}: {}", failure.why()),
         };

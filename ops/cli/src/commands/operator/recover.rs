@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::Args;
+use proto_client::v1;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -103,7 +104,7 @@ impl Recover {
                 session.out.text(&String::from_utf8_lossy(&stdout))?;
             }
             print_warnings(session, &report);
-            if report.role == "live" {
+            if v1::TimelineRole::parse(&report.role) == Some(v1::TimelineRole::Live) {
                 session.out.note("start this node; then run `holdfast cluster rejoin` on the other machines, or add new nodes");
                 session.out.note(
                     "any connections and stores are paused: resume each with holdfast connection check or holdfast store check",

@@ -39,7 +39,7 @@ impl Rekey {
             // because they may be what was lost.
             Vec::new()
         } else {
-            seal_input::prompt_current_keys(&status.seal_kind, status.seal_threshold)?
+            seal_input::prompt_current_keys(storage_crypto::SealKind::parse(&status.seal_kind), status.seal_threshold)?
         };
         let seal = self.seal;
         let passphrase = if seal.passphrase { seal_input::prompt_new_passphrase()? } else { Default::default() };

@@ -4,6 +4,7 @@ use std::io::{self, BufRead, IsTerminal, Read};
 use std::path::Path;
 
 use proto_client::{Client, v1};
+use storage_crypto::SealKind;
 use zeroize::Zeroizing;
 
 use crate::{
@@ -67,11 +68,13 @@ pub(super) fn prompt_new_passphrase() -> Result<Zeroizing<String>, Failure> {
 }
 
 /// Prompts for the current shares, passphrase or key, depending on the seal's kind. Returns nothing for other kinds.
-pub(crate) fn prompt_current_keys(kind: &str, threshold: u32) -> Result<Vec<Zeroizing<String>>, Failure> {
+pub(crate) fn prompt_current_keys(kind: Option<SealKind>, threshold: u32) -> Result<Vec<Zeroizing<String>>, Failure> {
     match kind {
-        "shamir" => (1..=threshold).map(|number| prompt_secret(&format!("current share {number} of {threshold}"))).collect(),
-        "passphrase" => Ok(vec![prompt_secret("current passphrase")?]),
-        "key-file" => Ok(vec![prompt_secret("contents of the current key file")?]),
+        Some(SealKind::Shamir) => {
+            (1..=threshold).map(|number| prompt_secret(&format!("current share {number} of {threshold}"))).collect()
+        }
+        Some(SealKind::Passphrase) => Ok(vec![prompt_secret("current passphrase")?]),
+        Some(SealKind::KeyFile) => Ok(vec![prompt_secret("contents of the current key file")?]),
         _ => Ok(Vec::new()),
     }
 }
@@ -79,7 +82,7 @@ pub(crate) fn prompt_current_keys(kind: &str, threshold: u32) -> Result<Vec<Zero
 /// Prompts for the unseal keys of the responding node. With `kms` or a KMS seal, prompts for the seal key that the KMS protects.
 pub(crate) async fn prompt_unseal_keys(client: &Client, kms: bool) -> Result<Vec<String>, Failure> {
     let status = client.seal().status(v1::SealStatusRequest {}).await.context(|| "get the seal status".to_owned())?;
-    let current = match status.kind.as_str() {
+    let current = match SealKind::parse(&status.kind) {
         kind if super::is_kms(kind) || kms => {
             vec![prompt_secret("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?]
         }

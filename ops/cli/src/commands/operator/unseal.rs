@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use proto_client::v1;
+use storage_crypto::SealKind;
 use zeroize::Zeroizing;
 
 use super::{NodeStatus, fetch_statuses, seal_input, show};
@@ -40,8 +41,9 @@ impl Unseal {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let nodes = nodes::select(session, self.node.as_ref()).await?;
         // Wait for nodes that are still being sealed: they would otherwise be skipped, and stay sealed.
-        let before = wait_until_stable(&nodes, "sealing", &[]).await;
-        let sealed = before.iter().filter(|(_, result)| result.as_ref().is_ok_and(|status| status.phase == "sealed"));
+        let before = wait_until_stable(&nodes, v1::SealPhase::Sealing, &[]).await;
+        let sealed =
+            before.iter().filter(|(_, result)| result.as_ref().is_ok_and(|status| status.phase() == Some(v1::SealPhase::Sealed)));
         let sealed: Vec<&Node> = sealed.map(|(node, _)| node).collect();
         if sealed.is_empty() {
             show(session, &before)?;
@@ -60,7 +62,7 @@ impl Unseal {
                 }
             }
         }
-        let after = wait_until_stable(&nodes, "unsealing", &awaiting_kms).await;
+        let after = wait_until_stable(&nodes, v1::SealPhase::Unsealing, &awaiting_kms).await;
         show(session, &after)?;
         first_error.map_or_else(|| check_reachable(&before), Err)
     }
@@ -80,18 +82,20 @@ impl Unseal {
             return Ok(v1::UnsealRequest { key_file: plain(input::read_text_file(path)?), ..empty });
         }
         let mut sealed = statuses.iter().filter_map(|(_, result)| result.as_ref().ok());
-        let kind = sealed.find(|status| status.phase == "sealed").map_or("", |status| status.kind.as_str());
-        match kind {
-            "shamir" => Ok(v1::UnsealRequest { share: plain(seal_input::prompt_secret("share")?), ..empty }),
-            "passphrase" => Ok(v1::UnsealRequest { passphrase: plain(seal_input::prompt_secret("passphrase")?), ..empty }),
-            "key-file" => {
+        let kind = sealed.find(|status| status.phase() == Some(v1::SealPhase::Sealed)).map_or("", |status| status.kind.as_str());
+        match SealKind::parse(kind) {
+            Some(SealKind::Shamir) => Ok(v1::UnsealRequest { share: plain(seal_input::prompt_secret("share")?), ..empty }),
+            Some(SealKind::Passphrase) => {
+                Ok(v1::UnsealRequest { passphrase: plain(seal_input::prompt_secret("passphrase")?), ..empty })
+            }
+            Some(SealKind::KeyFile) => {
                 Ok(v1::UnsealRequest { key_file: plain(seal_input::prompt_secret("contents of the key file")?), ..empty })
             }
             // No input is needed: the node is to call its KMS now.
             kind if super::is_kms(kind) => Ok(v1::UnsealRequest { service: true, ..empty }),
-            other => Err(Failure::usage(
+            _ => Err(Failure::usage(
                 "cannot unseal",
-                format!("the seal is of kind {other}, which this command does not know"),
+                format!("the seal is of kind {kind}, which this command does not know"),
                 "use the command of the release that the nodes run",
             )),
         }
@@ -106,14 +110,14 @@ fn check_reachable(statuses: &[NodeStatus]) -> Result<(), Failure> {
 }
 
 /// Polls until no node is in the phase `transition` or still waits for its KMS, or until the timeout. Returns the last statuses.
-async fn wait_until_stable(nodes: &[Node], transition: &str, awaiting_kms: &[Option<u64>]) -> Vec<NodeStatus> {
+async fn wait_until_stable(nodes: &[Node], transition: v1::SealPhase, awaiting_kms: &[Option<u64>]) -> Vec<NodeStatus> {
     let deadline = Instant::now() + TRANSITION_TIMEOUT;
     loop {
         let statuses = fetch_statuses(nodes).await;
         let in_progress = statuses.iter().any(|(node, result)| {
-            result.as_ref().is_ok_and(|status| match status.phase.as_str() {
-                "sealed" => awaiting_kms.contains(&node.id) && status.trouble.is_empty(),
-                phase => phase == transition,
+            result.as_ref().is_ok_and(|status| match status.phase() {
+                Some(v1::SealPhase::Sealed) => awaiting_kms.contains(&node.id) && status.trouble.is_empty(),
+                phase => phase == Some(transition),
             })
         });
         if !in_progress || Instant::now() > deadline {

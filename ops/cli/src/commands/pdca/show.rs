@@ -23,7 +23,7 @@ pub(super) fn cycle(session: &Session, cycle: &v1::PdcaCycle) -> Result<(), Fail
     let mut body = to_json(cycle);
     body["tasks"] = cycle.tasks.iter().map(task).collect();
     let phase_row = |phase: &v1::PdcaPhase| {
-        [phase.phase.clone(), phase.record.to_string(), time::local(phase.at_ms), phase_summary(cycle, &phase.phase)]
+        [phase.phase.clone(), phase.record.to_string(), time::local(phase.at_ms), phase_summary(cycle, phase.phase())]
     };
     let task_row = |task: &v1::PdcaTask| {
         let subject = match (task.environment.as_str(), task.subject.as_str()) {
@@ -60,16 +60,18 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
 }
 
 /// What a phase found or did, in one line.
-fn phase_summary(cycle: &v1::PdcaCycle, phase: &str) -> String {
+fn phase_summary(cycle: &v1::PdcaCycle, phase: Option<v1::CyclePhase>) -> String {
     let more = if cycle.omitted_tasks > 0 { format!(", and {} for later cycles", cycle.omitted_tasks) } else { String::new() };
     let outcomes =
         [("kept", cycle.kept.join(", ")), ("dropped", cycle.dropped.join(", ")), ("escalated", cycle.escalation.clone())];
     let outcomes: Vec<_> =
         outcomes.iter().filter(|(_, what)| !what.is_empty()).map(|(verb, what)| format!("{verb}: {what}")).collect();
     match phase {
-        "plan" => format!("{}; tasks: {}{more}", format_measurement(cycle.before.as_ref()), cycle.tasks.len()),
-        "do" => task_summary(cycle),
-        "check" => format_measurement(cycle.after.as_ref()),
+        Some(v1::CyclePhase::Plan) => {
+            format!("{}; tasks: {}{more}", format_measurement(cycle.before.as_ref()), cycle.tasks.len())
+        }
+        Some(v1::CyclePhase::Do) => task_summary(cycle),
+        Some(v1::CyclePhase::Check) => format_measurement(cycle.after.as_ref()),
         _ if outcomes.is_empty() => "no change".to_owned(),
         _ => outcomes.join("; "),
     }

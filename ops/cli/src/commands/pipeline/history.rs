@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use futures::TryStreamExt;
 use proto_client::{Client, v1};
+use proto_record::leaf::Outcome;
 use serde_json::{Value, json};
 
 use crate::{
@@ -119,7 +120,9 @@ pub(super) async fn show(session: &Session, id: u64) -> Result<(), Failure> {
 /// The environment of a run, and the paths of all secrets that it has read there.
 pub(in crate::commands) async fn secrets_read(client: &Client, id: u64) -> Result<(String, BTreeSet<String>), Failure> {
     let (run, records) = fetch_run(client, id).await?;
-    let reads = records.into_iter().filter(|record| record.operation == "secret.read" && record.outcome == "done");
+    let reads = records
+        .into_iter()
+        .filter(|record| record.operation == "secret.read" && Outcome::parse(&record.outcome) == Some(Outcome::Done));
     Ok((run.environment, reads.map(|record| record.subject).collect()))
 }
 
@@ -143,9 +146,9 @@ async fn fetch_run(client: &Client, id: u64) -> Result<(v1::PipelineRun, Vec<v1:
 }
 
 fn status(run: &v1::PipelineRun) -> String {
-    match run.state.as_str() {
-        "running" => run.state.clone(),
-        "held" => format!("{} (held)", run.outcome),
+    match run.state() {
+        Some(v1::PipelineRunState::Running) => run.state.clone(),
+        Some(v1::PipelineRunState::Held) => format!("{} (held)", run.outcome),
         _ => run.outcome.clone(),
     }
 }

@@ -122,7 +122,7 @@ impl OpenRun {
     pub(super) async fn end(mut self, outcome: &str, no_hold: bool) -> Result<String, Failure> {
         let id = self.record.id;
         let run = match end_by_id(&self.client, id, outcome, no_hold).await {
-            Ok(run) if run.state == "held" => run,
+            Ok(run) if run.state() == Some(v1::PipelineRunState::Held) => run,
             Err(failure) if failure.exit != Exit::NotAuthenticated => return Err(failure),
             ended => {
                 self.record.remove_files();
@@ -156,8 +156,8 @@ pub(super) async fn end_by_id(client: &Client, id: u64, outcome: &str, no_hold: 
 }
 
 pub(super) fn describe_end(run: &v1::PipelineRun) -> String {
-    let access = match run.state.as_str() {
-        "held" => format!("it keeps read access until {}", time::local(run.hold_ends_at_ms)),
+    let access = match run.state() {
+        Some(v1::PipelineRunState::Held) => format!("it keeps read access until {}", time::local(run.hold_ends_at_ms)),
         _ => "its access is revoked".to_owned(),
     };
     format!("run {} of pipeline {} ended as {}, and {access}", run.id, run.pipeline, run.outcome)

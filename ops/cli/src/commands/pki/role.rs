@@ -94,7 +94,8 @@ impl Command {
 impl Put {
     fn into_role(self, environment: String) -> v1::PkiRole {
         let purposes = [(self.usage != "client").then_some("ServerAuth"), (self.usage != "server").then_some("ClientAuth")];
-        let key_usages = [Some("DigitalSignature"), (self.kind == "rsa").then_some("KeyEncipherment")];
+        let is_rsa = v1::KeyFamily::parse(&self.kind) == Some(v1::KeyFamily::Rsa);
+        let key_usages = [Some("DigitalSignature"), is_rsa.then_some("KeyEncipherment")];
         let [purposes, key_usages] = [purposes, key_usages].map(|names| names.into_iter().flatten().map(str::to_owned).collect());
         v1::PkiRole {
             environment,

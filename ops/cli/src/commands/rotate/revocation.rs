@@ -61,7 +61,7 @@ async fn poll_outcome(client: &Client, environment: &str, path: &str) -> Option<
         match (rotation.is_emergency, rotation.old_value_revoked) {
             (false, Some(true)) => return Some(Outcome::Revoked),
             (false, Some(false)) => return Some(Outcome::NotRevoked),
-            (true, _) if rotation.failures == 0 && rotation.state != "paused" => sleep(pause).await,
+            (true, _) if rotation.failures == 0 && rotation.state() != Some(v1::RotationState::Paused) => sleep(pause).await,
             _ => return Some(Outcome::Pending),
         }
         pause = (pause * 2).min(TIMEOUT / 5);

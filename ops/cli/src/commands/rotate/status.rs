@@ -101,14 +101,16 @@ fn remarks(rotation: &v1::Rotation) -> String {
     let mut add = |applies: bool, text: String| remarks.extend(applies.then_some(text));
     add(rotation.is_late, "late".to_owned());
     add(!rotation.skipped.is_empty(), format!("skipped: {}", rotation.skipped));
-    let is_due_by_type = rotation.schedule.is_empty() && rotation.state == "waiting" && rotation.due_at_ms > 0;
+    let is_due_by_type =
+        rotation.schedule.is_empty() && rotation.state() == Some(v1::RotationState::Waiting) && rotation.due_at_ms > 0;
     add(is_due_by_type, "generated, and due by its type".to_owned());
     add(rotation.is_emergency, "emergency".to_owned());
     add(!rotation.asked_by.is_empty(), format!("requested by {}", rotation.asked_by));
     add(!rotation.reason.is_empty(), rotation.reason.clone());
-    let is_queued = rotation.state == "due" && !rotation.asked_by.is_empty() && !rotation.connection.is_empty();
+    let is_queued =
+        rotation.state() == Some(v1::RotationState::Due) && !rotation.asked_by.is_empty() && !rotation.connection.is_empty();
     add(is_queued, "queued; after a start or a leader change, the leader waits 19 s before it changes a database".to_owned());
-    let needs_check = rotation.state == "paused" && !rotation.connection.is_empty();
+    let needs_check = rotation.state() == Some(v1::RotationState::Paused) && !rotation.connection.is_empty();
     add(needs_check, format!("see `holdfast connection check {}`", rotation.connection));
     let next = time::local(rotation.next_try_at_ms);
     add(rotation.failures > 0, format!("failed {}×, next try {next}: {}", rotation.failures, rotation.last_failure));

@@ -30,7 +30,7 @@ pub(super) fn merge(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting
         match setting {
             Setting::Connection => {
                 (old.connection, old.user, old.second_user) = Default::default();
-                if old.strategy == "two-users" && given.connection.is_empty() {
+                if old.strategy() == Some(v1::RotationStrategy::TwoUsers) && given.connection.is_empty() {
                     old.strategy.clear();
                 }
             }
@@ -45,10 +45,11 @@ pub(super) fn merge(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting
         }
     }
     let strategy = given_or(given.strategy, old.strategy);
-    let has_grace = strategy != "immediate";
+    let has_grace = v1::RotationStrategy::parse(&strategy) != Some(v1::RotationStrategy::Immediate);
     let keeps_min = has_grace && (given.grace_ms_max == 0 || old.grace_ms_min <= given.grace_ms_max);
     let keeps_max = has_grace && given.grace_ms_min <= old.grace_ms_max;
-    let keeps_pair = strategy == "two-users" && (given.user.is_empty() || given.user == old.user);
+    let keeps_pair = v1::RotationStrategy::parse(&strategy) == Some(v1::RotationStrategy::TwoUsers)
+        && (given.user.is_empty() || given.user == old.user);
     v1::Schedule {
         when: given.when.or(old.when),
         time_zone: given_or(given.time_zone, old.time_zone),
@@ -80,7 +81,7 @@ pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Optio
         ("--unset time-zone", given.time_zone != merged.time_zone),
         ("--unset grace", grace(given) != grace(merged)),
         ("--unset generate", generator(given) != generator(merged)),
-        ("--strategy graceful", given.strategy != merged.strategy && merged.strategy != "graceful"),
+        ("--strategy graceful", given.strategy != merged.strategy && merged.strategy() != Some(v1::RotationStrategy::Graceful)),
     ];
     let flags: Vec<&str> = options.into_iter().filter_map(|(flag, is_kept)| is_kept.then_some(flag)).collect();
     (!flags.is_empty()).then(|| {

@@ -84,20 +84,20 @@ impl Resolve {
         let copies = loop {
             let mut copies = fetch_all(&client, &environment, &path, "").await?;
             copies.retain(|copy| chosen.binary_search(&(copy.path.clone(), copy.store.clone())).is_ok());
-            if copies.iter().all(|copy| copy.state != "pending") {
+            if copies.iter().all(|copy| copy.state() != Some(v1::CopyState::Pending)) {
                 break copies;
             }
             poll.pause("the resolution").await?;
         };
         let body = json!({ "copies": copies.iter().map(to_json).collect::<Vec<_>>() });
-        let unsettled = copies.iter().find(|copy| ["drift", "failed"].contains(&copy.state.as_str()));
+        let unsettled = copies.iter().find(|copy| matches!(copy.state(), Some(v1::CopyState::Drift | v1::CopyState::Failed)));
         let Some(unsettled) = unsettled else {
             return session
                 .out
                 .done(&body, &format!("resolved the drift of {}, and kept {}", count_secrets(chosen.len()), self.keep));
         };
         session.out.show(&body, |out| write_table(out, &copies))?;
-        let exit = if unsettled.state == "drift" { Exit::Conflict } else { Exit::Partial };
+        let exit = if unsettled.state() == Some(v1::CopyState::Drift) { Exit::Conflict } else { Exit::Partial };
         Err(Failure::new(exit, format!("{} is not in sync", unsettled.path), "see its detail above")
             .hint("fix that, or resolve it again"))
     }

@@ -216,7 +216,7 @@ impl Delete {
             let down = status
                 .stores
                 .iter()
-                .find(|store| store.breaker != "closed")
+                .find(|store| store.breaker() != Some(v1::BreakerState::Closed))
                 .map(|store| format!("store {} is not available", store.store));
             let failed =
                 status.problems.iter().find(|copy| !copy.error.is_empty()).map(|copy| format!("{}: {}", copy.path, copy.error));
@@ -244,7 +244,7 @@ fn format_selection(route: &v1::Route) -> String {
 
 fn format_destination(route: &v1::Route) -> String {
     let backup = if route.backup.is_empty() { String::new() } else { format!(" (backup {})", route.backup) };
-    format!("{} {}{backup}", if route.direction == "pull" { "from" } else { "to" }, route.store)
+    format!("{} {}{backup}", if route.direction() == Some(v1::RouteDirection::Pull) { "from" } else { "to" }, route.store)
 }
 
 pub(super) fn to_json(route: &v1::Route) -> Value {

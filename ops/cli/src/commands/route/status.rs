@@ -47,14 +47,20 @@ pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: W
     loop {
         let gone = || Failure::new(Exit::NotFound, format!("cannot check route {name}"), "it was deleted meanwhile");
         let status = find(client, environment, name).await?.ok_or_else(gone)?;
-        let is_done = |store: &v1::RouteStoreStatus| match store.breaker.as_str() {
+        let is_done = |store: &v1::RouteStoreStatus| match store.breaker() {
             // Release 0.2.0 has no state for each store, and does not scan an unused backup.
-            "closed" if route.direction == "pull" && store.store != status.active_store && store.state.is_empty() => true,
-            "closed" => store.scanned_index >= route.index && store.pending == 0,
-            "open" => poll.elapsed() > PROBE_TIMEOUT,
+            Some(v1::BreakerState::Closed)
+                if route.direction() == Some(v1::RouteDirection::Pull)
+                    && store.store != status.active_store
+                    && store.state.is_empty() =>
+            {
+                true
+            }
+            Some(v1::BreakerState::Closed) => store.scanned_index >= route.index && store.pending == 0,
+            Some(v1::BreakerState::Open) => poll.elapsed() > PROBE_TIMEOUT,
             _ => true,
         };
-        if status.state == "paused" || status.stores.iter().all(is_done) {
+        if status.state() == Some(v1::SyncState::Paused) || status.stores.iter().all(is_done) {
             return Ok(status);
         }
         poll.pause(&format!("the scan of route {name}")).await?;
@@ -67,7 +73,12 @@ pub(super) fn check_in_sync(status: &v1::RouteStatus) -> Result<(), Failure> {
     let route = status.route.clone().unwrap_or_default();
     let what = format!("route {} is not in sync", route.name);
     let env_flag = format!("-e {}", route.environment);
-    let needed = || status.stores.iter().filter(|store| route.direction == "push" || store.store == status.active_store);
+    let needed = || {
+        status
+            .stores
+            .iter()
+            .filter(|store| route.direction() == Some(v1::RouteDirection::Push) || store.store == status.active_store)
+    };
     let count = |field: fn(&v1::RouteStoreStatus) -> u64| status.stores.iter().map(field).sum::<u64>();
     let drifted = count(|store| store.drifted);
     let failed = count(|store| store.failed);
@@ -76,12 +87,16 @@ pub(super) fn check_in_sync(status: &v1::RouteStatus) -> Result<(), Failure> {
             format!("`holdfast route resolve PATH {env_flag} --keep ours` or `--keep theirs` settles one, or a whole folder");
         return Err(Failure::new(Exit::Conflict, what, format!("secrets that have drifted: {drifted}")).hint(next));
     }
-    if let Some(store) = needed().find(|store| store.breaker != "closed") {
-        let why = if store.breaker == "open" { "is down" } else { "is paused since a restore or an offboarding" };
+    if let Some(store) = needed().find(|store| store.breaker() != Some(v1::BreakerState::Closed)) {
+        let why = if store.breaker() == Some(v1::BreakerState::Open) {
+            "is down"
+        } else {
+            "is paused since a restore or an offboarding"
+        };
         let next = format!("run `holdfast store check {} {env_flag}`", store.store);
         return Err(Failure::new(Exit::Unavailable, what, format!("store {} {why}", store.store)).hint(next));
     }
-    if route.state == "paused" {
+    if route.state() == Some(v1::RouteState::Paused) {
         return Err(Failure::new(Exit::Conflict, what, "it was paused meanwhile")
             .hint(format!("run `holdfast route resume {} {env_flag}`", route.name)));
     }
@@ -98,7 +113,8 @@ pub(super) fn print(session: &Session, routes: &[v1::RouteStatus]) -> Result<(),
         let counts = [store.synced, store.pending, store.drifted, store.failed].map(|count| count.to_string());
         let lag = if store.lag_ms < 1_000 { "-".to_owned() } else { time::span(store.lag_ms) };
         let scanned = if store.scanned_at_ms == 0 { "-".to_owned() } else { time::relative(store.scanned_at_ms) };
-        let uses_route_state = store.state.is_empty() || (status.state == "failed-over" && store.store == status.active_store);
+        let uses_route_state =
+            store.state.is_empty() || (status.state() == Some(v1::SyncState::FailedOver) && store.store == status.active_store);
         let state = if uses_route_state { &status.state } else { &store.state };
         [name, state.clone(), store.store.clone(), store.breaker.clone()].into_iter().chain(counts).chain([
             lag,

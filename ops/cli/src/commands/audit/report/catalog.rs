@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use proto_proof::sha256_hex;
+use proto_record::leaf::Outcome;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use crate::exit::Failure;
 
-pub(super) const OUTCOMES: [&str; 4] = ["done", "denied", "refused", "violation"];
 /// The named checks that a question can use. The server runs the first eight, and the CLI the others.
 const CHECKS: [&str; 12] = [
     "break-glass-reviews",
@@ -135,8 +135,11 @@ impl Catalog {
             if let Some(check) = question.check.as_deref().filter(|check| !CHECKS.contains(check)) {
                 return Err(invalid(format!("question {name}: the check {check:?} is not one of {}", CHECKS.join(", "))));
             }
-            if let Some(outcome) = question.outcomes.iter().find(|outcome| !OUTCOMES.contains(&outcome.as_str())) {
-                return Err(invalid(format!("question {name}: {outcome:?} is not one of {}", OUTCOMES.join(", "))));
+            if let Some(outcome) = question.outcomes.iter().find(|outcome| Outcome::parse(outcome).is_none()) {
+                return Err(invalid(format!(
+                    "question {name}: {outcome:?} is not one of {}",
+                    Outcome::ALL.map(Outcome::word).join(", ")
+                )));
             }
             if let Some(operation) = question.operations.iter().find(|operation| !is_known_operation(operation)) {
                 return Err(invalid(format!("question {name}: there is no operation {operation:?}")));

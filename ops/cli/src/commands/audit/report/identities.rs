@@ -64,11 +64,17 @@ pub(super) fn build_check(name: &str, examined: usize, mut failures: Vec<String>
 }
 
 fn classify(entry: &v1::AccessEntry) -> Class {
-    match entry.kind.as_str() {
-        "user" => Class::User,
-        "issuer" | "entity" => Class::Provider,
-        "machine" | "cert-role" | "group" | "pipeline" | "token" => Class::Other,
-        "session" | "break-glass" | "route" => Class::Derived,
+    match entry.kind() {
+        Some(v1::AccessKind::User) => Class::User,
+        Some(v1::AccessKind::Issuer | v1::AccessKind::Entity) => Class::Provider,
+        Some(
+            v1::AccessKind::Machine
+            | v1::AccessKind::CertRole
+            | v1::AccessKind::Group
+            | v1::AccessKind::Pipeline
+            | v1::AccessKind::Token,
+        ) => Class::Other,
+        Some(v1::AccessKind::Session | v1::AccessKind::BreakGlass | v1::AccessKind::Route) => Class::Derived,
         _ => Class::Unknown,
     }
 }
@@ -84,7 +90,7 @@ fn run_check(
     let mut failures = Vec::new();
     let mut undecided = Vec::new();
     // Suspended and paused identities regain access without a new grant, so they are checked too.
-    for entry in entries.iter().filter(|identity| identity.blocked != "disabled") {
+    for entry in entries.iter().filter(|identity| identity.blocked() != Some(v1::BlockedReason::Disabled)) {
         match evaluate(entry) {
             CheckResult::Pass => passed += 1,
             CheckResult::Fail(why) => failures.push(why),
@@ -102,12 +108,15 @@ fn run_check(
 }
 
 fn check_second_factor(entry: &v1::AccessEntry) -> CheckResult {
-    match (classify(entry), entry.second_factor.as_str()) {
+    match (classify(entry), entry.second_factor()) {
         (Class::Other | Class::Derived, _) => CheckResult::NotApplicable,
-        (Class::Provider, "") if entry.display_name.is_empty() => CheckResult::NotApplicable,
-        (Class::User, "active" | "required") | (Class::Provider, "active") => CheckResult::Pass,
-        (Class::User, "none") => CheckResult::Fail(format!("{} has no second factor.", entry.name)),
-        (Class::Provider, "none") => CheckResult::Fail(format!("{} last logged in without a second factor.", label(entry))),
+        (Class::Provider, None) if entry.second_factor.is_empty() && entry.display_name.is_empty() => CheckResult::NotApplicable,
+        (Class::User, Some(v1::SecondFactorState::Active | v1::SecondFactorState::Required))
+        | (Class::Provider, Some(v1::SecondFactorState::Active)) => CheckResult::Pass,
+        (Class::User, Some(v1::SecondFactorState::Missing)) => CheckResult::Fail(format!("{} has no second factor.", entry.name)),
+        (Class::Provider, Some(v1::SecondFactorState::Missing)) => {
+            CheckResult::Fail(format!("{} last logged in without a second factor.", label(entry)))
+        }
         _ => CheckResult::Undecided,
     }
 }
@@ -127,7 +136,7 @@ fn check_root(entry: &v1::AccessEntry) -> CheckResult {
 fn label(entry: &v1::AccessEntry) -> String {
     let v1::AccessEntry { kind, name, display_name, accessor, .. } = entry;
     let name = if display_name.is_empty() { name } else { display_name };
-    match (accessor.is_empty(), kind == "entity" && !display_name.is_empty()) {
+    match (accessor.is_empty(), entry.kind() == Some(v1::AccessKind::Entity) && !display_name.is_empty()) {
         (false, _) => format!("{name} ({kind} {accessor})"),
         (true, true) => name.clone(),
         (true, false) => format!("{name} ({kind})"),

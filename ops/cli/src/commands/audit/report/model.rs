@@ -5,10 +5,11 @@ use std::{
     ops::Range,
 };
 
+use proto_record::leaf::Outcome;
 use serde_json::{Map, Value, json};
 
 use super::{
-    catalog::{Catalog, Control, OUTCOMES, Question},
+    catalog::{Catalog, Control, Question},
     counts::{Counts, Group},
     verdict::{Assessment, Verdict},
 };
@@ -80,7 +81,7 @@ impl Sources<'_> {
             let groups: Vec<_> = self.counts.groups.iter().filter(|(key, _)| key.1 == outcome).map(|(_, group)| group).collect();
             (outcome.to_owned(), json!({ "count": total(&groups), "series": bars.series(&groups) }))
         };
-        let outcomes: Map<_, _> = OUTCOMES.into_iter().map(outcome_entry).collect();
+        let outcomes: Map<_, _> = Outcome::ALL.into_iter().map(Outcome::word).map(outcome_entry).collect();
         let all: Vec<_> = self.counts.groups.values().collect();
         let framework = &self.catalog.framework;
         let count = |verdict: Verdict| {
@@ -120,8 +121,13 @@ impl Sources<'_> {
 
     /// Lists the period's operations that no question of this framework covers, each with the reason.
     fn untested(&self) -> Vec<Value> {
-        let is_covered = |operation: &str| self.catalog.questions.values().any(|question| question.matches(operation, "done"));
-        let done = self.counts.groups.iter().filter(|((operation, outcome), _)| outcome == "done" && !is_covered(operation));
+        let is_covered =
+            |operation: &str| self.catalog.questions.values().any(|question| question.matches(operation, Outcome::Done.word()));
+        let done = self
+            .counts
+            .groups
+            .iter()
+            .filter(|((operation, outcome), _)| Outcome::parse(outcome) == Some(Outcome::Done) && !is_covered(operation));
         let row = |((operation, _), group): (&(String, String), &Group)| {
             let exclusion = self.catalog.excluded.iter().find(|entry| entry.operations.contains(operation));
             let reason = exclusion.map_or("Outside the controls of this report.", |entry| entry.reason.as_str());

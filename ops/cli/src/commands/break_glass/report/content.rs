@@ -1,6 +1,9 @@
 //! The content of an incident report, independent of the output format.
 
-use proto_client::v1::{BreakGlassAction, BreakGlassApproval, BreakGlassExposure, BreakGlassReport, BreakGlassRequest};
+use proto_client::v1::{
+    BreakGlassAction, BreakGlassApproval, BreakGlassExposure, BreakGlassKind, BreakGlassReport, BreakGlassRequest,
+    BreakGlassState,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -9,7 +12,7 @@ use crate::{
 };
 
 pub(super) fn blocks(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<Block> {
-    let kind = if request.kind == "drill" { "drill" } else { "incident" };
+    let kind = if request.kind() == Some(BreakGlassKind::Drill) { "drill" } else { "incident" };
     let mut facts = status::details(request, format_utc);
     facts.extend([("cluster", report.cluster.clone()), ("audit tag", report.audit_tag.clone())]);
     facts.push(("generated", format!("{}, at audit record {}", format_utc(report.generated_at_ms), report.index)));
@@ -33,10 +36,12 @@ fn format_utc(stamp_ms: u64) -> String {
 }
 
 fn overview(report: &BreakGlassReport, request: &BreakGlassRequest) -> String {
-    let review_status = match request.state.as_str() {
-        _ if request.kind == "drill" || request.activated_at_ms == 0 => return "No access was granted.".to_owned(),
-        "active" => "The grant is still active, so this report is incomplete.",
-        "reviewed" => "The review is signed off.",
+    let review_status = match request.state() {
+        _ if request.kind() == Some(BreakGlassKind::Drill) || request.activated_at_ms == 0 => {
+            return "No access was granted.".to_owned();
+        }
+        Some(BreakGlassState::Active) => "The grant is still active, so this report is incomplete.",
+        Some(BreakGlassState::Reviewed) => "The review is signed off.",
         _ if request.review_overdue => "The review is overdue.",
         _ => "The review is not signed off yet.",
     };
