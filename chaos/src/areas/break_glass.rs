@@ -58,10 +58,12 @@ impl BreakGlass {
         let open = v1::ListBreakGlassRequest { open_only: true, ..Default::default() };
         for request in call!(self.requester, break_glass.list, open).map_err(Trouble::call("list requests"))?.requests {
             let close = v1::CloseBreakGlassRequest { id: request.id, reason: String::new() };
-            let closed = match request.state.as_str() {
-                "pending" | "approved" => call!(self.requester, break_glass.withdraw, close),
-                "active" => call!(self.requester, break_glass.end, close),
-                "ended" => call!(self.approvers[0], break_glass.review, review(request.id)),
+            let closed = match request.state() {
+                Some(v1::BreakGlassState::Pending | v1::BreakGlassState::Approved) => {
+                    call!(self.requester, break_glass.withdraw, close)
+                }
+                Some(v1::BreakGlassState::Active) => call!(self.requester, break_glass.end, close),
+                Some(v1::BreakGlassState::Ended) => call!(self.approvers[0], break_glass.review, review(request.id)),
                 _ => continue,
             };
             closed.map_err(Trouble::call("close an earlier request"))?;

@@ -128,7 +128,7 @@ fn check_copy(v1::StoreCopy { path, version, drift, .. }: &v1::StoreCopy, stored
 }
 
 fn has_arrived(copy: &v1::StoreCopy, Written { path, version }: &Written) -> Result<(), Trouble> {
-    if copy.state == "synced" && copy.version >= *version {
+    if copy.state() == Some(v1::CopyState::Synced) && copy.version >= *version {
         return Ok(());
     }
     Err(Trouble::unusable(path, format!("v{version} has not arrived; the copy is {} at v{}", copy.state, copy.version)))

@@ -258,11 +258,12 @@ impl Busy {
 async fn under_way(walk: &mut Walk) -> Result<Vec<Busy>, String> {
     let all = v1::RotationStatusRequest { environment: ENVIRONMENT.into(), ..Default::default() };
     let told = insist(walk, async |routes, asked| RotationsClient::new(routes).status(asked).await, all).await?;
-    let rotations = told.rotations.into_iter().filter(|rotation| rotation.state != "waiting").map(|rotation| {
-        let v1::Rotation { path: name, state, failures, last_failure, .. } = rotation;
-        Busy { name, is_lease: false, state, failures, last_failure }
-    });
-    let leases = leases(walk).await?.into_iter().filter(|lease| lease.state != "active").map(|lease| {
+    let rotations =
+        told.rotations.into_iter().filter(|rotation| rotation.state() != Some(v1::RotationState::Waiting)).map(|rotation| {
+            let v1::Rotation { path: name, state, failures, last_failure, .. } = rotation;
+            Busy { name, is_lease: false, state, failures, last_failure }
+        });
+    let leases = leases(walk).await?.into_iter().filter(|lease| lease.state() != Some(v1::LeaseState::Active)).map(|lease| {
         let v1::Lease { name, state, failures, last_failure, .. } = lease;
         Busy { name, is_lease: true, state, failures, last_failure }
     });

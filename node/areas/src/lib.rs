@@ -29,6 +29,8 @@ mod audit_streams;
 mod branches;
 mod break_glass;
 mod changes;
+#[cfg(test)]
+mod closed_set_tests;
 mod derived_token;
 mod entities;
 mod exposures;

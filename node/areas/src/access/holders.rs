@@ -13,10 +13,6 @@ use node_domain::token::{Login, Token};
 use proto::v1;
 use std::collections::BTreeMap;
 
-/// The kinds of entries, in result order.
-pub(super) const KINDS: [&str; 11] =
-    ["user", "machine", "cert-role", "issuer", "entity", "group", "pipeline", "break-glass", "route", "session", "token"];
-
 /// What a holder's permissions come from.
 #[derive(Clone, Copy)]
 pub(crate) enum Source<'a> {
@@ -104,18 +100,18 @@ impl<'a> Holder<'a> {
         })
     }
 
-    pub(crate) fn kind(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> v1::AccessKind {
         match self.source {
-            Source::User(_) => "user",
-            Source::Machine(_) => "machine",
-            Source::CertRole(_) => "cert-role",
-            Source::Issuer(_) => "issuer",
-            Source::Alias(alias) if alias.is_of_group => "group",
-            Source::Alias(_) => "entity",
-            Source::Pipeline(_) => "pipeline",
-            Source::BreakGlass(_) => "break-glass",
-            Source::Token(token) if token.login.is_auth_method() => "session",
-            Source::Token(_) => "token",
+            Source::User(_) => v1::AccessKind::User,
+            Source::Machine(_) => v1::AccessKind::Machine,
+            Source::CertRole(_) => v1::AccessKind::CertRole,
+            Source::Issuer(_) => v1::AccessKind::Issuer,
+            Source::Alias(alias) if alias.is_of_group => v1::AccessKind::Group,
+            Source::Alias(_) => v1::AccessKind::Entity,
+            Source::Pipeline(_) => v1::AccessKind::Pipeline,
+            Source::BreakGlass(_) => v1::AccessKind::BreakGlass,
+            Source::Token(token) if token.login.is_auth_method() => v1::AccessKind::Session,
+            Source::Token(_) => v1::AccessKind::Token,
         }
     }
 
@@ -124,18 +120,20 @@ impl<'a> Holder<'a> {
     }
 
     /// Why the identity cannot be used, if it is blocked.
-    pub(crate) fn blocked_reason(&self) -> Option<&'static str> {
+    pub(crate) fn blocked_reason(&self) -> Option<v1::BlockedReason> {
         let state = self.state;
         let areas = self.state.areas();
         match self.source {
-            Source::User(user) if user.disabled => Some("disabled"),
+            Source::User(user) if user.disabled => Some(v1::BlockedReason::Disabled),
             Source::Alias(alias) if areas.entities.entity(alias.of).is_some_and(|(_, entity)| entity.disabled) => {
-                Some("disabled")
+                Some(v1::BlockedReason::Disabled)
             }
-            Source::Pipeline(pipeline) if areas.offboarding.is_pipeline_paused(pipeline.name.as_str()) => Some("paused"),
+            Source::Pipeline(pipeline) if areas.offboarding.is_pipeline_paused(pipeline.name.as_str()) => {
+                Some(v1::BlockedReason::Paused)
+            }
             _ if !self.has_principal() => None,
-            _ if state.is_disabled(&self.token) => Some("disabled"),
-            _ => state.suspension(&self.token, state.stamp()).map(|_| "suspended"),
+            _ if state.is_disabled(&self.token) => Some(v1::BlockedReason::Disabled),
+            _ => state.suspension(&self.token, state.stamp()).map(|_| v1::BlockedReason::Suspended),
         }
     }
 
@@ -204,30 +202,30 @@ impl<'a> Holder<'a> {
         let state = self.state;
         let groups = self.memberships().into_iter().filter_map(|id| state.areas().entities.group(id));
         let mut entry = v1::AccessEntry {
-            kind: self.kind().to_owned(),
+            kind: self.kind().to_string(),
             name: self.name.clone(),
             policies: strings(self.policies().keys()),
             roles: strings(&self.token.roles),
             groups: groups.map(|(_, group)| group.name.clone()).chain(self.directory_groups()).collect(),
             conditions: self.conditions(),
-            blocked: self.blocked_reason().unwrap_or_default().to_owned(),
+            blocked: self.blocked_reason().map_or("", v1::BlockedReason::as_str).to_owned(),
             root: self.is_root(),
             administrator: state.is_administrative(&self.token),
             display_name: self.person().and_then(|who| state.display_name(who.as_str())).unwrap_or_default(),
             email: self.profile().map(|profile| profile.attributes.email.clone()).unwrap_or_default(),
-            second_factor: self.provider_factor().to_owned(),
+            second_factor: self.provider_factor().map_or("", v1::SecondFactorState::as_str).to_owned(),
             ..Default::default()
         };
         let (created, by) = match self.source {
             Source::User(user) => {
                 entry.second_factor = if user.totp.is_some() {
-                    "active"
+                    v1::SecondFactorState::Active
                 } else if user.requires_totp {
-                    "required"
+                    v1::SecondFactorState::Required
                 } else {
-                    "none"
+                    v1::SecondFactorState::Missing
                 }
-                .to_owned();
+                .to_string();
                 (user.created, &user.created_by)
             }
             Source::Machine(machine) => {
@@ -301,17 +299,18 @@ impl<'a> Holder<'a> {
         own.into_iter().flat_map(|id| std::iter::once(id).chain(self.state.areas().entities.ancestor_groups(id))).collect()
     }
 
-    /// Returns the second factor status of interactive logins through an external identity provider: `active`, `none` or
-    /// `unknown`. Empty where that does not apply.
-    fn provider_factor(&self) -> &'static str {
-        let Some(issuer) = self.issuer().filter(|issuer| issuer.is_interactive()) else { return "" };
+    /// Returns the second factor status of interactive logins through an external identity provider, where that applies.
+    fn provider_factor(&self) -> Option<v1::SecondFactorState> {
+        let issuer = self.issuer().filter(|issuer| issuer.is_interactive())?;
         match (self.source, self.state.proves_mfa(issuer), self.profile()) {
-            (Source::Alias(_), true, Some(profile)) if profile.attributes.mfa => "active",
-            (Source::Alias(_), true, Some(_)) => "none",
-            (Source::Alias(_), ..) => "unknown",
+            (Source::Alias(_), true, Some(profile)) if profile.attributes.mfa => Some(v1::SecondFactorState::Active),
+            (Source::Alias(_), true, Some(_)) => Some(v1::SecondFactorState::Missing),
+            (Source::Alias(_), ..) => Some(v1::SecondFactorState::Unknown),
             // Exclude LDAP group and user mappings, which only add policies and are not a way to log in.
-            (Source::Issuer(_), false, _) if !issuer.is_ldap() || issuer.bound_claims.is_empty() => "unknown",
-            _ => "",
+            (Source::Issuer(_), false, _) if !issuer.is_ldap() || issuer.bound_claims.is_empty() => {
+                Some(v1::SecondFactorState::Unknown)
+            }
+            _ => None,
         }
     }
 

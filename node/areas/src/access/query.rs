@@ -1,6 +1,6 @@
 //! An inventory query, and its evaluation against one state.
 
-use super::holders::{self, Holder, KINDS};
+use super::holders::{self, Holder};
 use super::{path_access, routes, rules, strings};
 use node_domain::ids::{Accessor, EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::Capability;
@@ -21,7 +21,7 @@ pub(super) struct Query {
     pub(super) when: When,
     pub(super) limit: usize,
     pub(super) is_full_replay: bool,
-    kinds: Vec<String>,
+    kinds: Vec<v1::AccessKind>,
     name: String,
     /// If `name` refers to a person: their logins, and the name of their entity.
     logins: Logins,
@@ -63,13 +63,14 @@ impl Query {
         if request.full_replay && when == When::Now {
             return Err(Rejection::invalid("a full replay needs a past time or a period"));
         }
-        if !request.kinds.iter().all(|kind| KINDS.contains(&kind.as_str())) {
-            return Err(Rejection::invalid(format!("a kind must be one of {}", KINDS.join(", "))));
+        if request.kinds.iter().any(|kind| v1::AccessKind::parse(kind).is_none()) {
+            return Err(Rejection::invalid(format!("a kind must be one of {}", strings(v1::AccessKind::ALL).join(", "))));
         }
         let limit = if request.limit == 0 { ENTRIES_MAX } else { request.limit as usize };
         convert::check_count("entries", limit, ENTRIES_MAX)?;
-        let kinds =
-            strings(KINDS.iter().filter(|kind| request.kinds.is_empty() || request.kinds.iter().any(|wanted| wanted == *kind)));
+        let is_wanted =
+            |kind: &v1::AccessKind| request.kinds.is_empty() || request.kinds.iter().any(|wanted| wanted == kind.as_str());
+        let kinds = v1::AccessKind::ALL.iter().copied().filter(is_wanted).collect();
         Ok(Query {
             target: Target::parse(request)?,
             when,
@@ -92,7 +93,7 @@ impl Query {
 
     /// Whether the name is that of something in the inventory, such as a group or a route, whatever its kind and access.
     pub(super) fn is_name_listed(&self, state: &State) -> bool {
-        let all = Query { target: None, kinds: strings(KINDS.iter()), ..self.clone() };
+        let all = Query { target: None, kinds: v1::AccessKind::ALL.to_vec(), ..self.clone() };
         let mut is_listed = false;
         for part in [InventoryPart::Logins, InventoryPart::Routes] {
             all.visit(state, part, |_| is_listed = true);
@@ -123,7 +124,7 @@ impl Query {
             InventoryPart::Routes => {
                 routes::entries(state, self.target.as_ref())
                     .into_iter()
-                    .filter(|entry| self.matches(&entry.kind, &entry.name))
+                    .filter(|entry| entry.kind().is_some_and(|kind| self.matches(kind, &entry.name)))
                     .for_each(visit);
             }
             _ if self.target.as_ref().is_some_and(|target| target.blocked_reason(state).is_some()) => {}
@@ -136,9 +137,10 @@ impl Query {
         }
     }
 
-    fn matches(&self, kind: &str, name: &str) -> bool {
-        let matches_person = || self.logins.contains(name) || (kind == "entity" && self.entity.as_deref() == Some(name));
-        self.kinds.iter().any(|wanted| wanted == kind) && (self.name.is_empty() || self.name == name || matches_person())
+    fn matches(&self, kind: v1::AccessKind, name: &str) -> bool {
+        let matches_person =
+            || self.logins.contains(name) || (kind == v1::AccessKind::Entity && self.entity.as_deref() == Some(name));
+        self.kinds.contains(&kind) && (self.name.is_empty() || self.name == name || matches_person())
     }
 
     fn entry(&self, holder: &Holder<'_>) -> Option<v1::AccessEntry> {

@@ -86,7 +86,7 @@ fn is_administrator(holder: &Holder<'_>) -> bool {
 /// Whether the holder is a group or an interactive login role, which may have no members at its identity provider. Members who
 /// have logged in are separate holders.
 fn is_group(holder: &Holder<'_>) -> bool {
-    holder.kind() == "group" || matches!(holder.source, Source::Issuer(issuer) if issuer.is_interactive())
+    holder.kind() == v1::AccessKind::Group || matches!(holder.source, Source::Issuer(issuer) if issuer.is_interactive())
 }
 
 fn can_log_in(holder: &Holder<'_>) -> bool {

@@ -60,7 +60,7 @@ impl Replay {
         }
         self.mark_stale(leaf, &event);
         if let Some(error) = apply(&mut self.state, leaf, event) {
-            self.add_gap("replay", error);
+            self.add_gap(v1::GapKind::Replay, error);
         }
     }
 
@@ -69,12 +69,18 @@ impl Replay {
         let end = *self.span.end();
         self.evaluate_until(end);
         if !self.state.is_initialized() {
-            self.add_gap("missing", "the records do not reach back to that time: the cluster was created later".to_owned());
+            self.add_gap(
+                v1::GapKind::Missing,
+                "the records do not reach back to that time: the cluster was created later".to_owned(),
+            );
         }
         if let Some(at) = self.timeline.truncated_at {
             let text = "the answer reached its limit, and entries were left out; ask for one kind, one name or a shorter period"
                 .to_owned();
-            add_gap(coverage, v1::CoverageGap { kind: "limit".to_owned(), from_ms: at.as_ms(), text, ..Default::default() });
+            add_gap(
+                coverage,
+                v1::CoverageGap { kind: v1::GapKind::Limit.to_string(), from_ms: at.as_ms(), text, ..Default::default() },
+            );
         }
         self.gaps.into_values().for_each(|gap| add_gap(coverage, gap));
         coverage.notes.extend(self.notes);
@@ -145,7 +151,10 @@ impl Replay {
         self.notes.extend(state.policies().any(has_template).then(|| TEMPLATES.to_owned()));
         let secret = self.secret.and_then(|id| state.environment(&target.environment).ok()?.secret_by_id(id));
         if let Some(path) = secret.map(|secret| &secret.path).filter(|path| **path != target.path) {
-            self.add_gap("move", format!("the secret that has this path today was at {path} {when}; ask about that path too"));
+            self.add_gap(
+                v1::GapKind::Move,
+                format!("the secret that has this path today was at {path} {when}; ask about that path too"),
+            );
         }
     }
 
@@ -159,12 +168,12 @@ impl Replay {
             "{} LDAP users, such as {first}, may have more access than is listed: their groups are recorded at their next login",
             unknown.count() + 1
         );
-        self.add_gap("groups", text);
+        self.add_gap(v1::GapKind::Groups, text);
     }
 
-    pub(super) fn add_gap(&mut self, kind: &'static str, text: String) {
+    pub(super) fn add_gap(&mut self, kind: v1::GapKind, text: String) {
         let from_ms = self.state.stamp().as_ms();
-        self.gaps.entry(kind).or_insert(v1::CoverageGap { kind: kind.to_owned(), from_ms, text, ..Default::default() });
+        self.gaps.entry(kind.as_str()).or_insert(v1::CoverageGap { kind: kind.to_string(), from_ms, text, ..Default::default() });
     }
 }
 

@@ -49,7 +49,7 @@ fn entry(environment: &EnvironmentName, route: &Route) -> v1::AccessEntry {
     let filters: Vec<String> = type_filter.into_iter().chain(route.tags.iter().map(|tag| format!("tag {tag}"))).collect();
     let stores: Vec<String> = route.stores().map(|store| format!("store {store}")).collect();
     v1::AccessEntry {
-        kind: "route".to_owned(),
+        kind: v1::AccessKind::Route.to_string(),
         name: route.name.to_string(),
         conditions: vec![format!("access to {}* in {}", route.remote_prefix, stores.join(" or "))],
         rules: vec![rules::with_text(v1::AccessRule {

@@ -139,7 +139,7 @@ impl QueryTask {
             let text = format!(
                 "past access is unknown, because the records do not reach back to the creation of the cluster: this node has none before record {first}"
             );
-            let gaps = vec![v1::CoverageGap { kind: "missing".to_owned(), from_ms, to_ms, seq: first, text }];
+            let gaps = vec![v1::CoverageGap { kind: v1::GapKind::Missing.to_string(), from_ms, to_ms, seq: first, text }];
             return self.send_summary(v1::Coverage { from_ms, to_ms, gaps, ..Default::default() }, 0).await;
         } else {
             (self.replay().await?, coverage::for_period(&self.services, from_ms, to_ms, SearchDepth::Archive).await?)
@@ -206,7 +206,7 @@ impl QueryTask {
         let PastState { state, errors } = past.map_err(|error| Refused::fault("read the access baseline", &error))?;
         let mut replay = self.new_replay(state);
         if let Some((_, text)) = errors.into_iter().find(|(secret, _)| *secret == ALL_QUERIES || secrets.ids.contains(secret)) {
-            replay.add_gap("replay", text);
+            replay.add_gap(v1::GapKind::Replay, text);
         }
         Ok(Pass {
             replay,

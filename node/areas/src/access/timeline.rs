@@ -3,7 +3,6 @@
 //! Entries come from parts of the state that are evaluated separately: one token, all logins, or all routes. Equal entries with
 //! overlapping periods are merged.
 
-use super::holders::KINDS;
 use super::query::{InventoryPart, Query};
 use node_domain::State;
 use node_domain::ids::Stamp;
@@ -32,7 +31,7 @@ pub(super) struct Timeline {
 }
 
 struct Span {
-    /// The sort key: the index of the entry's kind in `KINDS`, and the entry's name.
+    /// The sort key: the index of the entry's kind in `AccessKind::ALL`, and the entry's name.
     order: (Option<usize>, String),
     entry: Encoded,
     from: Stamp,
@@ -102,7 +101,7 @@ impl Timeline {
         }
         self.bytes += encoded.len();
         self.open.insert(encoded.clone(), (index, 1));
-        let kind = KINDS.iter().position(|kind| *kind == entry.kind);
+        let kind = v1::AccessKind::ALL.iter().position(|kind| Some(*kind) == entry.kind());
         self.spans.push(Span { order: (kind, entry.name), entry: encoded, from: now, to: None });
         Some(index)
     }

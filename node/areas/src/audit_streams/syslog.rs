@@ -3,6 +3,7 @@
 use super::target::Target;
 use node_adapters::syslog::Syslog;
 use node_services::api::audit::FeedRecord;
+use proto_record::leaf::Outcome;
 use std::fmt::Write as _;
 
 /// The facility "log audit".
@@ -26,7 +27,11 @@ pub(super) fn sender(target: &Target) -> Result<Syslog, String> {
 
 pub(super) fn message(record: &FeedRecord, node_id: u64) -> String {
     let field = |name: &str| record.document[name].as_str().unwrap_or("-");
-    let severity = if matches!(field("outcome"), "denied" | "violation") { WARNING } else { INFORMATIONAL };
+    let severity = if matches!(Outcome::parse(field("outcome")), Some(Outcome::Denied | Outcome::Violation)) {
+        WARNING
+    } else {
+        INFORMATIONAL
+    };
     let priority = FACILITY * 8 + severity;
     let time = field("time");
     let operation = field("operation");

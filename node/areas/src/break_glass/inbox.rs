@@ -6,6 +6,7 @@ use super::views::strings;
 use crate::access::rules;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Status};
 use node_domain::areas::changes::Change;
+use node_domain::areas::changes::ChangeStatus;
 use node_domain::guard::GuardCommand;
 use node_domain::operation::Operation;
 use node_domain::policy::AccessContext;
@@ -51,8 +52,10 @@ fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident)
     let request = &incident.request;
     let now = access.now;
     let (kind, step, deadline) = match state.break_glass_status(incident, now) {
-        Status::Pending => ("break-glass", "approve", incident.expires()),
-        Status::Active | Status::Ended => ("break-glass-review", "review", state.break_glass_review_due(incident, now)?),
+        Status::Pending => (v1::ApprovalKind::BreakGlass, "approve", incident.expires()),
+        Status::Active | Status::Ended => {
+            (v1::ApprovalKind::BreakGlassReview, "review", state.break_glass_review_due(incident, now)?)
+        }
         _ => return None,
     };
     let summary = match request.kind {
@@ -68,7 +71,7 @@ fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident)
         grants.push(format!("and {omitted} more: see `holdfast break-glass show {}`", request.id));
     }
     Some(v1::ApprovalItem {
-        kind: kind.to_owned(),
+        kind: kind.to_string(),
         id: request.id,
         environment: String::new(),
         requester: request.requester.to_string(),
@@ -87,7 +90,7 @@ fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident)
 fn promotions(state: &State, access: &AccessContext<'_>, would_succeed: &dyn Fn(Command) -> bool) -> Vec<v1::ApprovalItem> {
     let open = state.guard().promotions.plans().filter(|plan| plan.is_open(access.now) && state.may_see_promotion(access, plan));
     let items = open.map(|plan| v1::ApprovalItem {
-        kind: "promotion".to_owned(),
+        kind: v1::ApprovalKind::Promotion.to_string(),
         id: plan.id,
         environment: plan.to.to_string(),
         requester: plan.requested_by.to_string(),
@@ -110,12 +113,12 @@ fn changes(state: &State, access: &AccessContext<'_>) -> Vec<v1::ApprovalItem> {
         state.areas().changes.requests().filter(|request| request.is_open(access.now) && state.may_see_change(access, request));
     let items = open.filter_map(|request| {
         let step = match state.change_status(request, access.now) {
-            "open" => "approve",
-            "approved" => "apply",
+            ChangeStatus::Open => "approve",
+            ChangeStatus::Approved => "apply",
             _ => return None,
         };
         Some(v1::ApprovalItem {
-            kind: "change".to_owned(),
+            kind: v1::ApprovalKind::Change.to_string(),
             id: request.id,
             environment: request.change.environment().map(ToString::to_string).unwrap_or_default(),
             requester: request.requested_by.to_string(),
@@ -147,7 +150,7 @@ fn emergency_rotations(
         for emergency in env.emergencies.values().filter(|emergency| state.may_see_emergency(access, environment, emergency)) {
             let approve = RotationCommand::Approve { environment: environment.clone(), emergency: emergency.id };
             items.push(v1::ApprovalItem {
-                kind: "emergency-rotation".to_owned(),
+                kind: v1::ApprovalKind::EmergencyRotation.to_string(),
                 id: emergency.id,
                 environment: environment.to_string(),
                 requester: emergency.asked_by.to_string(),

@@ -24,7 +24,10 @@ pub(super) fn for_caller(state: &State, access: &AccessContext<'_>) -> Vec<v1::R
     let plans = state.guard().promotions.plans().filter(|plan| is_own(&plan.requested_by, plan.created));
     let plans = plans.filter(|plan| state.may_see_promotion(access, plan)).map(|plan| promotion_outcome(state, plan, now));
     let mut outcomes: Vec<_> = changes.chain(plans).collect();
-    outcomes.retain(|outcome| !matches!(outcome.state.as_str(), "open" | "cancelled") && outcome.closed_by != caller.as_str());
+    outcomes.retain(|outcome| {
+        !matches!(outcome.state(), Some(v1::RequestState::Open | v1::RequestState::Cancelled))
+            && outcome.closed_by != caller.as_str()
+    });
     outcomes.sort_by_key(|outcome| Reverse(outcome.id));
     outcomes.truncate(OUTCOMES_SHOWN);
     outcomes
@@ -36,7 +39,7 @@ fn change_outcome(state: &State, request: &ChangeRequest, now: Stamp) -> v1::Req
         kind: "change".to_owned(),
         id: request.id,
         summary: request.change.summary(),
-        state: state.change_status(request, now).to_owned(),
+        state: state.change_status(request, now).word().to_owned(),
         closed_by: closure.and_then(|closure| closure.by.as_ref()).map(ToString::to_string).unwrap_or_default(),
         rejection_reason: match closure.map(|closure| &closure.outcome) {
             Some(Outcome::Rejected { reason }) => reason.clone(),

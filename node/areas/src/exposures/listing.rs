@@ -11,8 +11,6 @@ use node_services::api::known_values::KnownValues;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The states of an entry, in sort order.
-const STATES: [&str; 6] = ["open", "rotating", "signed-off", "known", "deleted", "replaced"];
 /// Folders of credentials for external systems, each with advice on replacing them. Overwriting such a secret would not change
 /// the credential in that system.
 const STORED_CREDENTIALS: [(&str, &str); 2] = [
@@ -39,7 +37,7 @@ pub(super) fn entries(
             v1::ExposedValue {
                 cause: cause.to_string(),
                 detail: "they knew values of secrets that no longer exist".to_owned(),
-                state: "deleted".to_owned(),
+                state: v1::ExposureState::Deleted.to_string(),
                 ..Default::default()
             }
         }));
@@ -59,8 +57,11 @@ fn unrecorded_entries(
         let who = state.label(login);
         for (value, access) in values.iter().filter(|(value, _)| !state.is_exposed_by(**value, &cause)) {
             let locations = view.uses_of(*value).into_iter();
-            entries
-                .extend(locations.map(|location| entry(state, location, &cause, "known", format!("{who} {} it", access.word()))));
+            entries.extend(
+                locations.map(|location| {
+                    entry(state, location, &cause, v1::ExposureState::Known, format!("{who} {} it", access.word()))
+                }),
+            );
         }
     }
     entries
@@ -69,7 +70,8 @@ fn unrecorded_entries(
 /// Keeps one entry for each secret and cause.
 fn sort_and_dedup(mut entries: Vec<v1::ExposedValue>) -> Vec<v1::ExposedValue> {
     let key = |entry: &v1::ExposedValue| (entry.environment.clone(), entry.path.clone(), entry.cause.clone());
-    entries.sort_by_cached_key(|entry| (entry.revoked, STATES.iter().position(|state| *state == entry.state), key(entry)));
+    let rank = |entry: &v1::ExposedValue| v1::ExposureState::ALL.iter().position(|state| Some(*state) == entry.state());
+    entries.sort_by_cached_key(|entry| (entry.revoked, rank(entry), key(entry)));
     let mut listed = BTreeSet::new();
     entries.retain(|entry| listed.insert(key(entry)));
     entries
@@ -84,11 +86,11 @@ fn recorded_entry(
     let is_unrevoked = status == CredentialStatus::Unrevoked;
     let is_running = rotation.runs.get(id).is_some_and(|run| (is_unrevoked || !run.is_published()) && !run.is_given_up);
     let stage = match sign_off {
-        _ if !status.is_in_use() && location.secret.live().is_none() => "deleted",
-        _ if !status.is_in_use() => "replaced",
-        Some(_) => "signed-off",
-        None if is_running || rotation.queued.contains_key(id) => "rotating",
-        None => "open",
+        _ if !status.is_in_use() && location.secret.live().is_none() => v1::ExposureState::Deleted,
+        _ if !status.is_in_use() => v1::ExposureState::Replaced,
+        Some(_) => v1::ExposureState::SignedOff,
+        None if is_running || rotation.queued.contains_key(id) => v1::ExposureState::Rotating,
+        None => v1::ExposureState::Open,
     };
     let mut entry = entry(state, location, cause, stage, cause.describe(exposure.access, |name| state.label(name)));
     if is_unrevoked {
@@ -110,7 +112,13 @@ fn recorded_entry(
     }
 }
 
-fn entry(state: &State, location: ValueLocation<'_>, cause: &ExposureCause, stage: &str, detail: String) -> v1::ExposedValue {
+fn entry(
+    state: &State,
+    location: ValueLocation<'_>,
+    cause: &ExposureCause,
+    stage: v1::ExposureState,
+    detail: String,
+) -> v1::ExposedValue {
     let ValueLocation { environment, secret, .. } = location;
     let is_pinned = state.is_rotated_only_by_name(environment, secret, true);
     let objection = state.custody(environment, secret).objection(Trigger::Schedule);
@@ -125,7 +133,7 @@ fn entry(state: &State, location: ValueLocation<'_>, cause: &ExposureCause, stag
         version: secret.newest,
         cause: cause.to_string(),
         detail,
-        state: stage.to_owned(),
+        state: stage.to_string(),
         manual_reason: objection.or(is_pinned.then_some("someone has chosen to keep its value")).unwrap_or_default().to_owned(),
         ..Default::default()
     }

@@ -62,7 +62,7 @@ impl ExposuresService {
         let omitted = exposures.len().saturating_sub(PAGE_SIZE) as u64;
         if omitted > 0 {
             let text = format!("the list is full, and further entries are left out: {omitted}");
-            coverage::add_gap(&mut covered, v1::CoverageGap { kind: "limit".to_owned(), text, ..Default::default() });
+            coverage::add_gap(&mut covered, v1::CoverageGap { kind: v1::GapKind::Limit.to_string(), text, ..Default::default() });
         }
         exposures.truncate(PAGE_SIZE);
         Ok(v1::ListExposuresResponse { exposures, omitted, coverage: Some(covered), index: committed.index })

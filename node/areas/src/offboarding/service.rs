@@ -69,14 +69,20 @@ impl OffboardingService {
             view.state.items_of_kind(&view.state.leaver(name), item.kind).iter().any(|listed| listed.id == item)
         };
         let name = literal.filter(|_| !has_item(&main)).filter(has_item).unwrap_or(main);
-        let action = match (message.action.as_str(), message.new_owner.as_str()) {
-            ("revoke", "") => Action::Revoke,
-            ("pause", "") => Action::Pause,
-            ("revoke" | "pause", _) => return Err(Rejection::invalid("only a transfer has a new owner: omit new_owner")),
-            ("transfer", "") => return Err(Rejection::invalid("a transfer needs new_owner")),
+        let action = match (message.action(), message.new_owner.as_str()) {
+            (Some(v1::OffboardingAction::Revoke), "") => Action::Revoke,
+            (Some(v1::OffboardingAction::Pause), "") => Action::Pause,
+            (Some(v1::OffboardingAction::Revoke | v1::OffboardingAction::Pause), _) => {
+                return Err(Rejection::invalid("only a transfer has a new owner: omit new_owner"));
+            }
+            (Some(v1::OffboardingAction::Transfer), "") => return Err(Rejection::invalid("a transfer needs new_owner")),
             // This kind of item cannot be transferred. The domain rejects the command, so there is no need to resolve the owner.
-            ("transfer", owner) if !item.kind.actions().contains(&"transfer") => Action::Transfer(people::as_principal(owner)?),
-            ("transfer", owner) => {
+            (Some(v1::OffboardingAction::Transfer), owner)
+                if !item.kind.actions().contains(&v1::OffboardingAction::Transfer.as_str()) =>
+            {
+                Action::Transfer(people::as_principal(owner)?)
+            }
+            (Some(v1::OffboardingAction::Transfer), owner) => {
                 self.authorize(caller, name.as_str()).await?;
                 Action::Transfer(people::resolve(&self.0, caller, |state| new_owner(state, owner)).await?)
             }

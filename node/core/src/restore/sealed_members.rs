@@ -2,6 +2,7 @@
 
 use futures::future::join_all;
 use node_adapters::http_client;
+use proto::v1;
 use raft::Member;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -25,7 +26,9 @@ pub(super) async fn find(cluster: &[u8; 16], members: &BTreeMap<u64, Member>) ->
     let client = &http_client::builder().no_proxy().tls_danger_accept_invalid_certs(true).timeout(TIMEOUT).build().ok()?;
     let queries = members.iter().filter(|(id, _)| !raft::is_read_node(**id)).map(|(id, member)| async move {
         let status = seal_status(client, &member.client_address).await?;
-        let is_sealed = status.node_id == *id && status.cluster_id == hex::encode(cluster) && status.phase == "sealed";
+        let is_sealed = status.node_id == *id
+            && status.cluster_id == hex::encode(cluster)
+            && v1::SealPhase::parse(&status.phase) == Some(v1::SealPhase::Sealed);
         is_sealed.then(|| format!("node {id} at {} is sealed", member.client_address))
     });
     let sealed: Vec<String> = join_all(queries).await.into_iter().flatten().collect();

@@ -278,20 +278,24 @@ impl SealManager {
             ..Default::default()
         };
         match &*self.phase.lock() {
-            Phase::Uninitialized => v1::SealStatusResponse { phase: "uninitialized".into(), ..empty },
+            Phase::Uninitialized => v1::SealStatusResponse { phase: v1::SealPhase::Uninitialized.to_string(), ..empty },
             Phase::Sealed { file, shares, last_error } => {
                 let progress = u32::try_from(shares.progress()).unwrap_or(u32::MAX);
                 v1::SealStatusResponse {
-                    phase: "sealed".into(),
+                    phase: v1::SealPhase::Sealed.to_string(),
                     progress,
                     trouble: last_error.clone(),
                     ..with_seal_details(file, empty)
                 }
             }
-            Phase::Unsealing { file } => v1::SealStatusResponse { phase: "unsealing".into(), ..with_seal_details(file, empty) },
-            Phase::Sealing { file } => v1::SealStatusResponse { phase: "sealing".into(), ..with_seal_details(file, empty) },
+            Phase::Unsealing { file } => {
+                v1::SealStatusResponse { phase: v1::SealPhase::Unsealing.to_string(), ..with_seal_details(file, empty) }
+            }
+            Phase::Sealing { file } => {
+                v1::SealStatusResponse { phase: v1::SealPhase::Sealing.to_string(), ..with_seal_details(file, empty) }
+            }
             Phase::Unsealed { seal_store, barrier } => v1::SealStatusResponse {
-                phase: "unsealed".into(),
+                phase: v1::SealPhase::Unsealed.to_string(),
                 root_versions: seal_store.roots(),
                 root_version: barrier.root_version(),
                 ..with_seal_details(&seal_store.file(), empty)

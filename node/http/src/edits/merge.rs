@@ -79,25 +79,27 @@ fn change(message: &mut DynamicMessage, path: &str, update: &v1::FieldUpdate) ->
         UpdateError::UnknownField(names.join(", "))
     };
     let field = descriptor.get_field_by_name(name).filter(fields::is_setting).ok_or_else(unknown)?;
-    let action = if update.action.is_empty() { "set" } else { update.action.as_str() };
-    if action == "unset" && !update.values.is_empty() {
+    let action = if update.action.is_empty() { Some(v1::FieldAction::Set) } else { update.action() };
+    if action == Some(v1::FieldAction::Unset) && !update.values.is_empty() {
         return Err(UpdateError::Value("no value with unset"));
     }
     let single_value = || match update.values.as_slice() {
         [value] => Ok(value),
         _ => Err(UpdateError::Value("exactly one value")),
     };
-    if action == "unset" && rest.is_empty() {
+    if action == Some(v1::FieldAction::Unset) && rest.is_empty() {
         message.clear_field(&field);
         return Ok(());
     }
     let key = || MapKey::String(rest.to_owned());
     match (message.get_field_mut(&field), rest, action) {
         (Value::Map(_), "", _) => return Err(UpdateError::Value("the name of an entry after a dot")),
-        (Value::Map(entries), _, "set") => drop(entries.insert(key(), Value::String(single_value()?.clone()))),
-        (Value::Map(entries), _, "unset") => drop(entries.remove(&key()).ok_or(UpdateError::NoSuchEntry)?),
+        (Value::Map(entries), _, Some(v1::FieldAction::Set)) => {
+            drop(entries.insert(key(), Value::String(single_value()?.clone())))
+        }
+        (Value::Map(entries), _, Some(v1::FieldAction::Unset)) => drop(entries.remove(&key()).ok_or(UpdateError::NoSuchEntry)?),
         (Value::List(items), "", _) => change_list(items, &field, action, &update.values)?,
-        (value, "", "set") => *value = parse(&field, single_value()?)?,
+        (value, "", Some(v1::FieldAction::Set)) => *value = parse(&field, single_value()?)?,
         (Value::Map(_), ..) | (_, "", _) => return Err(UpdateError::Action),
         (Value::Message(inner), ..) => change(inner, rest, update)?,
         _ => return Err(unknown()),
@@ -105,7 +107,12 @@ fn change(message: &mut DynamicMessage, path: &str, update: &v1::FieldUpdate) ->
     Ok(())
 }
 
-fn change_list(items: &mut Vec<Value>, field: &FieldDescriptor, action: &str, values: &[String]) -> Result<(), UpdateError> {
+fn change_list(
+    items: &mut Vec<Value>,
+    field: &FieldDescriptor,
+    action: Option<v1::FieldAction>,
+    values: &[String],
+) -> Result<(), UpdateError> {
     let given = values.iter().map(|text| parse(field, text)).collect::<Result<Vec<_>, _>>()?;
     let present: Vec<String> = items.iter().map(identity).collect();
     let position = |item: &Value| {
@@ -119,8 +126,8 @@ fn change_list(items: &mut Vec<Value>, field: &FieldDescriptor, action: &str, va
     };
     let given: Vec<Value> = given.iter().map(complete).collect();
     match action {
-        "set" => *items = given,
-        "add" => {
+        Some(v1::FieldAction::Set) => *items = given,
+        Some(v1::FieldAction::Add) => {
             for item in given {
                 match position(&item) {
                     Some(at) => items[at] = item,
@@ -128,7 +135,7 @@ fn change_list(items: &mut Vec<Value>, field: &FieldDescriptor, action: &str, va
                 }
             }
         }
-        "remove" => {
+        Some(v1::FieldAction::Remove) => {
             let mut removed = BTreeSet::new();
             for item in &given {
                 // A rule can be named without its conditions.

@@ -162,7 +162,7 @@ impl EditsService {
 }
 
 fn adds_grant(update: &v1::FieldUpdate) -> bool {
-    update.action == "add" && matches!(update.field.as_str(), "grants.policies" | "grants.roles")
+    update.action() == Some(v1::FieldAction::Add) && matches!(update.field.as_str(), "grants.policies" | "grants.roles")
 }
 
 fn find_call(method: &str) -> Result<Rpc, Status> {

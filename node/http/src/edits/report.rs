@@ -26,13 +26,13 @@ pub(super) fn describe(
     let states = [transition.before(), transition.after()];
     let [old, new] = states.map(|state| (catalog.find)(services, state, object.kind, key).and_then(fields::decode));
     let action = match (&old, &new) {
-        (None, Some(_)) => "create",
-        (Some(_), None) => "delete",
-        _ if object.kind == ObjectKind::Token => "delete",
-        _ => "update",
+        (None, Some(_)) => v1::EditAction::Create,
+        (Some(_), None) => v1::EditAction::Delete,
+        _ if object.kind == ObjectKind::Token => v1::EditAction::Delete,
+        _ => v1::EditAction::Update,
     };
     let mut report =
-        v1::EditReport { kind: object.word.to_owned(), name: schema.name(key), action: action.to_owned(), ..Default::default() };
+        v1::EditReport { kind: object.word.to_owned(), name: schema.name(key), action: action.to_string(), ..Default::default() };
     if let Some(old) = &old {
         compare(object.kind, old, new.as_ref(), &mut report);
     } else if let Some(new) = &new {

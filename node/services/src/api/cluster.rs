@@ -219,7 +219,7 @@ impl ClusterService {
         Ok(v1::HealthResponse {
             node_id: report.node,
             zone: report.zone,
-            role: report.role.to_owned(),
+            role: report.role.to_string(),
             status: report.status.word().to_owned(),
             ready: report.ready,
             version: report.version.to_owned(),

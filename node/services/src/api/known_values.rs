@@ -92,14 +92,17 @@ pub async fn coverage_for(services: &ServiceContext, logins: &Logins, from_ms: u
              those to offboard too",
             proto_text::shell_word(login.as_str())
         );
-        coverage::add_gap(&mut covered, v1::CoverageGap { kind: "archived".to_owned(), text, ..Default::default() });
+        coverage::add_gap(&mut covered, v1::CoverageGap { kind: v1::GapKind::Archived.to_string(), text, ..Default::default() });
     }
     Ok(covered)
 }
 
 /// Adds a reason why a list of exposures may be incomplete.
 pub fn add_gap(covered: &mut v1::Coverage, why: &str) {
-    coverage::add_gap(covered, v1::CoverageGap { kind: "missing".to_owned(), text: why.to_owned(), ..Default::default() });
+    coverage::add_gap(
+        covered,
+        v1::CoverageGap { kind: v1::GapKind::Missing.to_string(), text: why.to_owned(), ..Default::default() },
+    );
 }
 
 /// Returns the versions under which these values are recorded as exposed. For a leaver (a person being offboarded), values that

@@ -150,13 +150,13 @@ pub fn duplicate_gaps(state: &State, logins: &Logins) -> Vec<v1::CoverageGap> {
              `holdfast entity duplicates`",
             state.label(&other)
         );
-        v1::CoverageGap { kind: "duplicate".to_owned(), text, ..Default::default() }
+        v1::CoverageGap { kind: v1::GapKind::Duplicate.to_string(), text, ..Default::default() }
     };
     let reassigned = logins.iter().filter_map(|login| {
         let to_ms = state.areas().people.profile(login)?.reassigned?.as_ms();
         let text =
             format!("the directory has given the name of {login} to another person, so its earlier records are someone else's");
-        Some(v1::CoverageGap { kind: "duplicate".to_owned(), to_ms, text, ..Default::default() })
+        Some(v1::CoverageGap { kind: v1::GapKind::Duplicate.to_string(), to_ms, text, ..Default::default() })
     });
     others.map(gap).chain(reassigned).collect()
 }

@@ -120,7 +120,11 @@ impl SealService {
             // A paused node still has its keys, and must not appear to have been sealed.
             let paused =
                 "this node is paused or restarting and cannot be sealed now; stop its process to remove the keys from memory";
-            return if status.phase == "unsealed" { Err(Refused::failed_precondition(paused)) } else { Ok(status) };
+            return if status.phase() == Some(v1::SealPhase::Unsealed) {
+                Err(Refused::failed_precondition(paused))
+            } else {
+                Ok(status)
+            };
         };
         self.manager.check_sealable()?;
         let service = self.clone();

@@ -50,7 +50,7 @@ impl ValueRulesService {
         let response = to_proto(rule);
         let has_bounds = response.min_length > 0 || response.max_length > 0 || response.ttl_ms_max > 0;
         let has_format = !response.classes.is_empty() || !response.regex.is_empty() || !response.json_schema.is_empty();
-        if !has_bounds && !has_format && response.reuse == "allow" {
+        if !has_bounds && !has_format && response.reuse() == Some(v1::ReusePolicy::Allow) {
             caller.warn(format!(
                 "the rule {name} has no constraints, so it accepts every value: add one, such as a minimum length"
             ));

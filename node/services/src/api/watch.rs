@@ -280,7 +280,7 @@ impl Watch {
                 index: record.seq,
                 stamp_ms,
                 path,
-                change: change.into(),
+                change: change.to_string(),
                 versions,
                 ..Default::default()
             });
@@ -303,14 +303,14 @@ fn changes_permissions(record: &StoredRecord) -> bool {
     )
 }
 
-fn describe_change(event: &Event) -> Option<(&'static str, Vec<u64>)> {
+fn describe_change(event: &Event) -> Option<(v1::WatchChange, Vec<u64>)> {
     Some(match event {
-        Event::SecretVersionAdded { version, .. } => ("put", vec![*version]),
-        Event::SecretMetadataChanged { .. } => ("metadata", Vec::new()),
-        Event::SecretVersionsDeleted { versions, .. } => ("delete", versions.clone()),
-        Event::SecretVersionsUndeleted { versions, .. } => ("undelete", versions.clone()),
-        Event::SecretVersionsDestroyed { versions, .. } => ("destroy", versions.clone()),
-        Event::SecretMoved { .. } | Event::SecretRenamed { .. } => ("move", Vec::new()),
+        Event::SecretVersionAdded { version, .. } => (v1::WatchChange::Put, vec![*version]),
+        Event::SecretMetadataChanged { .. } => (v1::WatchChange::Metadata, Vec::new()),
+        Event::SecretVersionsDeleted { versions, .. } => (v1::WatchChange::Delete, versions.clone()),
+        Event::SecretVersionsUndeleted { versions, .. } => (v1::WatchChange::Undelete, versions.clone()),
+        Event::SecretVersionsDestroyed { versions, .. } => (v1::WatchChange::Destroy, versions.clone()),
+        Event::SecretMoved { .. } | Event::SecretRenamed { .. } => (v1::WatchChange::Move, Vec::new()),
         _ => return None,
     })
 }

@@ -18,6 +18,7 @@ use node_core::network::network;
 use node_core::seal::SealManager;
 use node_core::unauthenticated::slots::{SlotGuard, SlotPool};
 use node_core::unauthenticated::{HEALTH_CONNECTIONS_MAX, slot_pool};
+use proto::v1;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -83,10 +84,10 @@ impl HealthState {
         let status = self.seal.status();
         let sealed = Report::sealed(status.node_id, &self.zone, &status.phase).redacted();
         if let Some(reason) = self.fenced() {
-            return Report { role: "fenced", indicators: vec![indicators::fail("timeline", reason)], ..sealed };
+            return Report { role: v1::NodeRole::Fenced, indicators: vec![indicators::fail("timeline", reason)], ..sealed };
         }
         if self.is_paused() {
-            return Report { role: "paused", indicators: vec![indicators::fail("storage", PAUSED)], ..sealed };
+            return Report { role: v1::NodeRole::Paused, indicators: vec![indicators::fail("storage", PAUSED)], ..sealed };
         }
         sealed
     }

@@ -4,6 +4,7 @@ use super::{Grade, Health, HealthSources, Indicator, Report};
 use node_domain::State;
 use node_domain::guard::{AlertKind, Severity};
 use parking_lot::Mutex;
+use proto::v1;
 use rustix::process::{Resource, getrlimit};
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ static EXPORTED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 pub(super) fn export_report(report: &Report) {
     let flag = |is_set: bool| f64::from(u8::from(is_set));
     metrics::gauge!("holdfast_ready").set(flag(report.ready));
-    metrics::gauge!("holdfast_leader").set(flag(report.role == "leader"));
+    metrics::gauge!("holdfast_leader").set(flag(report.role == v1::NodeRole::Leader));
     let mut exported = EXPORTED.lock();
     exported.extend(report.indicators.iter().map(|indicator| indicator.name));
     for name in exported.iter() {

@@ -38,6 +38,7 @@ use node_core::repair::Repairs;
 use node_domain::State;
 use node_domain::ids::Stamp;
 use parking_lot::Mutex;
+use proto::v1;
 use raft::{Replica, Role};
 use recovery::RecoveryHealth;
 use rotation::RotationHealth;
@@ -66,9 +67,9 @@ pub enum Grade {
 impl Grade {
     pub fn word(self) -> &'static str {
         match self {
-            Grade::Pass => "pass",
-            Grade::Warn => "warn",
-            Grade::Fail => "fail",
+            Grade::Pass => v1::HealthStatus::Pass.as_str(),
+            Grade::Warn => v1::HealthStatus::Warn.as_str(),
+            Grade::Fail => v1::HealthStatus::Fail.as_str(),
         }
     }
 }
@@ -106,7 +107,8 @@ pub trait IndicatorSource: Send + Sync {
 pub struct Report {
     pub node: u64,
     pub zone: String,
-    pub role: &'static str,
+    #[serde(serialize_with = "serialize_role")]
+    pub role: v1::NodeRole,
     /// The worst of the indicators.
     pub status: Grade,
     /// Readiness: whether the node serves requests, and so should receive traffic.
@@ -165,7 +167,7 @@ impl Report {
         Report {
             node,
             zone: zone.to_owned(),
-            role: "sealed",
+            role: v1::NodeRole::Sealed,
             status: Grade::Fail,
             ready: false,
             live: true,
@@ -292,7 +294,7 @@ impl Health {
         Report {
             node: sources.engine.node_id,
             zone: self.zone.clone(),
-            role: role_name(&role, observed.standbys.contains(&sources.engine.node_id)),
+            role: node_role(&role, observed.standbys.contains(&sources.engine.node_id)),
             status: indicators.iter().map(|indicator| indicator.status).max().unwrap_or(Grade::Pass),
             ready: !observed.draining && observed.is_initialized && !["quorum", "lag", "disk", "journal"].into_iter().any(failed),
             live: !matches!(role, Role::Stopped { .. }) && observed.log_failure.is_none(),
@@ -306,13 +308,17 @@ fn sealed_environments(state: &State) -> usize {
     state.environments().filter(|environment| state.keys().sealed(&environment.metadata.name).is_some()).count()
 }
 
-fn role_name(role: &Role, is_standby: bool) -> &'static str {
+fn serialize_role<S: serde::Serializer>(role: &v1::NodeRole, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(role.as_str())
+}
+
+fn node_role(role: &Role, is_standby: bool) -> v1::NodeRole {
     match role {
-        Role::Leader { .. } => "leader",
-        Role::Follower { .. } => "follower",
-        Role::Learner { .. } if is_standby => "standby",
-        Role::Learner { .. } => "learner",
-        Role::Candidate => "candidate",
-        Role::Stopped { .. } => "stopped",
+        Role::Leader { .. } => v1::NodeRole::Leader,
+        Role::Follower { .. } => v1::NodeRole::Follower,
+        Role::Learner { .. } if is_standby => v1::NodeRole::Standby,
+        Role::Learner { .. } => v1::NodeRole::Learner,
+        Role::Candidate => v1::NodeRole::Candidate,
+        Role::Stopped { .. } => v1::NodeRole::Stopped,
     }
 }

@@ -13,6 +13,7 @@ use node_domain::ids::Stamp;
 use node_domain::policy::Capability;
 use node_domain::state::Duplicate;
 use node_domain::token::Login;
+use proto::v1;
 use std::collections::BTreeMap;
 
 /// A token or secret id that stays valid for longer is long-lived. It is Vault's default maximum TTL.
@@ -41,7 +42,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         begin_section(inputs, &[Kind::RootLogin, Kind::LongLivedSecretId], "logins", Capability::Identities, survey);
     if wants_users || wants_logins {
         // Skip only disabled logins. Suspended ones are still checked, because a suspension is temporary.
-        let logins: Vec<_> = holders::logins(state).filter(|holder| holder.blocked_reason() != Some("disabled")).collect();
+        let logins: Vec<_> =
+            holders::logins(state).filter(|holder| holder.blocked_reason() != Some(v1::BlockedReason::Disabled)).collect();
         let users = || logins.iter().filter_map(|holder| if let Source::User(user) = holder.source { Some(user) } else { None });
         let findings = (shared_approvers(state, users()).into_iter())
             .chain(users().filter_map(no_second_factor))

@@ -8,7 +8,7 @@ use crate::stores::sync::is_store_changed;
 use node_domain::areas::stores::{CopyState, Direction, EnvironmentStores, Progress, Route, Store};
 use node_domain::ids::EnvironmentName;
 use node_domain::{Rejection, State};
-use proto::v1;
+use proto::v1::{self, SyncState};
 
 /// Maximum drifted or failed secrets listed in the status of one route.
 const PROBLEMS_MAX: usize = 100;
@@ -29,13 +29,13 @@ pub(super) fn status_of(
         let progress = if store.name == route.store { primary.clone() } else { env.progress(route, &store.name, secrets) };
         let scan = route.status.scans.get(&store.name);
         let error = store.outage.as_ref().map(|outage| &outage.error).or(scan.map(|scan| &scan.error));
-        let breaker = if store.outage.is_some() { "open" } else { "closed" };
+        let breaker = if store.is_paused { v1::BreakerState::Paused } else { views::breaker(store) };
         let is_changed = is_store_changed(route, store, credential_written(state, environment, store));
         let status = v1::RouteStoreStatus {
             store: store.name.to_string(),
             state: state_in(env, route, store, is_changed, if route.direction == Direction::Pull { &primary } else { &progress })
-                .to_owned(),
-            breaker: if store.is_paused { "paused" } else { breaker }.to_owned(),
+                .to_string(),
+            breaker: breaker.to_string(),
             last_error: error.cloned().unwrap_or_default(),
             synced: progress.count(CopyState::Synced),
             pending: progress.count(CopyState::Pending),
@@ -49,23 +49,23 @@ pub(super) fn status_of(
         warnings.extend(warning(route, store, &status, store.name == *active));
         stores.push(status);
     }
-    let any_is = |word: &str| stores.iter().any(|store| store.state == word);
+    let any_is = |wanted: SyncState| stores.iter().any(|store| store.state() == Some(wanted));
     let has_scan_error = route.status.scans.get(active).is_some_and(|scan| !scan.error.is_empty());
     let states = [
-        (route.status.is_removing, "removing"),
-        (route.status.is_paused || env.stores.get(&route.store).is_some_and(|store| store.is_paused), "paused"),
-        (!env.is_available(active), "down"),
-        (stores.iter().any(|store| store.drifted > 0), "drift"),
-        (stores.iter().any(|store| store.failed > 0) || has_scan_error, "failed"),
-        (*active != route.store, "failed-over"),
-        (any_is("paused") || any_is("down") || any_is("failed"), "degraded"),
-        (any_is("syncing"), "syncing"),
-        (any_is("empty"), "empty"),
+        (route.status.is_removing, SyncState::Removing),
+        (route.status.is_paused || env.stores.get(&route.store).is_some_and(|store| store.is_paused), SyncState::Paused),
+        (!env.is_available(active), SyncState::Down),
+        (stores.iter().any(|store| store.drifted > 0), SyncState::Drift),
+        (stores.iter().any(|store| store.failed > 0) || has_scan_error, SyncState::Failed),
+        (*active != route.store, SyncState::FailedOver),
+        (any_is(SyncState::Paused) || any_is(SyncState::Down) || any_is(SyncState::Failed), SyncState::Degraded),
+        (any_is(SyncState::Syncing), SyncState::Syncing),
+        (any_is(SyncState::Empty), SyncState::Empty),
     ];
     let problems = env.problems().filter(|copy| copy.route == route.name).take(PROBLEMS_MAX);
     Ok(v1::RouteStatus {
         route: Some(views::route(state, environment, route, index)),
-        state: first_that_applies(&states).to_owned(),
+        state: first_that_applies(&states).to_string(),
         active_store: active.to_string(),
         stores,
         problems: problems.map(|copy| views::copy(state, environment, copy)).collect(),
@@ -73,7 +73,7 @@ pub(super) fn status_of(
     })
 }
 
-fn state_in(env: &EnvironmentStores, route: &Route, store: &Store, is_changed: bool, progress: &Progress) -> &'static str {
+fn state_in(env: &EnvironmentStores, route: &Route, store: &Store, is_changed: bool, progress: &Progress) -> SyncState {
     let is_pull = route.direction == Direction::Pull;
     let scan = route.status.scans.get(&store.name);
     let is_standby = is_pull && store.name != *env.active_store(route);
@@ -81,19 +81,19 @@ fn state_in(env: &EnvironmentStores, route: &Route, store: &Store, is_changed: b
     // Only a pull route waits for a requested scan. For a push route, the store's reply to each write confirms the sync.
     let is_unscanned = is_changed || (is_pull && scan.is_none_or(|scan| scan.index < route.status.scan_wanted));
     first_that_applies(&[
-        (route.status.is_removing, "removing"),
-        (route.status.is_paused || store.is_paused, "paused"),
-        (store.outage.is_some(), "down"),
-        (has(CopyState::Drift), "drift"),
-        (has(CopyState::Failed) || scan.is_some_and(|scan| !scan.error.is_empty()), "failed"),
-        (has(CopyState::Pending) || is_unscanned, "syncing"),
-        (is_standby, "standby"),
-        (!has(CopyState::Synced), "empty"),
+        (route.status.is_removing, SyncState::Removing),
+        (route.status.is_paused || store.is_paused, SyncState::Paused),
+        (store.outage.is_some(), SyncState::Down),
+        (has(CopyState::Drift), SyncState::Drift),
+        (has(CopyState::Failed) || scan.is_some_and(|scan| !scan.error.is_empty()), SyncState::Failed),
+        (has(CopyState::Pending) || is_unscanned, SyncState::Syncing),
+        (is_standby, SyncState::Standby),
+        (!has(CopyState::Synced), SyncState::Empty),
     ])
 }
 
-fn first_that_applies(states: &[(bool, &'static str)]) -> &'static str {
-    states.iter().find(|(applies, _)| *applies).map_or("in-sync", |(_, word)| *word)
+fn first_that_applies(states: &[(bool, SyncState)]) -> SyncState {
+    states.iter().find(|(applies, _)| *applies).map_or(SyncState::InSync, |(_, state)| *state)
 }
 
 fn warning(route: &Route, store: &Store, status: &v1::RouteStoreStatus, is_active: bool) -> Option<String> {
@@ -104,7 +104,7 @@ fn warning(route: &Route, store: &Store, status: &v1::RouteStoreStatus, is_activ
         let is_unready = store.name != route.store && !why.is_empty();
         return is_unready.then(|| format!("route {name} cannot fail over to store {store_name}: {why}"));
     }
-    (status.state == "empty").then(|| match route.direction {
+    (status.state() == Some(SyncState::Empty)).then(|| match route.direction {
         Direction::Push => format!("route {name} matches no secret. Check its folder, type and tags"),
         Direction::Pull => {
             let prefix = remote_prefix(route, kind_of(store));

@@ -28,7 +28,7 @@ pub(crate) fn store(state: &State, environment: &EnvironmentName, stores: &Envir
         node_identity: store.node_identity,
         options,
         address: client::settings(store).map(|settings| settings.address()).unwrap_or_default(),
-        breaker: if store.outage.is_some() { "open" } else { "closed" }.to_owned(),
+        breaker: breaker(store).to_string(),
         opened_at_ms: store.outage.as_ref().map_or(0, |outage| outage.since.as_ms()),
         last_error: text(store.outage.as_ref().map(|outage| &outage.error)),
         paused: store.is_paused,
@@ -39,12 +39,16 @@ pub(crate) fn store(state: &State, environment: &EnvironmentName, stores: &Envir
     }
 }
 
+pub(super) fn breaker(store: &Store) -> v1::BreakerState {
+    if store.outage.is_some() { v1::BreakerState::Open } else { v1::BreakerState::Closed }
+}
+
 pub(crate) fn route(state: &State, environment: &EnvironmentName, route: &Route, index: u64) -> v1::Route {
     let (owner, owner_state) = state.owner_of(&ItemId::within(ItemKind::Route, environment, &route.name));
     let state = match (route.status.is_paused, route.status.is_removing) {
-        (true, _) => "paused",
-        (false, true) => "removing",
-        (false, false) => "active",
+        (true, _) => v1::RouteState::Paused,
+        (false, true) => v1::RouteState::Removing,
+        (false, false) => v1::RouteState::Active,
     };
     v1::Route {
         environment: environment.to_string(),
@@ -61,7 +65,7 @@ pub(crate) fn route(state: &State, environment: &EnvironmentName, route: &Route,
         stale_max_ms: route.stale_max_ms,
         on_drift: route.on_drift.word().to_owned(),
         on_delete: route.on_delete.word().to_owned(),
-        state: state.to_owned(),
+        state: state.to_string(),
         updated_at_ms: route.updated.as_ms(),
         owner,
         owner_state: owner_state.word().to_owned(),

@@ -3,6 +3,8 @@
 use super::{ChangeItem, ChangeRule, Step};
 use crate::areas::administration::AdminChange;
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
+use crate::rejection::Rejection;
+use crate::words::words;
 use crate::{limits, quantity};
 use serde::{Deserialize, Serialize};
 
@@ -81,15 +83,15 @@ impl ChangeRequest {
         self.closed_as(now).is_none()
     }
 
-    /// The name of its outcome, or `None` while it is open.
+    /// Its final status, or `None` while it is open.
     #[must_use]
-    pub fn closed_as(&self, now: Stamp) -> Option<&'static str> {
+    pub fn closed_as(&self, now: Stamp) -> Option<ChangeStatus> {
         match self.closure.as_ref().map(|closure| &closure.outcome) {
-            Some(Outcome::Applied { .. }) => Some("applied"),
-            Some(Outcome::Rejected { .. }) => Some("rejected"),
-            Some(Outcome::Cancelled) => Some("cancelled"),
-            Some(Outcome::Expired) => Some("expired"),
-            None => (now >= self.expires()).then_some("expired"),
+            Some(Outcome::Applied { .. }) => Some(ChangeStatus::Applied),
+            Some(Outcome::Rejected { .. }) => Some(ChangeStatus::Rejected),
+            Some(Outcome::Cancelled) => Some(ChangeStatus::Cancelled),
+            Some(Outcome::Expired) => Some(ChangeStatus::Expired),
+            None => (now >= self.expires()).then_some(ChangeStatus::Expired),
         }
     }
 
@@ -154,5 +156,25 @@ impl Change {
     #[must_use]
     pub fn items(&self) -> &[ChangeItem] {
         if let Change::Secrets { items, .. } = self { items } else { &[] }
+    }
+}
+
+words! {
+    /// The status of a change request. It is derived, not stored.
+    ChangeStatus, "the status" {
+        /// It waits for approvals.
+        Open "open",
+        /// It can be applied.
+        Approved "approved",
+        /// What was reviewed has changed.
+        Stale "stale",
+        /// It was applied.
+        Applied "applied",
+        /// An approver rejected it.
+        Rejected "rejected",
+        /// It was cancelled.
+        Cancelled "cancelled",
+        /// It was not applied in time.
+        Expired "expired",
     }
 }

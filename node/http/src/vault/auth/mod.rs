@@ -356,7 +356,7 @@ fn seconds_left(token: &v1::Token, now: Stamp) -> u64 {
 
 /// Whether a token comes from a login, as opposed to token creation or the cluster's bootstrap.
 fn is_from_login(token: &v1::Token) -> bool {
-    !["token", "founding"].contains(&token.login.as_str())
+    !matches!(token.login(), Some(v1::LoginMethod::Token | v1::LoginMethod::Founding))
 }
 
 /// Whether clients may renew the token. In Vault every login token is renewable, even one at its maximum TTL, which a renewal

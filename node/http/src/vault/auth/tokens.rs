@@ -66,7 +66,7 @@ fn token_accessor(vault: &Vault, text: &str) -> String {
 /// Builds the data of a token lookup response.
 fn token_to_json(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value {
     let lifetime = |end_ms: u64| seconds_between(token.created_at_ms, end_ms);
-    let is_explicit = |seconds: &u64| token.login == "token" && *seconds < LEASE_SECONDS;
+    let is_explicit = |seconds: &u64| token.login() == Some(v1::LoginMethod::Token) && *seconds < LEASE_SECONDS;
     let explicit = Some(lifetime(token.expires_latest_at_ms)).filter(is_explicit).unwrap_or(0);
     let details = TokenDetails::load(vault, token);
     let mut data = json!({
@@ -127,10 +127,14 @@ fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -
 fn metadata(vault: &Vault, token: &v1::Token) -> Value {
     let mounts = vault.token_auth_mounts(token);
     let client_name = |(mount, stored): (Mount<'_>, &str)| mount.client_name(vault, stored);
-    match (token.login.as_str(), token.principal.strip_prefix("machine/")) {
-        ("machine", Some(name)) => json!({ "role_name": client_name(owner_mount(&mounts, "approle", name)) }),
-        ("password", _) => json!({ "username": client_name(owner_mount(&mounts, "userpass", &token.principal)) }),
-        ("jwt" | "certificate", _) => {
+    match (token.login(), token.principal.strip_prefix("machine/")) {
+        (Some(v1::LoginMethod::Machine), Some(name)) => {
+            json!({ "role_name": client_name(owner_mount(&mounts, "approle", name)) })
+        }
+        (Some(v1::LoginMethod::Password), _) => {
+            json!({ "username": client_name(owner_mount(&mounts, "userpass", &token.principal)) })
+        }
+        (Some(v1::LoginMethod::Jwt | v1::LoginMethod::Certificate), _) => {
             let (mount, stored) = login_role(&mounts, token);
             // The principal does not show whether the role belongs to `jwt/` or `kubernetes/`, so look for its client name in
             // both.
@@ -145,10 +149,10 @@ fn metadata(vault: &Vault, token: &v1::Token) -> Value {
 /// The name of the user, machine or role that a token has logged in with.
 pub(super) fn login_identity(token: &v1::Token) -> Option<&str> {
     let principal = token.principal.as_str();
-    match token.login.as_str() {
-        "password" => Some(principal),
-        "machine" => Some(principal.strip_prefix("machine/").unwrap_or(principal)),
-        "certificate" | "jwt" => principal.split('/').nth(1),
+    match token.login() {
+        Some(v1::LoginMethod::Password) => Some(principal),
+        Some(v1::LoginMethod::Machine) => Some(principal.strip_prefix("machine/").unwrap_or(principal)),
+        Some(v1::LoginMethod::Certificate | v1::LoginMethod::Jwt) => principal.split('/').nth(1),
         _ => None,
     }
 }
@@ -156,10 +160,10 @@ pub(super) fn login_identity(token: &v1::Token) -> Option<&str> {
 /// Returns the API path that issued a token.
 pub(in crate::vault) fn token_path(mounts: &BTreeMap<String, Entry>, token: &v1::Token) -> String {
     let principal = token.principal.as_str();
-    let (Mount { kind, path }, name) = match token.login.as_str() {
-        "password" => owner_mount(mounts, "userpass", principal),
-        "machine" => owner_mount(mounts, "approle", login_identity(token).unwrap_or_default()),
-        "certificate" | "jwt" => login_role(mounts, token),
+    let (Mount { kind, path }, name) = match token.login() {
+        Some(v1::LoginMethod::Password) => owner_mount(mounts, "userpass", principal),
+        Some(v1::LoginMethod::Machine) => owner_mount(mounts, "approle", login_identity(token).unwrap_or_default()),
+        Some(v1::LoginMethod::Certificate | v1::LoginMethod::Jwt) => login_role(mounts, token),
         // The initial root token also has no parent, so root tokens are not reported as `create-orphan`.
         _ if token.parent.is_empty() && !token.policies.iter().any(|policy| policy == ROOT) => {
             return "auth/token/create-orphan".to_owned();
@@ -175,7 +179,7 @@ pub(in crate::vault) fn token_path(mounts: &BTreeMap<String, Entry>, token: &v1:
 
 /// Returns the mount and the stored name of the role that a certificate or JWT login used.
 pub(super) fn login_role<'a>(mounts: &'a BTreeMap<String, Entry>, token: &'a v1::Token) -> (Mount<'a>, &'a str) {
-    let kind = if token.login == "certificate" { "cert" } else { "jwt" };
+    let kind = if token.login() == Some(v1::LoginMethod::Certificate) { "cert" } else { "jwt" };
     owner_mount(mounts, kind, token.principal.split('/').nth(1).unwrap_or_default())
 }
 

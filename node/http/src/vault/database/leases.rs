@@ -120,7 +120,7 @@ async fn look_up(call: &Call, environment: &str, name: &str) -> Result<Reply, Re
     let found = fetch_all(call, environment, name).await?.into_iter().find(|lease| lease.name == name);
     let lease = found.ok_or_else(|| Refusal::invalid("invalid lease").recorded())?;
     let id = format!("{CREDENTIALS}{name}");
-    let is_renewable = lease.state == "active";
+    let is_renewable = lease.state() == Some(v1::LeaseState::Active);
     Ok(Reply::lease(&id, lease.created_at_ms, lease.expires_at_ms, is_renewable, call.now))
 }
 

@@ -8,6 +8,7 @@ use node_domain::Reason;
 use proto::v1;
 use serde_json::{Value, json};
 use std::time::Duration;
+use storage_crypto::SealKind;
 use tokio::time::Instant;
 
 /// The Vault version that this API reports. Some clients refuse to work with a lower one.
@@ -33,7 +34,7 @@ pub(in crate::vault) async fn route(call: &Call, area: &str) -> Result<Reply, Re
     match (area, call.verb) {
         ("seal-status", Verb::Read) => Ok(Reply::Json(StatusCode::OK, to_response(&seal_status(call).await?))),
         ("init", Verb::Read) => {
-            let is_initialized = seal_status(call).await?.phase != "uninitialized";
+            let is_initialized = seal_status(call).await?.phase() != Some(v1::SealPhase::Uninitialized);
             Ok(Reply::Json(StatusCode::OK, json!({ "initialized": is_initialized })))
         }
         ("init", Verb::Write) => init(call).await,
@@ -70,13 +71,13 @@ async fn wait_while(call: &Call, phase: &str) -> Result<v1::SealStatusResponse, 
 }
 
 fn to_response(status: &v1::SealStatusResponse) -> Value {
-    let is_sealed = status.phase != "unsealed";
+    let is_sealed = status.phase() != Some(v1::SealPhase::Unsealed);
     // A passphrase or a key file opens the seal by itself, as a single share does in Vault.
-    let is_single_key = ["passphrase", "key-file"].contains(&status.kind.as_str());
+    let is_single_key = matches!(SealKind::parse(&status.kind), Some(SealKind::Passphrase | SealKind::KeyFile));
     let (threshold, shares) = if is_single_key { (1, 1) } else { (status.threshold, status.shares) };
     let mut body = json!({
         "type": if status.kind.is_empty() { "shamir" } else { &status.kind },
-        "initialized": status.phase != "uninitialized",
+        "initialized": status.phase() != Some(v1::SealPhase::Uninitialized),
         "sealed": is_sealed,
         "t": threshold,
         "n": shares,
@@ -113,10 +114,10 @@ pub(super) async fn unsealed_health(vault: &Vault, call: &Call) -> Result<Reply,
 fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) -> Result<Reply, Refusal> {
     let accepts_standbys =
         call.is_on("standbyok")? || call.is_on("perfstandbyok")? || call.number("standbycode")?.is_some_and(|code| code < 400);
-    let (name, default) = match (seal.phase.as_str(), is_ready) {
-        ("uninitialized", _) => ("uninitcode", 501),
-        ("unsealed", Some(true)) => ("activecode", 200),
-        ("unsealed", _) if !accepts_standbys => ("standbycode", 429),
+    let (name, default) = match (seal.phase(), is_ready) {
+        (Some(v1::SealPhase::Uninitialized), _) => ("uninitcode", 501),
+        (Some(v1::SealPhase::Unsealed), Some(true)) => ("activecode", 200),
+        (Some(v1::SealPhase::Unsealed), _) if !accepts_standbys => ("standbycode", 429),
         _ => ("sealedcode", 503),
     };
     let code = call.number(name)?.and_then(|code| u16::try_from(code).ok()).unwrap_or(default);
@@ -139,7 +140,7 @@ fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) ->
 /// status.
 async fn leader(call: &Call) -> Result<Reply, Refusal> {
     let mut cluster = client!(call.requester(), cluster_client::ClusterClient);
-    let is_self = cluster.health(v1::HealthRequest {}).await?.into_inner().role == "leader";
+    let is_self = cluster.health(v1::HealthRequest {}).await?.into_inner().role() == Some(v1::NodeRole::Leader);
     let mut body = json!({
         "ha_enabled": true,
         "is_self": is_self,
@@ -162,7 +163,7 @@ async fn leader(call: &Call) -> Result<Reply, Refusal> {
 }
 
 async fn init(call: &Call) -> Result<Reply, Refusal> {
-    if seal_status(call).await?.phase != "uninitialized" {
+    if seal_status(call).await?.phase() != Some(v1::SealPhase::Uninitialized) {
         return Err(Refusal::invalid("Vault is already initialized").recorded());
     }
     let advice = "Shares and the root token are returned unencrypted: initialize without PGP keys";
@@ -187,13 +188,13 @@ async fn unseal(call: &Call) -> Result<Reply, Refusal> {
         return Err(Refusal::invalid("'key' must be specified in request body as JSON, or 'reset' set to true"));
     }
     let status = wait_while(call, "sealing").await?;
-    if status.phase == "unsealed" {
+    if status.phase() == Some(v1::SealPhase::Unsealed) {
         return Ok(Reply::Json(StatusCode::OK, to_response(&status)));
     }
     let mut request = v1::UnsealRequest { reset, ..Default::default() };
-    match status.kind.as_str() {
-        "passphrase" => request.passphrase = key,
-        "key-file" => request.key_file = key,
+    match SealKind::parse(&status.kind) {
+        Some(SealKind::Passphrase) => request.passphrase = key,
+        Some(SealKind::KeyFile) => request.key_file = key,
         _ => request.share = key,
     }
     match client!(call.requester(), seal_client::SealClient).unseal(request).await {

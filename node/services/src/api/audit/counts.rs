@@ -50,7 +50,10 @@ impl AuditService {
                     "an earlier environment {environment} was deleted, and the reads of its secrets are not included; \
                  `holdfast audit query --subject {environment}:{path}` finds them"
                 );
-                coverage::add_gap(&mut covered, coverage::gap("deleted", 0, env_state.metadata.created.as_ms(), 0, text));
+                coverage::add_gap(
+                    &mut covered,
+                    coverage::gap(v1::GapKind::Deleted, 0, env_state.metadata.created.as_ms(), 0, text),
+                );
             }
             let readers = journal_index::readers(services, secret.id, since, Revision(last)).await.map_err(index_error)?;
             let refused = journal_index::refusals_at(services, environment, path, since).await.map_err(index_error)?;

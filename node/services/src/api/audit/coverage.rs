@@ -33,7 +33,7 @@ pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, dep
     if let Some(missing) = missing {
         let source = if missing.is_lost() { "an earlier export" } else { "another node or an export" };
         let text = format!("{missing}; {source} may have them");
-        gaps.push(gap("missing", 0, record_time(services, first).await?.latest_ms, first, text));
+        gaps.push(gap(v1::GapKind::Missing, 0, record_time(services, first).await?.latest_ms, first, text));
     }
     if depth == SearchDepth::Disk && first_local > first {
         let until_ms = record_time(services, first_local - 1).await?.latest_ms;
@@ -45,12 +45,12 @@ pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, dep
         // boundaries.
         let counted_from =
             view.state.areas().archive.segment_of(Revision(first_local - 1)).map_or(first_local, |segment| segment.last.0 + 1);
-        gaps.push(gap("archived", 0, until_ms, counted_from, text));
+        gaps.push(gap(v1::GapKind::Archived, 0, until_ms, counted_from, text));
     }
     let timelines = view.state.recovery().timelines();
     if let Some(oldest) = timelines.first().filter(|_| timelines.len() >= TIMELINES_MAX) {
         let text = format!("only the last {TIMELINES_MAX} restores are listed; there may have been earlier ones");
-        gaps.push(gap("restore", 0, oldest.since.as_ms(), oldest.after.0 + 1, text));
+        gaps.push(gap(v1::GapKind::Restore, 0, oldest.since.as_ms(), oldest.after.0 + 1, text));
     }
     for timeline in timelines {
         let from_ms = record_time(services, timeline.after.0).await?.earliest_ms;
@@ -63,7 +63,7 @@ pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, dep
         let since_ms = copied.since.as_ms();
         let text =
             format!("this is a test copy, made at {}; ask the live cluster about its requests since then", format_utc(since_ms));
-        gaps.push(gap("restore", since_ms, 0, view.state.revision().0 + 1, text));
+        gaps.push(gap(v1::GapKind::Restore, since_ms, 0, view.state.revision().0 + 1, text));
     }
     let to_ms = if to_ms == 0 { now_ms } else { to_ms.min(now_ms) };
     gaps.retain(|gap| gap.from_ms <= to_ms && (gap.to_ms == 0 || gap.to_ms >= from_ms));
@@ -90,7 +90,7 @@ pub(super) async fn for_query(services: &ServiceContext, request: &v1::QueryRequ
         let timelines = view.state.recovery().timelines();
         let has_branch = |timeline: &Timeline| recovery.failback_into(timeline.epoch).is_some_and(Failback::is_complete);
         let complete = (1..TIMELINES_MAX).contains(&timelines.len()) && timelines.iter().all(has_branch);
-        let gaps = if complete { Vec::new() } else { vec![gap("missing", 0, 0, 0, text.to_owned())] };
+        let gaps = if complete { Vec::new() } else { vec![gap(v1::GapKind::Missing, 0, 0, 0, text.to_owned())] };
         let to_ms = if request.to_ms == 0 { services.view().state.stamp().as_ms() } else { request.to_ms };
         let notes = complete
             .then(|| "only the branches of old primaries were searched, not the journal".to_owned())
@@ -126,7 +126,7 @@ pub(super) fn limit_gap(limit: usize, next: &v1::AuditRecord, oldest_first: bool
          narrow the search",
         next.seq
     );
-    gap("limit", from_ms, to_ms, next.seq, text)
+    gap(v1::GapKind::Limit, from_ms, to_ms, next.seq, text)
 }
 
 fn restore_gap(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
@@ -138,7 +138,7 @@ fn restore_gap(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
          `holdfast audit query --unrestored` searches those that were backed up",
         format_utc(to_ms)
     );
-    gap("restore", from_ms, to_ms, last + 1, text)
+    gap(v1::GapKind::Restore, from_ms, to_ms, last + 1, text)
 }
 
 /// The gap left by a failover. The old primary may have kept serving alongside the new one, so the gap has no end time until the
@@ -156,11 +156,11 @@ fn failover_gap(timeline: &Timeline, failback: &Failback, from_ms: u64) -> v1::C
          `holdfast audit query --unrestored` searches {which}",
         format_utc(timeline.since.as_ms())
     );
-    gap("restore", from_ms, to_ms, last + 1, text)
+    gap(v1::GapKind::Restore, from_ms, to_ms, last + 1, text)
 }
 
-pub(super) fn gap(kind: &str, from_ms: u64, to_ms: u64, seq: u64, text: String) -> v1::CoverageGap {
-    v1::CoverageGap { kind: kind.to_owned(), from_ms, to_ms, seq, text }
+pub(super) fn gap(kind: v1::GapKind, from_ms: u64, to_ms: u64, seq: u64, text: String) -> v1::CoverageGap {
+    v1::CoverageGap { kind: kind.to_string(), from_ms, to_ms, seq, text }
 }
 
 pub(super) fn format_utc(stamp_ms: u64) -> String {

@@ -13,7 +13,6 @@ use storage::journal_index::{JournalIndex, RecordFilter, Search, Subject};
 
 /// The number of records returned if the query sets no limit.
 const LIMIT_DEFAULT: usize = 1000;
-const OUTCOMES: [Outcome; 4] = [Outcome::Done, Outcome::Denied, Outcome::Refused, Outcome::Violation];
 
 /// A parsed query.
 pub(super) struct Filter {
@@ -30,7 +29,7 @@ impl Filter {
                 let words: Vec<_> = Operation::ALL.iter().map(|known| known.word()).collect();
                 Refused::invalid_argument(format!("operation must be one of {}", words.join(", ")))
             })?;
-        let outcome = parse_optional(&query.outcome, |word| OUTCOMES.into_iter().find(|known| known.word() == word))
+        let outcome = parse_optional(query.outcome.as_str(), Outcome::parse)
             .map_err(|()| Refused::invalid_argument("outcome must be done, denied, refused or violation"))?;
         let accessor = parse_optional(&query.accessor, |text| Accessor::parse(text).ok())
             .map_err(|()| Refused::invalid_argument("accessor must be the 24 hexadecimal digits that `token list` shows"))?;

@@ -116,13 +116,13 @@ impl Scope {
                 }
                 _ => continue,
             };
-            if coverage.gaps.iter().filter(|gap| gap.kind == "move").count() == LISTED_MAX {
+            if coverage.gaps.iter().filter(|gap| gap.kind() == Some(v1::GapKind::Move)).count() == LISTED_MAX {
                 coverage
                     .notes
                     .push("more secrets were moved; `holdfast audit query --operation secret.move` lists all".to_owned());
                 return Ok(false);
             }
-            add_gap(coverage, gap("move", from_ms, to_ms, leaf.seq, text));
+            add_gap(coverage, gap(v1::GapKind::Move, from_ms, to_ms, leaf.seq, text));
         }
         Ok(true)
     }

@@ -20,8 +20,6 @@ use tokio::sync::mpsc;
 
 /// The actor of a request without a valid token.
 const UNAUTHENTICATED: &str = "-";
-/// The kind of gap for an actor that has never existed. The command line and the web UI show it as an error.
-const UNKNOWN_ACTOR: &str = "unknown-actor";
 
 impl AuditService {
     pub(super) async fn query(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditRecord>> {
@@ -74,7 +72,7 @@ impl AuditService {
                 // Released clients search for actors that may have no record, and expect an empty list rather than an error.
                 Err(why @ Rejection::NotFound { .. }) => {
                     actor_gaps.push(v1::CoverageGap {
-                        kind: UNKNOWN_ACTOR.to_owned(),
+                        kind: v1::GapKind::UnknownActor.to_string(),
                         text: why.to_string(),
                         ..Default::default()
                     });

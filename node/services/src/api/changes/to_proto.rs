@@ -68,7 +68,7 @@ pub(super) fn request(
         environment: change.environment().map(ToString::to_string).unwrap_or_default(),
         summary: change.summary(),
         reason: request.reason.clone(),
-        state: state.change_status(request, now).to_owned(),
+        state: state.change_status(request, now).word().to_owned(),
         requested_by: request.requested_by.to_string(),
         created_at_ms: request.created.as_ms(),
         expires_at_ms: request.expires().as_ms(),
@@ -122,7 +122,7 @@ pub(super) fn request(
 
 /// Adds the eligible approvers of an open request. Finding them scans all logins, so listings omit them.
 pub(super) fn with_approvers(state: &State, request: &ChangeRequest, mut message: v1::ChangeRequest) -> v1::ChangeRequest {
-    if message.state == "open" {
+    if message.state() == Some(v1::RequestState::Open) {
         message.approvers = to_strings(state.change_approvers(request, state.stamp()));
         message.display_names.extend(people::display_names(state, &message.approvers));
     }

@@ -26,7 +26,7 @@ pub(super) fn lease(lease: &Lease) -> v1::Lease {
         connection: lease.beginning.connection.to_string(),
         username: lease.beginning.user.clone(),
         principal: lease.principal.to_string(),
-        state: state(lease).to_owned(),
+        state: state(lease).to_string(),
         created_at_ms: lease.begun.as_ms(),
         expires_at_ms: lease.beginning.expires.as_ms(),
         expires_latest_ms: lease.beginning.latest.as_ms(),
@@ -37,11 +37,11 @@ pub(super) fn lease(lease: &Lease) -> v1::Lease {
     }
 }
 
-fn state(lease: &Lease) -> &'static str {
+fn state(lease: &Lease) -> v1::LeaseState {
     match lease.phase {
-        Phase::Making => "making",
-        Phase::Active => "active",
-        Phase::Ending if lease.is_irrevocable() => "irrevocable",
-        Phase::Ending => "ending",
+        Phase::Making => v1::LeaseState::Making,
+        Phase::Active => v1::LeaseState::Active,
+        Phase::Ending if lease.is_irrevocable() => v1::LeaseState::Irrevocable,
+        Phase::Ending => v1::LeaseState::Ending,
     }
 }

@@ -17,9 +17,6 @@ use proto::v1;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The rotation states that a query can filter by.
-const STATES: [&str; 8] = ["waiting", "due", "running", "failed", "undoing", "grace", "ending", "paused"];
-
 /// A cache of calendars, by schedule target.
 pub(super) type Calendars = HashMap<Target, Option<Arc<Calendar>>>;
 
@@ -34,8 +31,9 @@ pub(super) struct StatusQuery {
 
 impl StatusQuery {
     pub(super) fn parse(message: &v1::RotationStatusRequest) -> Result<StatusQuery, Rejection> {
-        if message.states.iter().any(|state| !STATES.contains(&state.as_str())) {
-            return Err(Rejection::invalid(format!("the valid states are {}", STATES.join(", "))));
+        if message.states.iter().any(|state| v1::RotationState::parse(state).is_none()) {
+            let valid: Vec<_> = v1::RotationState::ALL.iter().map(|state| state.as_str()).collect();
+            return Err(Rejection::invalid(format!("the valid states are {}", valid.join(", "))));
         }
         Ok(StatusQuery {
             folder: Folder::parse(&message.folder)?,
@@ -120,7 +118,7 @@ pub(super) fn secret_status(view: &View, env: &Environment, secret: &Secret, cal
     let mut status = v1::Rotation {
         environment: environment.to_string(),
         path: secret.path.to_string(),
-        state: if is_paused { "paused" } else { state_name(run, is_due) }.to_owned(),
+        state: if is_paused { v1::RotationState::Paused } else { run_state(run, is_due) }.to_string(),
         is_late: due.is_some_and(|due| now >= due && now >= late_from(due)),
         schedule: schedule.map(|schedule| schedule.target.to_string()).unwrap_or_default(),
         skipped: skipped.unwrap_or_default().to_owned(),
@@ -149,16 +147,16 @@ pub(super) fn secret_status(view: &View, env: &Environment, secret: &Secret, cal
     status
 }
 
-fn state_name(run: Option<&Arc<Run>>, is_due: bool) -> &'static str {
+fn run_state(run: Option<&Arc<Run>>, is_due: bool) -> v1::RotationState {
     match run {
-        None if is_due => "due",
-        None => "waiting",
+        None if is_due => v1::RotationState::Due,
+        None => v1::RotationState::Waiting,
         Some(run) => match run.phase {
-            Phase::Grace => "grace",
-            Phase::Ending => "ending",
-            Phase::Undoing => "undoing",
-            Phase::Waiting | Phase::Setting if run.failures > 0 => "failed",
-            Phase::Waiting | Phase::Setting => "running",
+            Phase::Grace => v1::RotationState::Grace,
+            Phase::Ending => v1::RotationState::Ending,
+            Phase::Undoing => v1::RotationState::Undoing,
+            Phase::Waiting | Phase::Setting if run.failures > 0 => v1::RotationState::Failed,
+            Phase::Waiting | Phase::Setting => v1::RotationState::Running,
         },
     }
 }

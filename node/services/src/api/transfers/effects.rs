@@ -109,7 +109,7 @@ pub(super) fn report(
     let mut report = v1::EditReport {
         kind: if message.is_of_folder() { "folder" } else { "secret" }.to_owned(),
         name: format!("{}:{}", plan.from, message.from),
-        action: if message.is_move { "move" } else { "copy" }.to_owned(),
+        action: if message.is_move { v1::EditAction::Move } else { v1::EditAction::Copy }.to_string(),
         ..Default::default()
     };
     for (effect, items) in &comparison.effects {

@@ -136,7 +136,7 @@ pub(super) fn find_open<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a Cha
     let request = find_visible(ctx, id)?;
     match request.closed_as(ctx.context.stamp) {
         None => Ok(request),
-        Some(word) => Err(Rejection::Conflict { path: request.name(), found: word.into(), expected: "open".into() }),
+        Some(status) => Err(Rejection::Conflict { path: request.name(), found: status.word().into(), expected: "open".into() }),
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a caller is shown of rules and requests. The actions come from the checks that decide them, so the two cannot drift apart.
 
 use super::{approvers, kinds, requests, rules};
-use crate::areas::changes::{Change, ChangeRequest, ChangeRule};
+use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangeStatus};
 use crate::decide::eligibility::{Approvers, Headcount, approving_rules, is_root_token};
 use crate::decide::{Approvals, Context, RequestContext};
 use crate::ids::{PrincipalName, Stamp};
@@ -62,14 +62,16 @@ impl State {
         self.after_events(&events, Stamp(self.stamp().0 + 1), &request.requested_by).ok()
     }
 
-    /// The state of a request, in a word.
+    /// The status of a request.
     #[must_use]
-    pub fn change_status(&self, request: &ChangeRequest, now: Stamp) -> &'static str {
+    pub fn change_status(&self, request: &ChangeRequest, now: Stamp) -> ChangeStatus {
         match request.closed_as(now) {
-            Some(word) => word,
-            None if kinds::check_fresh(self, &request.change).is_err() => "stale",
-            None if self.change_approvals(request, now).valid.len() < self.change_approvals_needed(request) as usize => "open",
-            None => "approved",
+            Some(status) => status,
+            None if kinds::check_fresh(self, &request.change).is_err() => ChangeStatus::Stale,
+            None if self.change_approvals(request, now).valid.len() < self.change_approvals_needed(request) as usize => {
+                ChangeStatus::Open
+            }
+            None => ChangeStatus::Approved,
         }
     }
 

@@ -51,7 +51,7 @@ fn any_change_of_the_reviewed_secret_makes_it_stale() {
     for change in [put("pay/key"), delete("pay/key"), set_metadata("pay/key", keeping(1)), rename("pay/key", "out")] {
         let world = given([added("pay/key", 1), team(), done(protect("pay/", 1, &["root"]))]);
         let world = world.and(by("paul", propose_put("pay/key"))).and(by("bea", approve())).and(done(change));
-        assert_eq!(world.state.change_status(newest(&world), world.now), "stale");
+        assert_eq!(world.state.change_status(newest(&world), world.now).word(), "stale");
         world.when("paul", apply()).then_fails_with("propose the change again");
     }
 }

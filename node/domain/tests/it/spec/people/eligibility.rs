@@ -85,10 +85,10 @@ fn approvals_through_groups_outlast_their_tokens_but_not_the_membership() {
     let ana = sso_as("ana", "people", Attributes { groups: Some(vec!["approver".into()]), ..stated("ana") });
     let world = proposed(team().and(done(ana)).and(done(ldap("lea", &["ops"], "lea@example.org"))));
     let world = world.and(by("ana", approve())).and(by("lea", approve())).and(later_ms(NIGHT_MS));
-    assert_eq!(world.state.change_status(newest(&world), world.now), "approved");
+    assert_eq!(world.state.change_status(newest(&world), world.now).word(), "approved");
     assert!(world.state.has_enough_approvers(world.state.areas().changes.rules().next().unwrap(), world.now));
     let world = world.and(done(ldap("lea", &[], "lea@example.org")));
-    assert_eq!(world.state.change_status(newest(&world), world.now), "open");
+    assert_eq!(world.state.change_status(newest(&world), world.now).word(), "open");
 }
 
 #[test]

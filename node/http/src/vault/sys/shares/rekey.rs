@@ -56,7 +56,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, operation: &str, has_token
 /// Only the leader can rekey, so shares submitted to another node would be wasted.
 async fn check_leader(call: &Call) -> Result<(), Refusal> {
     let health = client!(call.requester(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
-    if health.role == "leader" {
+    if health.role() == Some(v1::NodeRole::Leader) {
         return Ok(());
     }
     let why = "this node is not the leader: send the request to the leader, which `sys/storage/raft/configuration` shows";
