@@ -23,6 +23,7 @@
 //! awaits, reads a clock, generates random numbers, touches a disk or a socket, or sees a plaintext value.
 
 pub mod areas;
+pub mod auth_type;
 pub mod batch;
 mod cached;
 pub mod capacity;

@@ -2,13 +2,13 @@
 
 use super::State;
 use crate::areas::entities::Provider;
+use crate::auth_type::AuthType;
 use crate::identity::{Issuer, IssuerKeys, LoginSource};
 use crate::ids::PrincipalName;
 use crate::mount_names::{BUILT_IN, name_in_mount};
 use crate::policy::vault_settings::{AUTH_MOUNTS, AUTH_TYPE, UNMOUNTED, accessor};
 use crate::token::Login;
 
-const LDAP: &str = "ldap";
 /// Setting of a role: the claim that gives its users their alias name.
 pub(super) const USER_CLAIM: &str = "named_by";
 
@@ -32,7 +32,7 @@ impl AliasMount {
 /// Whether the logins at this type of mount can report groups.
 #[must_use]
 pub fn has_groups(kind: &str) -> bool {
-    ["jwt", "oidc", LDAP].contains(&kind)
+    matches!(AuthType::parse(kind), Ok(AuthType::Jwt | AuthType::Oidc | AuthType::Ldap))
 }
 
 impl State {
@@ -49,7 +49,7 @@ impl State {
     /// The `user_claim` of an issuer that is a role of a `jwt` or `oidc` mount. Empty means the subject.
     #[must_use]
     pub fn user_claim(&self, issuer: &Issuer) -> Option<&str> {
-        self.mount_of_role(issuer).filter(|mount| mount.kind != LDAP)?;
+        self.mount_of_role(issuer).filter(|mount| mount.kind != AuthType::Ldap.word())?;
         let role = self.vault_setting(&self.auth_mount(Login::Jwt, issuer.name.as_str())?.role_entry)?;
         Some(role.get(USER_CLAIM).map_or("", String::as_str))
     }
@@ -80,10 +80,10 @@ impl State {
     pub(super) fn mount_of_role(&self, issuer: &Issuer) -> Option<AliasMount> {
         let found = self.auth_mount(Login::Jwt, issuer.name.as_str())?;
         let mount = self.mount_at(&found.path);
-        let is_role = match mount.kind.as_str() {
-            LDAP => issuer.keys == IssuerKeys::for_ldap(&mount.path),
-            kind => {
-                has_groups(kind)
+        let is_role = match AuthType::parse(&mount.kind) {
+            Ok(AuthType::Ldap) => issuer.keys == IssuerKeys::for_ldap(&mount.path),
+            _ => {
+                has_groups(&mount.kind)
                     && self.vault_setting(&found.role_entry).is_some()
                     && self.is_issuer_of(&mount.accessor(), issuer)
             }

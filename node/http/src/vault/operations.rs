@@ -4,6 +4,7 @@ use super::Vault;
 use super::call::{Call, Verb};
 use super::mounts::{DATABASE, PKI, SSH};
 use super::settings_store::VAULT_ENV;
+use node_domain::auth_type::AuthType;
 use node_domain::operation::Operation::{self, *};
 use node_domain::redaction::vault_path_or_placeholder;
 
@@ -191,19 +192,22 @@ fn auth_operations(vault: &Vault, rest: &str) -> ByVerb {
     let mounts = auth_mounts
         .iter()
         .filter_map(|(path, entry)| Some((rest.strip_prefix(path.as_str())?.strip_prefix('/')?, entry.get("type")?)));
-    match mounts.min_by_key(|(subpath, _)| subpath.len()).map(|(subpath, kind)| (kind.as_str(), subpath)) {
-        Some(("token", subpath)) => find(TOKEN_TABLE, subpath),
-        Some(("approle", subpath)) if subpath.ends_with("/destroy") => [MachineRevokeSecretId; 4],
-        Some(("approle", subpath)) if subpath.ends_with("/lookup") => [MachineSecretIds; 4],
-        Some(("approle", subpath)) if subpath.ends_with("secret-id") => {
+    match mounts.min_by_key(|(subpath, _)| subpath.len()).and_then(|(subpath, kind)| Some((AuthType::parse(kind).ok()?, subpath)))
+    {
+        Some((AuthType::Token, subpath)) => find(TOKEN_TABLE, subpath),
+        Some((AuthType::AppRole, subpath)) if subpath.ends_with("/destroy") => [MachineRevokeSecretId; 4],
+        Some((AuthType::AppRole, subpath)) if subpath.ends_with("/lookup") => [MachineSecretIds; 4],
+        Some((AuthType::AppRole, subpath)) if subpath.ends_with("secret-id") => {
             [MachineSecretIds, MachineSecretIds, MachineSecretId, MachineRevokeSecretId]
         }
-        Some(("approle", subpath)) if subpath.matches('/').count() > 1 => [MachineList, MachineList, MachineGrant, MachineGrant],
-        Some(("approle", _)) => [MachineList, MachineList, MachineCreate, MachineDelete],
-        Some(("userpass", subpath)) if subpath.ends_with("/password") => [UserPassword; 4],
-        Some(("userpass", subpath)) if subpath.ends_with("/policies") => [UserGrant; 4],
-        Some(("userpass", _)) => [UserRead, UserList, UserCreate, UserDelete],
-        Some(("cert", _)) => [CertRoleList, CertRoleList, CertRolePut, CertRoleDelete],
+        Some((AuthType::AppRole, subpath)) if subpath.matches('/').count() > 1 => {
+            [MachineList, MachineList, MachineGrant, MachineGrant]
+        }
+        Some((AuthType::AppRole, _)) => [MachineList, MachineList, MachineCreate, MachineDelete],
+        Some((AuthType::Userpass, subpath)) if subpath.ends_with("/password") => [UserPassword; 4],
+        Some((AuthType::Userpass, subpath)) if subpath.ends_with("/policies") => [UserGrant; 4],
+        Some((AuthType::Userpass, _)) => [UserRead, UserList, UserCreate, UserDelete],
+        Some((AuthType::Cert, _)) => [CertRoleList, CertRoleList, CertRolePut, CertRoleDelete],
         _ => [IssuerList, IssuerList, IssuerPut, IssuerDelete],
     }
 }

@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 impl Mount<'_> {
     /// Returns the mount accessor, by which aliases refer to the mount.
     pub(super) fn accessor(&self) -> String {
-        accessor(self.kind, &format!("auth/{}/", self.path))
+        accessor(self.kind.word(), &format!("auth/{}/", self.path))
     }
 }
 

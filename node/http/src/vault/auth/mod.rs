@@ -23,6 +23,7 @@ use super::reply::{Envelope, Refusal, Reply};
 use super::settings_store::{Entry, entry};
 use super::times::seconds_between;
 use entities::TokenDetails;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::{TokenAttributes, machine_principal, token_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
 use node_domain::limits;
@@ -34,15 +35,6 @@ use tonic::{Code, Status};
 
 /// The settings store entry kind for auth mounts.
 pub(super) const AUTH_MOUNTS: &str = "logins";
-
-/// An alias of the `jwt` type. It has no built-in mount.
-const OIDC: &str = "oidc";
-
-/// LDAP has no built-in mount, because the server must be configured first.
-const LDAP: &str = "ldap";
-
-/// IAM roles and users of AWS.
-pub(super) const AWS: &str = "aws";
 
 /// The policy that every token has in Vault. What it allows needs no policy in Holdfast.
 const DEFAULT: &str = "default";
@@ -58,7 +50,7 @@ const NAME_BYTES_MAX: usize = 256;
 
 /// Whether this auth method type is supported.
 pub(super) fn is_supported_type(kind: &str) -> bool {
-    BUILT_IN.contains(&kind) || [AWS, LDAP, OIDC].contains(&kind)
+    AuthType::parse(kind).is_ok()
 }
 
 /// Whether this is a login path, which needs no token.
@@ -72,8 +64,8 @@ pub(super) fn is_login(vault: &Vault, path: &str) -> bool {
 }
 
 /// Whether this auth method type supports OIDC browser logins.
-fn supports_oidc(kind: &str) -> bool {
-    ["jwt", OIDC].contains(&kind)
+fn supports_oidc(kind: AuthType) -> bool {
+    [AuthType::Jwt, AuthType::Oidc].contains(&kind)
 }
 
 /// Whether a path below `auth/` belongs to an auth mount.
@@ -96,12 +88,12 @@ pub(super) fn login_mount_and_role(vault: &Vault, call: &Call) -> Option<(String
     let name_in_path = rest.strip_prefix("login")?.trim_matches('/');
     let parameter = |field: &str| call.text(field).ok().flatten();
     let role = match mount.kind {
-        "approle" => {
+        AuthType::AppRole => {
             let machine = approle::find_machine(vault, &parameter("role_id")?)?;
             mount.client_name(vault, &mount.stored_name_of(vault, machine.name.as_str())?)
         }
-        "userpass" | LDAP => name_in_path.to_owned(),
-        "cert" => parameter("name")?,
+        AuthType::Userpass | AuthType::Ldap => name_in_path.to_owned(),
+        AuthType::Cert => parameter("name")?,
         _ => parameter("role")?,
     };
     Some((format!("auth/{}/", mount.path), role))
@@ -112,7 +104,7 @@ fn find_mount<'a>(mounts: &'a BTreeMap<String, Entry>, rest: &'a str) -> Option<
     let slashed = format!("{rest}/");
     let found = mounts.iter().filter(|(path, _)| slashed.starts_with(&format!("{path}/"))).max_by_key(|(path, _)| path.len());
     let (path, settings) = found?;
-    Some((Mount::new(path, settings), rest.get(path.len() + 1..).unwrap_or_default()))
+    Some((Mount::new(path, settings)?, rest.get(path.len() + 1..).unwrap_or_default()))
 }
 
 impl Vault {
@@ -153,19 +145,19 @@ fn enabled_mounts(stored: Vec<(String, Entry)>, is_wanted: impl Fn(&str) -> bool
 
 /// An auth mount.
 struct Mount<'a> {
-    kind: &'a str,
+    kind: AuthType,
     path: &'a str,
 }
 
 impl<'a> Mount<'a> {
-    /// `settings` is the mount's entry in [`Vault::auth_mounts`].
-    fn new(path: &'a str, settings: &'a Entry) -> Mount<'a> {
-        Mount { kind: settings.get("type").map_or("", String::as_str), path }
+    /// `settings` is the mount's entry in [`Vault::auth_mounts`], which has only supported types.
+    fn new(path: &'a str, settings: &Entry) -> Option<Mount<'a>> {
+        Some(Mount { kind: AuthType::parse(settings.get("type")?).ok()?, path })
     }
 
     /// Whether this is a built-in mount, whose path is its type.
     fn is_built_in(&self) -> bool {
-        self.path == self.kind && BUILT_IN.contains(&self.kind)
+        self.path == self.kind.word() && BUILT_IN.contains(&self.path)
     }
 
     /// Returns the name under which the mount stores a user or role: the client's name, or a hashed form if that is not a valid
@@ -186,8 +178,8 @@ impl<'a> Mount<'a> {
     /// Returns the name that the client wrote: the inverse of [`Mount::stored_name`].
     fn client_name(&self, vault: &Vault, stored: &str) -> String {
         let entry = || match self.kind {
-            "approle" => vault.entry(approle::ROLES, &self.identity(stored)),
-            "userpass" => vault.entry(userpass::USERS, &self.identity(stored)),
+            AuthType::AppRole => vault.entry(approle::ROLES, &self.identity(stored)),
+            AuthType::Userpass => vault.entry(userpass::USERS, &self.identity(stored)),
             _ => vault.entry(external::ROLES, &format!("{}/{stored}", self.path)),
         };
         let written = is_hashed(stored).then(entry).flatten().and_then(|mut entry| entry.remove(NAME));
@@ -205,7 +197,7 @@ impl<'a> Mount<'a> {
         if !self.is_built_in() {
             return name_in_mount(self.path, identity).map(str::to_owned);
         }
-        let is_other_mount = |path: &String| path != self.kind && name_in_mount(path, identity).is_some();
+        let is_other_mount = |path: &String| path != self.kind.word() && name_in_mount(path, identity).is_some();
         (!vault.auth_mounts_for(identity).keys().any(is_other_mount)).then(|| identity.to_owned())
     }
 
@@ -213,7 +205,8 @@ impl<'a> Mount<'a> {
     /// mount's path.
     fn check_ownership(&self, vault: &Vault, identity: &str) -> Result<(), Refusal> {
         let mounts = vault.auth_mounts_for(identity);
-        let (owner, _) = tokens::owner_mount(&mounts, if self.kind == "kubernetes" { "jwt" } else { self.kind }, identity);
+        let (owner, _) =
+            tokens::owner_mount(&mounts, if self.kind == AuthType::Kubernetes { AuthType::Jwt } else { self.kind }, identity);
         if !self.is_built_in() || owner.is_built_in() {
             return Ok(());
         }
@@ -235,9 +228,9 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
     let unknown = || Refusal::no_handler(&format!("auth/{rest}"));
     let (mount, rest) = find_mount(&mounts, rest).ok_or_else(unknown)?;
     let reply = match mount.kind {
-        "token" => return tokens::route(vault, call, rest).await,
-        "approle" => approle::route(vault, call, &mount, rest).await,
-        "userpass" => userpass::route(vault, call, &mount, rest).await,
+        AuthType::Token => return tokens::route(vault, call, rest).await,
+        AuthType::AppRole => approle::route(vault, call, &mount, rest).await,
+        AuthType::Userpass => userpass::route(vault, call, &mount, rest).await,
         _ => external::route(vault, call, &mount, rest).await,
     }?;
     // Skip secret id requests: their `ttl` applies to the secret id, not to a token.
@@ -257,10 +250,12 @@ pub(super) fn would_create(vault: &Vault, call: &Call, rest: &str) -> bool {
     };
     let identity = || IdentityName::parse(&mount.identity(&mount.stored_name(name))).ok();
     match (mount.kind, folder) {
-        ("token", "roles") => token_roles::Role::find_in_namespace(vault, call, name).is_none(),
-        ("approle", "role") => identity().is_none_or(|name| view.state.identity().machine(&name).is_none()),
-        ("userpass", "users") => identity().is_none_or(|name| view.state.identity().user(&name).is_none()),
-        ("jwt" | "kubernetes" | AWS | OIDC, "role") => !external::has_role(vault, &mount, name),
+        (AuthType::Token, "roles") => token_roles::Role::find_in_namespace(vault, call, name).is_none(),
+        (AuthType::AppRole, "role") => identity().is_none_or(|name| view.state.identity().machine(&name).is_none()),
+        (AuthType::Userpass, "users") => identity().is_none_or(|name| view.state.identity().user(&name).is_none()),
+        (AuthType::Jwt | AuthType::Kubernetes | AuthType::Aws | AuthType::Oidc, "role") => {
+            !external::has_role(vault, &mount, name)
+        }
         _ => false,
     }
 }
@@ -272,19 +267,22 @@ pub(super) fn role_limits_policies(vault: &Vault, call: &Call, role: &str) -> bo
 
 /// Returns the principals that log in under an alias name at a mount, as far as they can be known before the first login.
 pub(super) fn alias_principals(vault: &Vault, kind: &str, path: &str, name: &str) -> Vec<PrincipalName> {
+    let Ok(kind) = AuthType::parse(kind) else { return Vec::new() };
     let mount = Mount { kind, path };
     match kind {
-        "userpass" => user_for_alias(vault, &mount, name).iter().map(user_principal).collect(),
-        "token" => token_principal(&name.to_lowercase()).into_iter().collect(),
-        "approle" => approle::machine_for_alias(vault, name).iter().map(|machine| machine_principal(&machine.name)).collect(),
-        LDAP => external::ldap_principal(vault, &mount, name).into_iter().collect(),
+        AuthType::Userpass => user_for_alias(vault, &mount, name).iter().map(user_principal).collect(),
+        AuthType::Token => token_principal(&name.to_lowercase()).into_iter().collect(),
+        AuthType::AppRole => {
+            approle::machine_for_alias(vault, name).iter().map(|machine| machine_principal(&machine.name)).collect()
+        }
+        AuthType::Ldap => external::ldap_principal(vault, &mount, name).into_iter().collect(),
         _ => external::alias_principals(vault, &mount, name).into_iter().take(limits::ALIAS_PRINCIPALS_MAX).collect(),
     }
 }
 
 /// Returns a warning if the `user_claim` of one of the mount's roles is unsuitable for aliases.
 pub(super) fn warning_for_alias(vault: &Vault, kind: &str, path: &str) -> Option<String> {
-    external::warning_for_alias(vault, &Mount { kind, path })
+    external::warning_for_alias(vault, &Mount { kind: AuthType::parse(kind).ok()?, path })
 }
 
 /// Finds the user for an alias name. The match is case-insensitive, but an exact match takes precedence.
@@ -303,13 +301,12 @@ fn user_for_alias(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<Identi
 /// they have other uses.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, path: &str) -> Result<(), Refusal> {
     let mounts = vault.auth_mounts();
-    let Some(settings) = mounts.get(path) else { return Ok(()) };
-    let mount = Mount::new(path, settings);
+    let Some(mount) = mounts.get(path).and_then(|settings| Mount::new(path, settings)) else { return Ok(()) };
     match mount.kind {
-        "token" => Ok(()),
-        "userpass" if path == "userpass" => Ok(()),
-        "approle" => approle::remove_all(vault, call, &mount).await,
-        "userpass" => userpass::remove_all(vault, call, &mount).await,
+        AuthType::Token => Ok(()),
+        AuthType::Userpass if path == "userpass" => Ok(()),
+        AuthType::AppRole => approle::remove_all(vault, call, &mount).await,
+        AuthType::Userpass => userpass::remove_all(vault, call, &mount).await,
         _ => external::remove_all(vault, call, &mount).await,
     }
 }
@@ -423,12 +420,12 @@ mod tests {
     #[test]
     fn only_a_mount_that_is_there_from_the_start_has_names_without_its_path() {
         for (kind, path, name) in [
-            ("jwt", "jwt", "deploy"),
-            ("jwt", "corp", "corp.deploy"),
-            ("oidc", "oidc", "oidc.deploy"),
-            ("corp", "corp", "corp.deploy"),
+            (AuthType::Jwt, "jwt", "deploy"),
+            (AuthType::Jwt, "corp", "corp.deploy"),
+            (AuthType::Oidc, "oidc", "oidc.deploy"),
+            (AuthType::Ldap, "ldap", "ldap.deploy"),
         ] {
-            assert_eq!(Mount { kind, path }.identity("deploy"), name, "{kind} at {path}");
+            assert_eq!(Mount { kind, path }.identity("deploy"), name, "{kind:?} at {path}");
         }
     }
 

@@ -12,6 +12,7 @@ use crate::vault::settings_store::{Entry, VAULT_ENV, number};
 use crate::vault::sys::policies::is_confined_to;
 use axum::http::StatusCode;
 use node_core::engine::barrier::{TOKEN_PREFIX, new_token};
+use node_domain::auth_type::AuthType;
 use node_domain::identity::{TokenAttributes, token_principal};
 use node_domain::ids::{Accessor, PrincipalName};
 use node_domain::limits::NAME_BYTES_MAX;
@@ -306,7 +307,7 @@ async fn alias_principal(vault: &Vault, call: &Call, role: &Role, alias: &str) -
             refusal
         })?;
     }
-    link_principal(vault, &Mount { kind: "token", path: "token" }, holder.clone(), alias).await?;
+    link_principal(vault, &Mount { kind: AuthType::Token, path: "token" }, holder.clone(), alias).await?;
     Ok(holder)
 }
 

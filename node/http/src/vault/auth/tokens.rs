@@ -2,7 +2,7 @@
 
 use super::entities::TokenDetails;
 use super::token_creation::create;
-use super::{AWS, LDAP, Mount, OIDC, ROOT, auth_reply, is_renewable, seconds_left, token_policies, token_roles};
+use super::{Mount, ROOT, auth_reply, is_renewable, seconds_left, token_policies, token_roles};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::reply::{Refusal, Reply, ignore_code};
@@ -11,6 +11,7 @@ use crate::vault::sys::wrapping::creation_path;
 use crate::vault::times::{rfc3339_ms, seconds_between};
 use crate::vault::{Vault, client};
 use node_domain::Command;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::Accessor;
 use node_domain::mount_names::name_in_mount;
@@ -129,17 +130,17 @@ fn metadata(vault: &Vault, token: &v1::Token) -> Value {
     let client_name = |(mount, stored): (Mount<'_>, &str)| mount.client_name(vault, stored);
     match (token.login(), token.principal.strip_prefix("machine/")) {
         (Some(v1::LoginMethod::Machine), Some(name)) => {
-            json!({ "role_name": client_name(owner_mount(&mounts, "approle", name)) })
+            json!({ "role_name": client_name(owner_mount(&mounts, AuthType::AppRole, name)) })
         }
         (Some(v1::LoginMethod::Password), _) => {
-            json!({ "username": client_name(owner_mount(&mounts, "userpass", &token.principal)) })
+            json!({ "username": client_name(owner_mount(&mounts, AuthType::Userpass, &token.principal)) })
         }
         (Some(v1::LoginMethod::Jwt | v1::LoginMethod::Certificate), _) => {
             let (mount, stored) = login_role(&mounts, token);
             // The principal does not show whether the role belongs to `jwt/` or `kubernetes/`, so look for its client name in
             // both.
             let name = client_name((mount, stored));
-            let kubernetes_name = || client_name((Mount { kind: "kubernetes", path: "kubernetes" }, stored));
+            let kubernetes_name = || client_name((Mount { kind: AuthType::Kubernetes, path: "kubernetes" }, stored));
             json!({ "role": if name == stored { kubernetes_name() } else { name } })
         }
         _ => Value::Null,
@@ -161,8 +162,8 @@ pub(super) fn login_identity(token: &v1::Token) -> Option<&str> {
 pub(in crate::vault) fn token_path(mounts: &BTreeMap<String, Entry>, token: &v1::Token) -> String {
     let principal = token.principal.as_str();
     let (Mount { kind, path }, name) = match token.login() {
-        Some(v1::LoginMethod::Password) => owner_mount(mounts, "userpass", principal),
-        Some(v1::LoginMethod::Machine) => owner_mount(mounts, "approle", login_identity(token).unwrap_or_default()),
+        Some(v1::LoginMethod::Password) => owner_mount(mounts, AuthType::Userpass, principal),
+        Some(v1::LoginMethod::Machine) => owner_mount(mounts, AuthType::AppRole, login_identity(token).unwrap_or_default()),
         Some(v1::LoginMethod::Certificate | v1::LoginMethod::Jwt) => login_role(mounts, token),
         // The initial root token also has no parent, so root tokens are not reported as `create-orphan`.
         _ if token.parent.is_empty() && !token.policies.iter().any(|policy| policy == ROOT) => {
@@ -171,30 +172,32 @@ pub(in crate::vault) fn token_path(mounts: &BTreeMap<String, Entry>, token: &v1:
         _ => return "auth/token/create".to_owned(),
     };
     match kind {
-        "userpass" => format!("auth/{path}/login/{name}"),
-        LDAP => format!("auth/{path}/login/{}", principal.splitn(3, '/').nth(2).unwrap_or_default()),
+        AuthType::Userpass => format!("auth/{path}/login/{name}"),
+        AuthType::Ldap => format!("auth/{path}/login/{}", principal.splitn(3, '/').nth(2).unwrap_or_default()),
         _ => format!("auth/{path}/login"),
     }
 }
 
 /// Returns the mount and the stored name of the role that a certificate or JWT login used.
 pub(super) fn login_role<'a>(mounts: &'a BTreeMap<String, Entry>, token: &'a v1::Token) -> (Mount<'a>, &'a str) {
-    let kind = if token.login() == Some(v1::LoginMethod::Certificate) { "cert" } else { "jwt" };
+    let kind = if token.login() == Some(v1::LoginMethod::Certificate) { AuthType::Cert } else { AuthType::Jwt };
     owner_mount(mounts, kind, token.principal.split('/').nth(1).unwrap_or_default())
 }
 
 /// Returns the mount that owns a user, machine or role, and its stored name there. `name` is its Holdfast name, which is prefixed
 /// with the mount's path unless the mount is built in. The path of the login request is irrelevant.
-pub(super) fn owner_mount<'a>(mounts: &'a BTreeMap<String, Entry>, kind: &'a str, name: &'a str) -> (Mount<'a>, &'a str) {
+pub(super) fn owner_mount<'a>(mounts: &'a BTreeMap<String, Entry>, kind: AuthType, name: &'a str) -> (Mount<'a>, &'a str) {
     let owner = mounts.iter().find_map(|(path, settings)| {
-        let mount = Mount::new(path, settings);
-        let is_same_kind = mount.kind == kind || (kind == "jwt" && ["kubernetes", AWS, LDAP, OIDC].contains(&mount.kind));
+        let mount = Mount::new(path, settings)?;
+        let is_same_kind = mount.kind == kind
+            || (kind == AuthType::Jwt
+                && [AuthType::Kubernetes, AuthType::Aws, AuthType::Ldap, AuthType::Oidc].contains(&mount.kind));
         if !is_same_kind || mount.is_built_in() {
             return None;
         }
         Some((mount, name_in_mount(path, name)?))
     });
-    owner.unwrap_or((Mount { kind, path: kind }, name))
+    owner.unwrap_or((Mount { kind, path: kind.word() }, name))
 }
 
 pub(in crate::vault) async fn find(call: &Call, accessor: &str) -> Result<v1::Token, Status> {

@@ -73,7 +73,7 @@ async fn delete(ctx: &IdentityContext<'_>, by: &str, key: &str) -> Result<Reply,
 /// The group fields of a write request. Omitted fields keep their values.
 struct GroupSpec {
     name: Option<String>,
-    kind: Option<String>,
+    type_name: Option<String>,
     policies: Option<Vec<PolicyName>>,
     metadata: Option<BTreeMap<String, String>>,
     entities: Option<Vec<EntityId>>,
@@ -84,7 +84,7 @@ async fn write(ctx: &IdentityContext<'_>, id: &str, name: Option<String>) -> Res
     let path = ctx.subject(true, name.as_deref().unwrap_or_default());
     let name = name.filter(|name| !name.is_empty()).map(|name| ctx.scope.stored_name(&name));
     let spec = GroupSpec {
-        kind: ctx.call.nonempty_text("type")?,
+        type_name: ctx.call.nonempty_text("type")?,
         metadata: ctx.string_map("metadata")?,
         entities: ctx.ids("member_entity_ids", "invalid entity ID")?,
         groups: ctx.ids("member_group_ids", "invalid member group ID")?,
@@ -134,7 +134,7 @@ fn plan_write(entities: &Entities, scope: &Scope, id: &str, spec: &GroupSpec, fr
 
 /// Whether an external identity provider manages the group's members. An existing group cannot change its type.
 fn is_external(spec: &GroupSpec, before: Option<&Group>) -> Result<bool, Refusal> {
-    let wanted = match spec.kind.as_deref() {
+    let wanted = match spec.type_name.as_deref() {
         None => return Ok(before.is_some_and(|before| before.is_external)),
         Some("internal") => false,
         Some("external") => true,

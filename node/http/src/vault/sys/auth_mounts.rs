@@ -2,12 +2,13 @@
 
 use super::tuning::{apply_tuning, no_mount};
 use crate::vault::Vault;
-use crate::vault::auth::{AUTH_MOUNTS, AWS, is_supported_type};
+use crate::vault::auth::{AUTH_MOUNTS, is_supported_type};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{LEASE_SECONDS, VISIBILITY, add_echoed, describe_mount};
 use crate::vault::paths::to_holdfast;
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{Entry, VAULT_ENV, entry};
+use node_domain::auth_type::AuthType;
 use node_domain::mount_names::{name_prefix, names_overlap};
 use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::state::AuthMount;
@@ -88,10 +89,10 @@ pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Repl
 
 async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     let kind = call.text("type")?.unwrap_or_default();
-    if !is_supported_type(&kind) || kind == "token" {
+    if !is_supported_type(&kind) || kind == AuthType::Token.word() {
         return Err(Refusal::invalid(format!("plugin not found in the catalog: {kind}")));
     }
-    if kind == AWS {
+    if kind == AuthType::Aws.word() {
         vault.check_level(MAINTENANCE_LEVEL, "the aws auth method can be enabled")?;
     }
     // A built-in mount can be enabled once, because setup scripts do that.

@@ -488,7 +488,7 @@ pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) ->
     for machine in list_machines(call).await? {
         let Some(name) = mount.stored_name_of(vault, &machine.name) else { continue };
         let role = Role { vault, call, name: &name, machine: machine.name };
-        if mount.path != mount.kind || role.settings().contains_key(CREATED_BY_VAULT_API) {
+        if mount.path != mount.kind.word() || role.settings().contains_key(CREATED_BY_VAULT_API) {
             delete(&role).await?;
         }
     }

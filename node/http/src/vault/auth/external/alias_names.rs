@@ -2,10 +2,11 @@
 
 use super::{ROLES, stored_roles};
 use crate::vault::Vault;
+use crate::vault::auth::Mount;
 use crate::vault::auth::tokens::login_role;
-use crate::vault::auth::{AWS, Mount};
 use crate::vault::settings_store::Entry;
 use node_domain::State;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::{Issuer, certificate_principal, jwt_principal};
 use node_domain::ids::{Accessor, IdentityName, PrincipalName};
 pub(super) use node_services::authn::user_claim::is_reserved_name;
@@ -32,7 +33,7 @@ pub(super) fn login_alias<'a>(
     let entry_at = |path: &str| role_entry(&format!("{path}/{role}"));
     // Roles of `jwt/` and `kubernetes/` have no prefix, so only their entry shows which mount they belong to.
     let is_kubernetes = mount.path == "jwt" && entry_at("jwt").is_none() && entry_at("kubernetes").is_some();
-    let mount = if is_kubernetes { Mount { kind: "kubernetes", path: "kubernetes" } } else { mount };
+    let mount = if is_kubernetes { Mount { kind: AuthType::Kubernetes, path: "kubernetes" } } else { mount };
     let alias = entry_at(mount.path)
         .and_then(|entry| name_from_claims(mount.kind, &entry, token, claims))
         .filter(|name| !is_reserved_name(name));
@@ -64,7 +65,7 @@ pub(super) fn has_aliases(vault: &Vault, mount: &Mount<'_>) -> bool {
 /// Returns the warning for an alias written at a mount where some role has an unstable `user_claim`.
 pub(in crate::vault::auth) fn warning_for_alias(vault: &Vault, mount: &Mount<'_>) -> Option<String> {
     // Kubernetes roles have no configurable `user_claim`.
-    if mount.kind == "kubernetes" {
+    if mount.kind == AuthType::Kubernetes {
         return None;
     }
     let alias_source = |role: String| vault.entry(ROLES, &format!("{}/{role}", mount.path))?.remove(ALIAS_SOURCE);
@@ -73,17 +74,17 @@ pub(in crate::vault::auth) fn warning_for_alias(vault: &Vault, mount: &Mount<'_>
 
 /// Returns the alias name of a login, or `None` if the token lacks the role's claim or the claim does not identify the user. It
 /// does not fall back to the subject, which could be another user's alias name.
-fn name_from_claims(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Value>) -> Option<String> {
-    if kind == "cert" {
+fn name_from_claims(kind: AuthType, role: &Entry, token: &v1::Token, claims: &Map<String, Value>) -> Option<String> {
+    if kind == AuthType::Cert {
         return token.principal.splitn(3, '/').nth(2).map(str::to_owned);
     }
     let value = match (kind, role.get(ALIAS_SOURCE).map_or("", String::as_str)) {
-        (AWS, _) => claims.get("canonical_arn"),
-        ("kubernetes", "serviceaccount_name") => {
+        (AuthType::Aws, _) => claims.get("canonical_arn"),
+        (AuthType::Kubernetes, "serviceaccount_name") => {
             let subject = claims.get(SUBJECT)?.as_str()?;
             return Some(subject.trim_start_matches("system:serviceaccount:").replacen(':', "/", 1));
         }
-        ("kubernetes", _) => node_services::authn::jwt::claim(claims, "/kubernetes.io/serviceaccount/uid"),
+        (AuthType::Kubernetes, _) => node_services::authn::jwt::claim(claims, "/kubernetes.io/serviceaccount/uid"),
         (_, claim) => return alias_name(claim, claims),
     };
     value?.as_str().map(str::to_owned)
@@ -105,11 +106,11 @@ pub(in crate::vault::auth) fn alias_principals(vault: &Vault, mount: &Mount<'_>,
     let is_predictable = |role: &String| {
         let entry = vault.entry(ROLES, &format!("{}/{role}", mount.path)).unwrap_or_default();
         let is_by_subject = || entry.get(ALIAS_SOURCE).is_some_and(|claim| claim == SUBJECT);
-        mount.kind == "cert" || ((mount.kind == AWS || is_by_subject()) && belongs_to_mount(role))
+        mount.kind == AuthType::Cert || ((mount.kind == AuthType::Aws || is_by_subject()) && belongs_to_mount(role))
     };
     let principal = |role: String| {
         let role = IdentityName::parse(&mount.identity(&role)).ok()?;
-        if mount.kind == "cert" { certificate_principal(&role, name).ok() } else { jwt_principal(&role, name).ok() }
+        if mount.kind == AuthType::Cert { certificate_principal(&role, name).ok() } else { jwt_principal(&role, name).ok() }
     };
     stored_roles(vault, mount).into_iter().filter(is_predictable).filter_map(principal).collect()
 }
@@ -163,7 +164,8 @@ mod tests {
             ("kubernetes", "serviceaccount_name", Some("shop/web")),
             ("cert", "", Some("spiffe://shop/web")),
         ] {
-            let found = name_from_claims(kind, &entry([(ALIAS_SOURCE, named_by.to_owned())]), &token, claims);
+            let found =
+                name_from_claims(AuthType::parse(kind).unwrap(), &entry([(ALIAS_SOURCE, named_by.to_owned())]), &token, claims);
             assert_eq!(found.as_deref(), name, "{kind} {named_by}");
         }
         assert!(claim_warning("actor").is_some() && claim_warning("email").is_none() && claim_warning("").is_none());

@@ -5,6 +5,7 @@ use crate::vault::Vault;
 use crate::vault::call::Call;
 use crate::vault::identity::{is_own_jwks_url, own_jwks_url};
 use crate::vault::reply::Refusal;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::OWN_KEYS;
 use node_services::authn::jwt_rules::ca_pem;
 use node_services::authn::kubernetes::REVIEWER_SET;
@@ -20,16 +21,16 @@ pub(super) const CLIENT_SECRET: &str = "oidc_client_secret";
 const NOT_STORED: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND_JWKS_URL, FOUND_ISSUER, ENDPOINTS_KEY];
 
 /// Validates a mount's configuration, and returns it with the discovered values added.
-pub(super) async fn validate(vault: &Vault, kind: &str, call: &Call) -> Result<Map<String, Value>, Refusal> {
+pub(super) async fn validate(vault: &Vault, kind: AuthType, call: &Call) -> Result<Map<String, Value>, Refusal> {
     let mut config: Map<String, Value> =
         call.body.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), value.clone())).collect();
     let has_secret = call.nonempty_text(CLIENT_SECRET)?.is_some();
     config.retain(|name, _| !NOT_STORED.contains(&name.as_str()));
-    if kind == "kubernetes" && !super::kubernetes::reviewer_jwt(call)?.is_empty() {
+    if kind == AuthType::Kubernetes && !super::kubernetes::reviewer_jwt(call)?.is_empty() {
         config.insert(REVIEWER_SET.to_owned(), true.into());
     }
     let call = &call.with_body(config.clone());
-    if kind == "kubernetes" {
+    if kind == AuthType::Kubernetes {
         call.is_on("disable_iss_validation")?;
         call.nonempty_text("kubernetes_host")?.ok_or_else(|| Refusal::invalid("no host provided"))?;
         let has_ca = call.nonempty_text("kubernetes_ca_cert")?.is_some();

@@ -2,9 +2,9 @@
 
 use super::aws;
 use super::pem_keys::key_set;
-use crate::vault::auth::AWS;
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OIDC_ONLY, OWN_KEYS, has_no_identity_claim};
 use node_services::authn::claims::{any_of, as_patterns, parse_bound};
 use node_services::authn::oidc::ENDPOINTS_KEY;
@@ -49,8 +49,8 @@ pub(super) fn key_source(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refus
 }
 
 /// Whether a role is for OIDC browser logins.
-pub(super) fn is_oidc(kind: &str, role: &Call) -> Result<bool, Refusal> {
-    if kind == "kubernetes" {
+pub(super) fn is_oidc(kind: AuthType, role: &Call) -> Result<bool, Refusal> {
+    if kind == AuthType::Kubernetes {
         return Ok(false);
     }
     match role.text("role_type")?.as_deref() {
@@ -62,13 +62,13 @@ pub(super) fn is_oidc(kind: &str, role: &Call) -> Result<bool, Refusal> {
 
 /// Builds the issuer for a role. Returns `None` while the mount has no keys or, for an OIDC role, no OIDC client.
 pub(super) fn build_issuer(
-    kind: &str,
+    kind: AuthType,
     name: String,
     mount: Option<&Call>,
     role: &Call,
     grants: v1::Grants,
 ) -> Result<Option<v1::Issuer>, Refusal> {
-    if kind == AWS {
+    if kind == AuthType::Aws {
         return aws::build_issuer(name, mount, role, grants);
     }
     if is_oidc(kind, role)? {
@@ -76,7 +76,7 @@ pub(super) fn build_issuer(
     }
     let keys = mount.map(key_source).transpose()?.flatten();
     let url = mount.map(configured_issuer).transpose()?.flatten();
-    let is_kubernetes = kind == "kubernetes";
+    let is_kubernetes = kind == AuthType::Kubernetes;
     let (audience, bound_claims) = if is_kubernetes { kubernetes_bindings(role)? } else { jwt_bindings(role)? };
     if !is_kubernetes {
         check_binding(keys.as_ref(), url.as_ref(), audience.as_deref(), &bound_claims)?;
@@ -142,7 +142,7 @@ fn oidc_issuer(name: String, mount: Option<&Call>, role: &Call, grants: v1::Gran
 
 /// Whether an existing issuer matches the settings of a role and its mount. It may bind fewer claims, because an earlier release
 /// ignored those sent as a string.
-pub(super) fn matches_settings(kind: &str, mount: &Call, role: &Call, existing: &Issuer) -> Result<bool, Refusal> {
+pub(super) fn matches_settings(kind: AuthType, mount: &Call, role: &Call, existing: &Issuer) -> Result<bool, Refusal> {
     let expected = build_issuer(kind, String::new(), Some(mount), role, v1::Grants::default())?;
     Ok(expected.is_some_and(|expected| {
         let is_bound = |(claim, wanted): (&String, &String)| expected.bound_claims.get(claim) == Some(wanted);
@@ -151,8 +151,8 @@ pub(super) fn matches_settings(kind: &str, mount: &Call, role: &Call, existing: 
 }
 
 /// Returns the mount's value for [`Issuer::SOURCE`], which identifies its token issuer and keys, or `None` if it has no keys.
-pub(super) fn source(kind: &str, mount: &Call) -> Result<Option<String>, Refusal> {
-    if kind == AWS {
+pub(super) fn source(kind: AuthType, mount: &Call) -> Result<Option<String>, Refusal> {
+    if kind == AuthType::Aws {
         return Ok(aws::source(mount));
     }
     let url = configured_issuer(mount)?.unwrap_or_else(|| default_issuer(kind));
@@ -160,8 +160,8 @@ pub(super) fn source(kind: &str, mount: &Call) -> Result<Option<String>, Refusal
     Ok(keys.map(|keys| Issuer::source_of(&url, &keys)))
 }
 
-fn default_issuer(kind: &str) -> String {
-    if kind == "kubernetes" { KUBERNETES_ISSUER.to_owned() } else { ANY_ISSUER.to_owned() }
+fn default_issuer(kind: AuthType) -> String {
+    if kind == AuthType::Kubernetes { KUBERNETES_ISSUER.to_owned() } else { ANY_ISSUER.to_owned() }
 }
 
 /// Returns the mount's configured or discovered issuer name.
@@ -258,7 +258,7 @@ mod tests {
         let mut whole = json!({ "role_type": "jwt", "bound_audiences": "holdfast" });
         whole.as_object_mut().unwrap().extend(role.as_object().unwrap().clone());
         let found = build_issuer(
-            "jwt",
+            AuthType::Jwt,
             "deploy".into(),
             Some(&Call::test_write(mount).await),
             &Call::test_write(whole).await,
@@ -313,11 +313,11 @@ mod tests {
         for mount in [by_address, by_key()] {
             let made = put_at(mount.clone(), json!({ "bound_subject": "ana" })).await.unwrap();
             let Some(v1::issuer::Keys::Jwks(keys) | v1::issuer::Keys::JwksUrl(keys)) = made.keys else { panic!("it has keys") };
-            let source = source("jwt", &Call::test_write(mount).await).unwrap().unwrap();
+            let source = source(AuthType::Jwt, &Call::test_write(mount).await).unwrap().unwrap();
             assert_eq!(source, Issuer::source_of(&made.url, &keys));
             assert_ne!(source, Issuer::source_of(&made.url, "https://eve.example.org/keys"));
         }
-        assert_eq!(source("cert", &Call::test_write(json!({})).await).unwrap(), None);
+        assert_eq!(source(AuthType::Cert, &Call::test_write(json!({})).await).unwrap(), None);
     }
 
     #[tokio::test]
@@ -337,7 +337,7 @@ mod tests {
         whole.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         let mount = Call::test_write(mount.clone()).await;
         let role = Call::test_write(whole).await;
-        build_issuer("oidc", "people".into(), Some(&mount), &role, v1::Grants::default())
+        build_issuer(AuthType::Oidc, "people".into(), Some(&mount), &role, v1::Grants::default())
     }
 
     #[tokio::test]

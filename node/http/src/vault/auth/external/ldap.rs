@@ -177,8 +177,12 @@ impl LdapMount<'_> {
             body.insert(BY_ROOT.to_owned(), Value::Bool(true));
         }
         let proof = stored.proof(&body, &granted).unwrap_or_default();
-        let attrs =
-            entry([("kind", self.mount.kind.to_owned()), (NAME, name.to_owned()), (LOCAL_GROUPS, local_groups), (PROOF, proof)]);
+        let attrs = entry([
+            ("kind", self.mount.kind.word().to_owned()),
+            (NAME, name.to_owned()),
+            (LOCAL_GROUPS, local_groups),
+            (PROOF, proof),
+        ]);
         // Store the mapping before activating it, so that no unlisted role grants anything.
         self.vault.put_entry(self.call, ROLES, &key, attrs, &Value::Object(body).to_string()).await?;
         self.activate(kind, name, role, &granted).await?;

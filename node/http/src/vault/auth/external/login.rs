@@ -2,10 +2,11 @@
 
 use super::{MOUNTS, ROLES, alias_names, certificates, role_names};
 use crate::vault::auth::entities::link_entity;
-use crate::vault::auth::{AWS, Mount, auth_reply, login_error};
+use crate::vault::auth::{Mount, auth_reply, login_error};
 use crate::vault::call::Call;
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::{Vault, client};
+use node_domain::auth_type::AuthType;
 use node_domain::identity::Issuer;
 use node_domain::ids::IdentityName;
 use node_domain::token::Login;
@@ -22,7 +23,7 @@ pub(super) async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Res
     let role = call.text("role")?.or(call.text("name")?).filter(|role| !role.is_empty());
     let role = role.or_else(|| default_role(vault, mount)).unwrap_or_default();
     let mut claims = Map::new();
-    let response = if mount.kind == "cert" {
+    let response = if mount.kind == AuthType::Cert {
         let role = if role.is_empty() { String::new() } else { mount.identity(&mount.stored_name(&role)) };
         login.certificate(v1::LoginCertificateRequest { role }).await
     } else {
@@ -30,15 +31,15 @@ pub(super) async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Res
         if is_oidc_issuer(vault, &issuer) {
             return Err(Refusal::invalid("role with oidc role_type is not allowed"));
         }
-        let missing = if mount.kind == "kubernetes" { "missing jwt" } else { "missing token" };
+        let missing = if mount.kind == AuthType::Kubernetes { "missing jwt" } else { "missing token" };
         let jwt = call.nonempty_text("jwt")?.ok_or_else(|| Refusal::invalid(missing))?;
         claims = unverified_claims(&jwt);
         login.jwt(v1::LoginJwtRequest { issuer, jwt }).await
     };
     let response = response.map_err(|status| {
         let why = match mount.kind {
-            "cert" => certificates::error_message(status.message()),
-            "kubernetes" => status.message().to_owned(),
+            AuthType::Cert => certificates::error_message(status.message()),
+            AuthType::Kubernetes => status.message().to_owned(),
             _ => INVALID_JWT.to_owned(),
         };
         login_error(status, &why)
@@ -71,21 +72,21 @@ pub(super) async fn finish_login(
     // `holdfast issuer` can replace a role's issuer with another one, whose user names must not become aliases at this mount.
     let role_entry = |role: &str| {
         let (path, _) = role.rsplit_once('/')?;
-        let mount = Mount::new(path, mounts.get(path)?);
+        let mount = Mount::new(path, mounts.get(path)?)?;
         let belongs_to_mount =
-            mount.kind == "cert" || issuer.is_some_and(|issuer| view.state.is_issuer_of(&mount.accessor(), issuer));
+            mount.kind == AuthType::Cert || issuer.is_some_and(|issuer| view.state.is_issuer_of(&mount.accessor(), issuer));
         vault.entry(ROLES, role).filter(|_| belongs_to_mount)
     };
     let (mount, name) = alias_names::login_alias(role_entry, &mounts, &token, claims);
     link_entity(vault, &mount, &token, &name).await?;
     let mut metadata = mapped_claims(vault, call, issuer, claims).await.unwrap_or_default();
-    if mount.kind == "kubernetes" {
+    if mount.kind == AuthType::Kubernetes {
         for (key, path) in [("name", "serviceaccount/name"), ("namespace", "namespace"), ("uid", "serviceaccount/uid")] {
             let value = claim(claims, &format!("/kubernetes.io/{path}")).cloned();
             metadata.extend(value.map(|value| (format!("service_account_{key}"), value)));
         }
     }
-    if mount.kind == AWS {
+    if mount.kind == AuthType::Aws {
         metadata.extend(claims.clone());
     }
     metadata.insert("role".to_owned(), json!(role));
@@ -115,7 +116,7 @@ fn resolve_issuer(vault: &Vault, mount: &Mount<'_>, role: &str) -> String {
     let view = vault.services.view();
     let identity = view.state.identity();
     let role_issuer = mount.identity(&role_names::stored_name(vault, mount, role));
-    let named = [role_issuer.as_str(), role, mount.kind]
+    let named = [role_issuer.as_str(), role, mount.kind.word()]
         .into_iter()
         .find(|name| IdentityName::parse(name).is_ok_and(|name| identity.issuer(&name).is_some()));
     let mut all = identity.issuers().filter(|issuer| !issuer.is_interactive() && !issuer.is_aws_iam());

@@ -26,7 +26,7 @@ pub(super) use alias_names::{alias_principals, warning_for_alias};
 pub(super) use ldap::ldap_principal;
 
 use super::grants::{add_old_names, role_grants, token_fields, write_reply};
-use super::{AWS, LDAP, Mount, NAME, ensure_policies, require_root_namespace, role_updates, supports_oidc, token_settings};
+use super::{Mount, NAME, ensure_policies, require_root_namespace, role_updates, supports_oidc, token_settings};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
 use crate::vault::reply::{Refusal, Reply, ignore_code};
@@ -34,6 +34,7 @@ use crate::vault::settings_store::{encode_flag, entry};
 use crate::vault::{Vault, client};
 use authorship::PROOF;
 use mount_config::write_config;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::{Grants, NONCE};
 use node_domain::ids::IdentityName;
 use node_domain::mount_names::is_hashed;
@@ -62,7 +63,7 @@ impl Role<'_> {
     /// The name of its issuer or certificate role.
     fn identity(&self) -> String {
         match self.mount.kind {
-            LDAP => format!("{}{}", ldap::role_prefix(self.vault, self.mount), self.name),
+            AuthType::Ldap => format!("{}{}", ldap::role_prefix(self.vault, self.mount), self.name),
             _ => self.mount.identity(&self.name),
         }
     }
@@ -93,7 +94,7 @@ impl Role<'_> {
         let view = self.vault.services.view();
         let identity = view.state.identity();
         let grants = match self.mount.kind {
-            "cert" => &identity.cert_role(&name)?.grants,
+            AuthType::Cert => &identity.cert_role(&name)?.grants,
             _ => &identity.issuer(&name)?.grants,
         };
         Some(grants.clone())
@@ -109,7 +110,7 @@ impl Role<'_> {
         let Ok(name) = IdentityName::parse(&self.identity()) else { return Ok(false) };
         let view = self.vault.services.view();
         let identity = view.state.identity();
-        if self.mount.kind == "cert" {
+        if self.mount.kind == AuthType::Cert {
             let Some(existing) = identity.cert_role(&name) else { return Ok(false) };
             return certificates::matches_settings(settings, existing).map(|is_match| !is_match);
         }
@@ -141,7 +142,7 @@ impl Role<'_> {
             grants.roles = active.roles;
             grants.environments = active.environments;
         }
-        if self.mount.kind == "cert" {
+        if self.mount.kind == AuthType::Cert {
             let role = certificates::build_role(self.vault, self.identity(), settings, grants)?;
             role_updates::submit(self.vault, self.call, Operation::CertRolePut, &role.name, certificates::to_update(&role))
                 .await?;
@@ -173,7 +174,7 @@ impl Role<'_> {
         let name = self.identity();
         let call = self.call;
         let deleted = match self.mount.kind {
-            "cert" => {
+            AuthType::Cert => {
                 client!(call.requester(), cert_roles_client::CertRolesClient).delete(v1::CertRoleRequest { name }).await.map(drop)
             }
             _ => client!(call.requester(), issuers_client::IssuersClient).delete(v1::IssuerRequest { name }).await.map(drop),
@@ -183,14 +184,14 @@ impl Role<'_> {
 }
 
 pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
-    if mount.kind == LDAP {
+    if mount.kind == AuthType::Ldap {
         return ldap::route(vault, call, mount, rest).await;
     }
-    if mount.kind == AWS {
+    if mount.kind == AuthType::Aws {
         return aws::route(vault, call, mount, rest).await;
     }
     let (resource, name) = rest.split_once('/').unwrap_or((rest, ""));
-    let roles_path = if mount.kind == "cert" { "certs" } else { "role" };
+    let roles_path = if mount.kind == AuthType::Cert { "certs" } else { "role" };
     match (resource, name.trim_end_matches('/'), call.verb) {
         ("login", "", Verb::Write) => login::log_in(vault, call, mount).await,
         ("config", "", Verb::Read) => read_config(vault, call, mount).await,
@@ -243,7 +244,7 @@ async fn serve_role(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -
             token_settings::add_limits(&mut data, &role.vault.entry(ROLES, &role.storage_key()).unwrap_or_default());
             let is_deprecated = |(old, name): &(&str, &str)| settings.contains_key(*old) && !settings.contains_key(*name);
             add_old_names(&mut data, OLD_NAMES.into_iter().filter(is_deprecated));
-            let specific = if mount.kind == "cert" {
+            let specific = if mount.kind == AuthType::Cert {
                 certificates::role_to_json(name, settings)
             } else {
                 responses::role_to_json(mount.kind, settings)
@@ -286,7 +287,8 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
     let was_sanitized = merge_settings(call, Some(before.clone())) != merge_settings(call, Some(stored));
     let has_diverged = role.has_diverged(fields.as_slice(), &call.with_body(before.clone())).unwrap_or(true);
     // Never take over a role that was created through another API. One that was changed there must be rewritten in full.
-    let is_complete = ["cert", "kubernetes", AWS].contains(&role.mount.kind) || call.field("role_type").is_some();
+    let is_complete =
+        [AuthType::Cert, AuthType::Kubernetes, AuthType::Aws].contains(&role.mount.kind) || call.field("role_type").is_some();
     if has_diverged && !(is_complete && vault.entry(ROLES, &role.storage_key()).is_some()) {
         let name = role.identity();
         let why = format!(
@@ -305,12 +307,12 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
         schema::warn_about_jwt_role(call, &merged).map_err(Refusal::recorded)?;
     }
     limits.insert(AuthMount::RENEWABLE.to_owned(), encode_flag(true));
-    let alias_source = merged.text(if role.mount.kind == "kubernetes" { "alias_name_source" } else { "user_claim" })?;
+    let alias_source = merged.text(if role.mount.kind == AuthType::Kubernetes { "alias_name_source" } else { "user_claim" })?;
     let alias_source = alias_source.unwrap_or_default();
     let warning = match role.mount.kind {
-        "cert" => certificates::warning(vault, &merged),
-        AWS => aws::warning(fields.as_ref(), &merged),
-        "kubernetes" => kubernetes::warning(fields.as_ref(), &merged),
+        AuthType::Cert => certificates::warning(vault, &merged),
+        AuthType::Aws => aws::warning(fields.as_ref(), &merged),
+        AuthType::Kubernetes => kubernetes::warning(fields.as_ref(), &merged),
         _ => alias_names::claim_warning(&alias_source).filter(|_| alias_names::has_aliases(vault, role.mount)),
     };
     let wanted = role.prepare_grants(&merged).await?;
@@ -318,7 +320,8 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
         limits.extend(second_factor::check_mfa_claims(vault, call, &settings, &wanted.policies)?);
     }
     let proof = role.proof(&settings, &wanted).unwrap_or_default();
-    let mut fields = entry([("kind", role.mount.kind.to_owned()), (alias_names::ALIAS_SOURCE, alias_source), (PROOF, proof)]);
+    let mut fields =
+        entry([("kind", role.mount.kind.word().to_owned()), (alias_names::ALIAS_SOURCE, alias_source), (PROOF, proof)]);
     fields.extend(limits);
     fields.extend(is_hashed(&role.name).then(|| (NAME.to_owned(), name.to_owned())));
     let is_new = !role_names::has_role(vault, role.mount.path, &role.name);
@@ -340,7 +343,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
 fn validate(role: &Role<'_>, mount: Option<&Call>, settings: &Call) -> Result<(), Refusal> {
     let grants = role_grants(settings)?;
     let checked = match role.mount.kind {
-        "cert" => certificates::build_role(role.vault, role.identity(), settings, grants).map(drop),
+        AuthType::Cert => certificates::build_role(role.vault, role.identity(), settings, grants).map(drop),
         kind => issuers::build_issuer(kind, role.identity(), mount, settings, grants).map(drop),
     };
     checked.map_err(Refusal::recorded)
@@ -354,7 +357,7 @@ async fn load_settings(vault: &Vault, call: &Call, kind: &str, name: &str) -> Re
 
 /// Deletes a mount's roles, credential and configuration.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
-    if mount.kind == LDAP {
+    if mount.kind == AuthType::Ldap {
         return ldap::remove_all(vault, call, mount).await;
     }
     for name in stored_roles(vault, mount) {

@@ -3,11 +3,12 @@
 use super::role_settings::merge_settings;
 use super::{MOUNTS, Role, aws, config_validation, issuers, kubernetes, load_settings, oidc, schema, stored_roles};
 use crate::vault::Vault;
-use crate::vault::auth::{AWS, Mount, require_root_namespace, supports_oidc};
+use crate::vault::auth::{Mount, require_root_namespace, supports_oidc};
 use crate::vault::call::Call;
 use crate::vault::pending_credential::undo_on_error;
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::entry;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::Issuer;
 use node_domain::state::AuthMount;
 use node_services::authn::trust_digest;
@@ -18,11 +19,11 @@ pub(super) async fn write_config(vault: &Vault, call: &Call, mount: &Mount<'_>) 
     require_root_namespace(call)?;
     vault.authorize(call, "identities", "", mount.path).await?;
     let call = &schema::filter_config(mount.kind, call).map_err(Refusal::recorded)?;
-    let needs_previous = ["cert", AWS].contains(&mount.kind) || !stored_roles(vault, mount).is_empty();
+    let needs_previous = [AuthType::Cert, AuthType::Aws].contains(&mount.kind) || !stored_roles(vault, mount).is_empty();
     let before = if needs_previous { load_settings(vault, call, MOUNTS, mount.path).await? } else { None };
     let config = match mount.kind {
-        "cert" => merge_settings(call, before.clone()),
-        AWS => aws::validate_config(call, merge_settings(call, before.clone())).map_err(Refusal::recorded)?,
+        AuthType::Cert => merge_settings(call, before.clone()),
+        AuthType::Aws => aws::validate_config(call, merge_settings(call, before.clone())).map_err(Refusal::recorded)?,
         // As in Vault, the request replaces the whole configuration.
         kind => config_validation::validate(vault, kind, call).await.map_err(Refusal::recorded)?,
     };
@@ -45,13 +46,13 @@ pub(super) async fn write_config(vault: &Vault, call: &Call, mount: &Mount<'_>) 
         fields.extend(trust_digest::details(&config));
         credential = oidc::store_client_secret(vault, call, mount).await?;
     }
-    if mount.kind == "kubernetes" {
+    if mount.kind == AuthType::Kubernetes {
         kubernetes::check_ca(call)?;
         credential = kubernetes::store_reviewer(vault, call, mount).await?;
     }
     let put = vault.put_entry(call, MOUNTS, mount.path, fields, &Value::Object(config).to_string()).await;
     undo_on_error(vault, call, credential, put).await?;
-    if mount.kind == "cert" {
+    if mount.kind == AuthType::Cert {
         return Ok(Reply::NoContent);
     }
     let mut warnings = Vec::new();

@@ -1,6 +1,6 @@
 //! The settings of mounts and roles as a read returns them: what was stored, with Vault's defaults for the rest.
 
-use crate::vault::auth::AWS;
+use node_domain::auth_type::AuthType;
 use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
 use serde_json::{Map, Value, json};
 
@@ -17,10 +17,10 @@ pub(super) fn as_lists(stored: &mut Map<String, Value>, names: &[&str]) {
 }
 
 /// Returns a mount's stored configuration, with defaults for the rest.
-pub(super) fn config_to_json(kind: &str, mut stored: Map<String, Value>) -> Value {
+pub(super) fn config_to_json(kind: AuthType, mut stored: Map<String, Value>) -> Value {
     as_lists(&mut stored, &["jwt_supported_algs", "jwt_validation_pubkeys", "oidc_response_types", "pem_keys"]);
     let defaults: &[(&str, Value)] = &match kind {
-        "kubernetes" => vec![
+        AuthType::Kubernetes => vec![
             ("kubernetes_ca_cert", json!("")),
             ("pem_keys", json!([])),
             ("issuer", json!("")),
@@ -28,7 +28,7 @@ pub(super) fn config_to_json(kind: &str, mut stored: Map<String, Value>) -> Valu
             ("disable_local_ca_jwt", json!(false)),
             (REVIEWER_SET, json!(false)),
         ],
-        AWS => vec![
+        AuthType::Aws => vec![
             ("access_key", json!("")),
             ("endpoint", json!("")),
             ("iam_endpoint", json!("")),
@@ -36,7 +36,7 @@ pub(super) fn config_to_json(kind: &str, mut stored: Map<String, Value>) -> Valu
             ("sts_endpoint", json!("")),
             ("sts_region", json!("")),
         ],
-        "cert" => vec![("disable_binding", json!(false)), ("enable_identity_alias_metadata", json!(false))],
+        AuthType::Cert => vec![("disable_binding", json!(false)), ("enable_identity_alias_metadata", json!(false))],
         _ => vec![
             ("bound_issuer", json!("")),
             ("default_role", json!("")),
@@ -59,10 +59,10 @@ pub(super) fn config_to_json(kind: &str, mut stored: Map<String, Value>) -> Valu
 }
 
 /// Returns a role's stored settings other than its token settings, with defaults for the rest.
-pub(super) fn role_to_json(kind: &str, mut stored: Map<String, Value>) -> Map<String, Value> {
+pub(super) fn role_to_json(kind: AuthType, mut stored: Map<String, Value>) -> Map<String, Value> {
     let defaults: Vec<(&str, Value)> = match kind {
-        AWS => vec![("auth_type", json!("iam")), ("resolve_aws_unique_ids", json!(false))],
-        "kubernetes" => {
+        AuthType::Aws => vec![("auth_type", json!("iam")), ("resolve_aws_unique_ids", json!(false))],
+        AuthType::Kubernetes => {
             vec![("alias_name_source", json!("serviceaccount_uid")), ("bound_service_account_namespace_selector", json!(""))]
         }
         _ => vec![

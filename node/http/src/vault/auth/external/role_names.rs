@@ -6,6 +6,7 @@
 use super::ROLES;
 use crate::vault::Vault;
 use crate::vault::auth::Mount;
+use node_domain::auth_type::AuthType;
 use node_domain::ids::IdentityName;
 
 /// The stored name of the role that a client calls `name`, whether it exists or not.
@@ -36,8 +37,8 @@ pub(super) fn is_issuer_of_other(vault: &Vault, mount: &Mount<'_>, stored: &str)
 
 fn sibling_mount(mount: &Mount<'_>) -> Option<Mount<'static>> {
     match (mount.kind, mount.path) {
-        ("jwt", "jwt") => Some(Mount { kind: "kubernetes", path: "kubernetes" }),
-        ("kubernetes", "kubernetes") => Some(Mount { kind: "jwt", path: "jwt" }),
+        (AuthType::Jwt, "jwt") => Some(Mount { kind: AuthType::Kubernetes, path: "kubernetes" }),
+        (AuthType::Kubernetes, "kubernetes") => Some(Mount { kind: AuthType::Jwt, path: "jwt" }),
         _ => None,
     }
 }

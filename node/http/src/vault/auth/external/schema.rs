@@ -3,9 +3,9 @@
 //! Settings are stored as the client wrote them and interpreted later, so tracking which fields a handler reads cannot detect
 //! ignored ones. Unknown fields are not stored, because a misspelt limit that is read back would appear to be in effect.
 
-use crate::vault::auth::AWS;
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
+use node_domain::auth_type::AuthType;
 use node_services::authn::jwt_rules::{LEEWAY_SECONDS, is_supported};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
@@ -65,14 +65,14 @@ const UNUSED_JWT_MOUNT: &IgnoredSettings = &[
 const LEEWAYS: [&str; 3] = ["clock_skew_leeway", "expiration_leeway", "not_before_leeway"];
 
 /// A request to write a role of this kind of mount, with only the fields that such a role has.
-pub(super) fn filter_role(kind: &str, call: &Call) -> Result<Call, Refusal> {
+pub(super) fn filter_role(kind: AuthType, call: &Call) -> Result<Call, Refusal> {
     let (used, unused): (&str, &IgnoredSettings) = match kind {
-        "cert" => (CERTIFICATE_ROLE, UNUSED_CERTIFICATE_ROLE),
-        AWS => {
+        AuthType::Cert => (CERTIFICATE_ROLE, UNUSED_CERTIFICATE_ROLE),
+        AuthType::Aws => {
             check_aws_role(call)?;
             (AWS_ROLE, &[])
         }
-        "kubernetes" => (KUBERNETES_ROLE, &[]),
+        AuthType::Kubernetes => (KUBERNETES_ROLE, &[]),
         _ => (JWT_ROLE, UNUSED_JWT_ROLE),
     };
     call.refuse_any(&["cel_program"], "Restrict the role with bound_claims")?;
@@ -109,11 +109,11 @@ pub(super) fn warn_about_jwt_role(call: &Call, role: &Call) -> Result<(), Refusa
 }
 
 /// A request to configure this kind of mount, with only the fields that such a mount has.
-pub(super) fn filter_config(kind: &str, call: &Call) -> Result<Call, Refusal> {
+pub(super) fn filter_config(kind: AuthType, call: &Call) -> Result<Call, Refusal> {
     Ok(call.rewritten(match kind {
-        "cert" => known_fields(call, &[], UNUSED_CERTIFICATE_MOUNT),
-        AWS => known_fields(call, &[AWS_MOUNT], UNUSED_AWS_MOUNT),
-        "kubernetes" => known_fields(call, &[KUBERNETES_MOUNT], &[]),
+        AuthType::Cert => known_fields(call, &[], UNUSED_CERTIFICATE_MOUNT),
+        AuthType::Aws => known_fields(call, &[AWS_MOUNT], UNUSED_AWS_MOUNT),
+        AuthType::Kubernetes => known_fields(call, &[KUBERNETES_MOUNT], &[]),
         _ => {
             check_jwt_mount(call)?;
             known_fields(call, &[JWT_MOUNT], UNUSED_JWT_MOUNT)

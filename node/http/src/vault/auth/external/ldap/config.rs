@@ -204,7 +204,7 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     };
     // Store the role before activating it. While it is stored, changing the configuration through another API requires the
     // permissions that the role grants.
-    let mut role_entry = entry([("kind", mount.kind.to_owned()), (alias_names::ALIAS_SOURCE, PERSON.to_owned())]);
+    let mut role_entry = entry([("kind", mount.kind.word().to_owned()), (alias_names::ALIAS_SOURCE, PERSON.to_owned())]);
     role_entry.extend(limits);
     let mut put = vault.put_entry(call, ROLES, &base_role.storage_key(), role_entry, "{}").await;
     if put.is_ok() {
