@@ -3,10 +3,9 @@
 use std::{collections::BTreeMap, path::Path};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use proto_client::v1::FieldAction;
 use proto_client::{
     Client,
-    v1::{self, admin_request},
+    v1::{self, FieldAction, admin_request},
 };
 use proto_text::expand_home;
 use serde_json::json;
@@ -233,13 +232,9 @@ impl Update {
             return Err(self.usage_error(format!("a value for {field} is empty; to remove it, use --unset")));
         }
         let set = |field: &str, value: &str| update(field, FieldAction::Set, vec![value.to_owned()]);
-        let replace = |other: &str, value: &str| {
-            (!other.is_empty())
-                .then(|| update(other, FieldAction::Unset, Vec::new()))
-                .into_iter()
-                .chain([set(field, value)])
-                .collect()
-        };
+        let unset = |field: &str| update(field, FieldAction::Unset, Vec::new());
+        let replace =
+            |other: &str, value: &str| (!other.is_empty()).then(|| unset(other)).into_iter().chain([set(field, value)]).collect();
         Ok(match flag_type {
             FlagType::List if field.ends_with("_folders") => {
                 let full =
@@ -270,7 +265,7 @@ impl Update {
                 vec![set(&format!("{field}.host"), host), set(&format!("{field}.port"), port)]
             }
             FlagType::Entries if action == FieldAction::Remove => {
-                values.iter().map(|name| update(&format!("{field}.{name}"), FieldAction::Unset, Vec::new())).collect()
+                values.iter().map(|name| unset(&format!("{field}.{name}"))).collect()
             }
             FlagType::Entries => {
                 let pairs =
