@@ -1,6 +1,7 @@
 //! The rules, one a file. Each is a function from the workspace to findings, with a test that shows it can fail.
 
 mod cargo;
+mod closed_sets;
 mod edges;
 mod features;
 mod layout;
@@ -42,6 +43,7 @@ pub(crate) const ALL: &[Rule] = &[
         purpose: "sled, bincode, tonic, clock, entropy and disk are named only where they belong",
         check: places::check,
     },
+    Rule { name: "closed-sets", purpose: "a state or a kind is compared as an enum, not as a string", check: closed_sets::check },
     Rule {
         name: "unfinished",
         purpose: "no marks of unfinished work, no test that is ignored or never run",
