@@ -1,6 +1,6 @@
 //! The domain may not depend on `proto`, so both name some closed sets. A word that only the domain knew would reach clients as unknown.
 
-use node_domain::areas::{break_glass, changes, offboarding, posture, protection, stores};
+use node_domain::areas::{break_glass, changes, offboarding, pipelines, posture, protection, stores};
 use node_domain::guard::{DifferenceKind, Reuse};
 use node_domain::recovery::TimelineRole;
 use node_domain::rotation::{Strategy, SystemKind};
@@ -20,7 +20,11 @@ macro_rules! assert_same_words {
 fn the_domain_and_the_wire_enums_have_the_same_words() {
     assert_same_words!(break_glass::RequestKind::ALL, v1::BreakGlassKind);
     assert_same_words!(break_glass::Status::ALL, v1::BreakGlassState);
+    assert_same_words!(break_glass::NextStep::ALL, v1::BreakGlassStep);
     assert_same_words!(changes::ChangeStatus::ALL, v1::RequestState);
+    assert_same_words!(changes::RequestStep::ALL, v1::RequestStep);
+    assert_same_words!(offboarding::ActionKind::ALL, v1::OffboardingAction);
+    assert_same_words!(pipelines::RunState::ALL, v1::PipelineRunState);
     assert_same_words!(offboarding::ItemKind::ALL, v1::OffboardingKind);
     assert_same_words!(posture::Phase::ALL, v1::CyclePhase);
     assert_same_words!(posture::TaskState::ALL, v1::PdcaTaskState);

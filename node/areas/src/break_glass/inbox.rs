@@ -4,8 +4,8 @@ use super::outcomes;
 use super::service::break_glass;
 use super::views::strings;
 use crate::access::rules;
-use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Status};
-use node_domain::areas::changes::{Change, ChangeStatus};
+use node_domain::areas::break_glass::{BreakGlassCommand, Incident, NextStep, RequestKind, Status};
+use node_domain::areas::changes::{Change, ChangeStatus, RequestStep};
 use node_domain::guard::GuardCommand;
 use node_domain::operation::Operation;
 use node_domain::policy::AccessContext;
@@ -51,9 +51,9 @@ fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident)
     let request = &incident.request;
     let now = access.now;
     let (kind, step, deadline) = match state.break_glass_status(incident, now) {
-        Status::Pending => (v1::ApprovalKind::BreakGlass, "approve", incident.expires()),
+        Status::Pending => (v1::ApprovalKind::BreakGlass, NextStep::Approve, incident.expires()),
         Status::Active | Status::Ended => {
-            (v1::ApprovalKind::BreakGlassReview, "review", state.break_glass_review_due(incident, now)?)
+            (v1::ApprovalKind::BreakGlassReview, NextStep::Review, state.break_glass_review_due(incident, now)?)
         }
         _ => return None,
     };
@@ -81,7 +81,7 @@ fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident)
         approved_by: strings(&state.valid_approvals(incident, now)),
         approvals_needed: request.profile.approvals,
         actionable: state.break_glass_actions(access, incident).contains(&step),
-        command: format!("holdfast break-glass {step} {}", request.id),
+        command: format!("holdfast break-glass {} {}", step.word(), request.id),
         grants,
     })
 }
@@ -112,8 +112,8 @@ fn changes(state: &State, access: &AccessContext<'_>) -> Vec<v1::ApprovalItem> {
         state.areas().changes.requests().filter(|request| request.is_open(access.now) && state.may_see_change(access, request));
     let items = open.filter_map(|request| {
         let step = match state.change_status(request, access.now) {
-            ChangeStatus::Open => "approve",
-            ChangeStatus::Approved => "apply",
+            ChangeStatus::Open => RequestStep::Approve,
+            ChangeStatus::Approved => RequestStep::Apply,
             _ => return None,
         };
         Some(v1::ApprovalItem {
@@ -128,7 +128,7 @@ fn changes(state: &State, access: &AccessContext<'_>) -> Vec<v1::ApprovalItem> {
             approved_by: strings(&state.change_approvals(request, access.now).valid),
             approvals_needed: state.change_approvals_needed(request),
             actionable: state.change_actions(access, request).contains(&(step, None)),
-            command: format!("holdfast change {step} {}", request.id),
+            command: format!("holdfast change {} {}", step.word(), request.id),
             grants: if let Change::Admin(change) = &request.change {
                 state.admin_consequences_for(Some(access), change)
             } else {

@@ -85,7 +85,7 @@ pub(super) fn to_proto(
         review_notes: review.map(|review| review.notes.clone()).unwrap_or_default(),
         accessor: incident.token().map(|token| token.to_string()).unwrap_or_default(),
         open_exposures: u32::try_from(state.open_exposures(incident)).unwrap_or(u32::MAX),
-        allowed_actions: strings(&actions),
+        allowed_actions: actions.iter().map(|step| step.word().to_owned()).collect(),
         allow_permission_changes: profile.allow_permission_changes,
         allow_lasting_credentials: profile.allow_lasting_credentials,
         index,

@@ -1,7 +1,7 @@
 //! The gRPC service `Offboarding`.
 
 use node_domain::areas::AreaCommand;
-use node_domain::areas::offboarding::{Action, Item, ItemId, LISTED_ITEMS_MAX, OffboardingCommand, OwnerState};
+use node_domain::areas::offboarding::{Action, ActionKind, Item, ItemId, LISTED_ITEMS_MAX, OffboardingCommand, OwnerState};
 use node_domain::ids::PrincipalName;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
@@ -77,9 +77,7 @@ impl OffboardingService {
             }
             (Some(v1::OffboardingAction::Transfer), "") => return Err(Rejection::invalid("a transfer needs new_owner")),
             // This kind of item cannot be transferred. The domain rejects the command, so there is no need to resolve the owner.
-            (Some(v1::OffboardingAction::Transfer), owner)
-                if !item.kind.actions().contains(&v1::OffboardingAction::Transfer.as_str()) =>
-            {
+            (Some(v1::OffboardingAction::Transfer), owner) if !item.kind.actions().contains(&ActionKind::Transfer) => {
                 Action::Transfer(people::as_principal(owner)?)
             }
             (Some(v1::OffboardingAction::Transfer), owner) => {
@@ -170,6 +168,6 @@ fn to_proto(item: &Item) -> v1::OffboardingItem {
         kind: item.id.kind.word().to_owned(),
         active: item.is_active,
         detail: item.detail.clone(),
-        actions: item.actions().map(str::to_owned).collect(),
+        actions: item.actions().map(|action| action.word().to_owned()).collect(),
     }
 }

@@ -1,6 +1,7 @@
 //! Metrics of pipelines. `cargo xtask bless` adds the table to `ops/docs/reference/metrics.md`.
 
 use crate::feature::FeatureContext;
+use node_domain::areas::pipelines::RunState;
 use node_services::prometheus::{Metric, counter, gauge};
 use std::time::Duration;
 
@@ -15,9 +16,9 @@ pub(super) const METRICS: &[Metric] = &[
 pub(super) async fn update_gauges(context: FeatureContext) {
     loop {
         let view = context.services.view();
-        for state in ["running", "held"] {
+        for state in [RunState::Running, RunState::Held] {
             let count = view.state.areas().pipelines.open_runs().filter(|run| run.state() == state).count();
-            ::metrics::gauge!("holdfast_pipeline_runs_open", "state" => state).set(count as f64);
+            ::metrics::gauge!("holdfast_pipeline_runs_open", "state" => state.word()).set(count as f64);
         }
         drop(view);
         tokio::time::sleep(UPDATE_PERIOD).await;

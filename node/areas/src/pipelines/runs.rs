@@ -75,7 +75,7 @@ pub(super) fn to_proto(run: &Run) -> v1::PipelineRun {
         id: run.id,
         pipeline: run.pipeline.to_string(),
         environment: run.environment.to_string(),
-        state: run.state().to_owned(),
+        state: run.state().word().to_owned(),
         outcome: run.end.map_or("", |end| end.outcome.word()).to_owned(),
         accessor: run.token.to_string(),
         repository: job.repository,

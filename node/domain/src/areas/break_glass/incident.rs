@@ -222,3 +222,21 @@ impl Incident {
         self.grant.as_ref()?.token
     }
 }
+
+words! {
+    /// What a caller can do with a request.
+    NextStep, "the step" {
+        /// Approve it.
+        Approve "approve",
+        /// Deny it.
+        Deny "deny",
+        /// Withdraw it.
+        Withdraw "withdraw",
+        /// Start its grant.
+        Activate "activate",
+        /// End its grant early.
+        End "end",
+        /// Sign off its review.
+        Review "review",
+    }
+}

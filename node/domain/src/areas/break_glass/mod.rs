@@ -14,7 +14,9 @@ mod state;
 pub use activity::{Action, Activity, Effect, Exposure, ExposureKey, ExposureState, Tally, Usage};
 pub use command::{BreakGlassCommand, BreakGlassSystemCommand};
 pub use event::{BreakGlassEvent, Step};
-pub use incident::{AccessRequest, Approval, Closure, ClosureKind, Grant, Incident, RequestKind, Review, Signature, Status};
+pub use incident::{
+    AccessRequest, Approval, Closure, ClosureKind, Grant, Incident, NextStep, RequestKind, Review, Signature, Status,
+};
 pub use profile::{Approver, Profile, Requester};
 pub use state::{BreakGlass, BreakGlassRow};
 

@@ -13,6 +13,6 @@ mod state;
 pub use command::{ChangesCommand, ChangesSystemCommand};
 pub use event::{ChangesEvent, RequestRef};
 pub use item::{ChangeItem, PreparedItem, ReviewedState, Step};
-pub use request::{Change, ChangeRequest, ChangeStatus, Closure, Outcome};
+pub use request::{Change, ChangeRequest, ChangeStatus, Closure, Outcome, RequestStep};
 pub use rule::{ChangeRule, Exception};
 pub use state::{Changes, ChangesRow};

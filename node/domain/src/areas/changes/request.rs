@@ -178,3 +178,17 @@ words! {
         Expired "expired",
     }
 }
+
+words! {
+    /// What a caller can do with an open change request.
+    RequestStep, "the step" {
+        /// Approve it.
+        Approve "approve",
+        /// Reject it.
+        Reject "reject",
+        /// Cancel it.
+        Cancel "cancel",
+        /// Apply it.
+        Apply "apply",
+    }
+}

@@ -1,6 +1,6 @@
 //! Commands and events of offboarding.
 
-use super::ItemId;
+use super::{ActionKind, ItemId};
 use crate::areas::{Described, Recorded};
 use crate::ids::{EnvironmentName, PrincipalName};
 use crate::operation::Operation;
@@ -29,10 +29,16 @@ impl Action {
     /// Its name in the API.
     #[must_use]
     pub fn word(&self) -> &'static str {
+        self.kind().word()
+    }
+
+    /// The action without its arguments.
+    #[must_use]
+    pub fn kind(&self) -> ActionKind {
         match self {
-            Action::Revoke => "revoke",
-            Action::Pause => "pause",
-            Action::Transfer(_) => "transfer",
+            Action::Revoke => ActionKind::Revoke,
+            Action::Pause => ActionKind::Pause,
+            Action::Transfer(_) => ActionKind::Transfer,
         }
     }
 }

@@ -56,11 +56,13 @@ impl ItemKind {
 
     /// The actions that exist for it. A credential cannot be transferred, because its creator still knows it.
     #[must_use]
-    pub fn actions(self) -> &'static [&'static str] {
+    pub fn actions(self) -> &'static [ActionKind] {
         match self {
-            Self::User | Self::Entity | Self::Tokens | Self::OrphanToken | Self::Wrapping | Self::SecretId => &["revoke"],
-            Self::Pipeline | Self::Route | Self::Store | Self::Connection => &["pause", "transfer"],
-            Self::Schedule => &["transfer"],
+            Self::User | Self::Entity | Self::Tokens | Self::OrphanToken | Self::Wrapping | Self::SecretId => {
+                &[ActionKind::Revoke]
+            }
+            Self::Pipeline | Self::Route | Self::Store | Self::Connection => &[ActionKind::Pause, ActionKind::Transfer],
+            Self::Schedule => &[ActionKind::Transfer],
             Self::Login | Self::Lease | Self::BreakGlass | Self::Account | Self::ChildName | Self::Duplicate => &[],
         }
     }
@@ -146,9 +148,9 @@ pub struct Item {
 impl Item {
     /// The actions that would have an effect now. A disabled entity's tokens can still be revoked, because enabling the entity
     /// would make them valid again.
-    pub fn actions(&self) -> impl Iterator<Item = &'static str> {
+    pub fn actions(&self) -> impl Iterator<Item = ActionKind> {
         let is_open = self.is_active || self.id.kind == ItemKind::Tokens;
-        self.id.kind.actions().iter().copied().filter(move |action| is_open || *action == "transfer")
+        self.id.kind.actions().iter().copied().filter(move |action| is_open || *action == ActionKind::Transfer)
     }
 }
 
@@ -159,4 +161,16 @@ pub struct Leaver {
     pub principals: BTreeSet<PrincipalName>,
     /// Their entity.
     pub entity: Option<EntityId>,
+}
+
+words! {
+    /// What offboarding can do with an item.
+    ActionKind, "the action" {
+        /// Revokes it, or disables a user or an entity.
+        Revoke "revoke",
+        /// Pauses it.
+        Pause "pause",
+        /// Gives it a new owner.
+        Transfer "transfer",
+    }
 }

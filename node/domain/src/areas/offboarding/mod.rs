@@ -8,7 +8,7 @@ mod item;
 mod state;
 
 pub use command::{Action, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand};
-pub use item::{Item, ItemId, ItemKind, Leaver};
+pub use item::{ActionKind, Item, ItemId, ItemKind, Leaver};
 pub use state::{Offboarding, OffboardingRow, OwnerState, Ownership};
 
 /// The most items that one inventory lists.

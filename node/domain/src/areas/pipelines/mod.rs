@@ -13,5 +13,5 @@ pub use command::{PipelinesCommand, PipelinesSystemCommand};
 pub use event::{PipelinesEvent, RunStep};
 pub use pipeline::{PRINCIPAL_PREFIX, Pipeline};
 pub use provider::{Claims, Provider};
-pub use run::{Deployment, DeploymentResult, Outcome, RUNS_FOLDER, Run, RunEnd, run_path};
+pub use run::{Deployment, DeploymentResult, Outcome, RUNS_FOLDER, Run, RunEnd, RunState, run_path};
 pub use state::{Pipelines, PipelinesRow};

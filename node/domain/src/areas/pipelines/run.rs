@@ -91,13 +91,25 @@ pub struct Run {
 }
 
 impl Run {
-    /// `running`, `held` or `ended`.
+    /// How far it has come.
     #[must_use]
-    pub fn state(&self) -> &'static str {
+    pub fn state(&self) -> RunState {
         match (self.end, self.revoked) {
-            (None, _) => "running",
-            (Some(_), None) => "held",
-            (Some(_), Some(_)) => "ended",
+            (None, _) => RunState::Running,
+            (Some(_), None) => RunState::Held,
+            (Some(_), Some(_)) => RunState::Ended,
         }
+    }
+}
+
+words! {
+    /// The state of a run. It is derived, not stored.
+    RunState, "the state" {
+        /// Its job is running.
+        Running "running",
+        /// Its job has finished, but it still has read access.
+        Held "held",
+        /// Its access is revoked.
+        Ended "ended",
     }
 }

@@ -4,7 +4,7 @@ use super::{consequences, rules};
 use crate::api::rotation::warnings;
 use crate::api::{admin_requests, people};
 use node_core::status::Refused;
-use node_domain::areas::changes::{Change, ChangeItem, ChangeRequest, ChangeRule, Outcome, Step};
+use node_domain::areas::changes::{Change, ChangeItem, ChangeRequest, ChangeRule, Outcome, RequestStep, Step};
 use node_domain::command::Selection;
 use node_domain::guard::DifferenceKind;
 use node_domain::ids::EnvironmentName;
@@ -129,9 +129,9 @@ pub(super) fn with_approvers(state: &State, request: &ChangeRequest, mut message
     message
 }
 
-fn action(action: &str, refusal: Option<Rejection>) -> v1::RequestAction {
+fn action(action: RequestStep, refusal: Option<Rejection>) -> v1::RequestAction {
     let why_not = refusal.clone().map(|refusal| Refused::from(refusal).to_string()).unwrap_or_default();
-    v1::RequestAction { action: action.to_owned(), allowed: refusal.is_none(), why_not }
+    v1::RequestAction { action: action.word().to_owned(), allowed: refusal.is_none(), why_not }
 }
 
 fn item(

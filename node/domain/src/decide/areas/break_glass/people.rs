@@ -1,7 +1,7 @@
 //! Who may see a profile or a request, and which tokens prove that a person is calling.
 
 use super::{approvals, grants, readiness, requests};
-use crate::areas::break_glass::{Incident, Profile, Requester, profile_path};
+use crate::areas::break_glass::{Incident, NextStep, Profile, Requester, profile_path};
 use crate::decide::{Context, RequestContext};
 use crate::policy::{AccessContext, Capability};
 use crate::rejection::Rejection;
@@ -22,18 +22,18 @@ impl State {
         is_own(self, incident, access.token) || self.oversees(access, &incident.request.profile)
     }
 
-    /// The steps that the caller could take now: `approve`, `deny`, `withdraw`, `activate`, `end`, `review`.
+    /// The steps that the caller could take now.
     #[must_use]
-    pub fn break_glass_actions(&self, access: &AccessContext<'_>, incident: &Incident) -> Vec<&'static str> {
+    pub fn break_glass_actions(&self, access: &AccessContext<'_>, incident: &Incident) -> Vec<NextStep> {
         let context = Context { address: access.address, clock: access.clock, ..Context::at(access.now) };
         let ctx = &RequestContext { state: self, context: &context, token: &Arc::new(access.token.clone()) };
         let steps = [
-            ("approve", approvals::check_approve(ctx, incident).is_ok()),
-            ("deny", approvals::check_deny(ctx, incident).is_ok()),
-            ("withdraw", requests::check_withdraw(ctx, incident).is_ok()),
-            ("activate", grants::check_activate(ctx, incident).is_ok()),
-            ("end", grants::check_end(ctx, incident).is_ok()),
-            ("review", grants::check_review(ctx, incident).is_ok()),
+            (NextStep::Approve, approvals::check_approve(ctx, incident).is_ok()),
+            (NextStep::Deny, approvals::check_deny(ctx, incident).is_ok()),
+            (NextStep::Withdraw, requests::check_withdraw(ctx, incident).is_ok()),
+            (NextStep::Activate, grants::check_activate(ctx, incident).is_ok()),
+            (NextStep::End, grants::check_end(ctx, incident).is_ok()),
+            (NextStep::Review, grants::check_review(ctx, incident).is_ok()),
         ];
         steps.into_iter().filter_map(|(step, is_allowed)| is_allowed.then_some(step)).collect()
     }

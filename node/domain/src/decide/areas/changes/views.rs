@@ -1,7 +1,7 @@
 //! What a caller is shown of rules and requests. The actions come from the checks that decide them, so the two cannot drift apart.
 
 use super::{approvers, kinds, requests, rules};
-use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangeStatus};
+use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangeStatus, RequestStep};
 use crate::decide::eligibility::{Approvers, Headcount, approving_rules, is_root_token};
 use crate::decide::{Approvals, Context, RequestContext};
 use crate::ids::{PrincipalName, Stamp};
@@ -20,20 +20,20 @@ impl State {
 
     /// Each action on an open request, with the refusal that the caller would get.
     #[must_use]
-    pub fn change_actions(&self, access: &AccessContext<'_>, request: &ChangeRequest) -> Vec<(&'static str, Option<Rejection>)> {
+    pub fn change_actions(&self, access: &AccessContext<'_>, request: &ChangeRequest) -> Vec<(RequestStep, Option<Rejection>)> {
         if !request.is_open(access.now) {
             return Vec::new();
         }
         self.as_caller(access, |ctx| {
             let mut actions = vec![
-                ("approve", requests::approve(ctx, request).err()),
-                ("reject", requests::reject(ctx, request, "").err()),
-                ("cancel", requests::cancel(ctx, request).err()),
-                ("apply", requests::check_applicable(ctx, request).err()),
+                (RequestStep::Approve, requests::approve(ctx, request).err()),
+                (RequestStep::Reject, requests::reject(ctx, request, "").err()),
+                (RequestStep::Cancel, requests::cancel(ctx, request).err()),
+                (RequestStep::Apply, requests::check_applicable(ctx, request).err()),
             ];
             if self.restricting_grant(&ctx.token.accessor).is_some() {
                 for (action, refusal) in &mut actions {
-                    *refusal = Some(requests::denied(ctx, request, action, "use your own login, not a break-glass grant"));
+                    *refusal = Some(requests::denied(ctx, request, action.word(), "use your own login, not a break-glass grant"));
                 }
             }
             actions

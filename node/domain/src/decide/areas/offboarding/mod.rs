@@ -38,7 +38,7 @@ pub(super) fn system_command(_state: &State, _context: &Context, system_command:
 fn apply(ctx: &RequestContext<'_>, name: &PrincipalName, id: &ItemId, action: &Action) -> Events {
     let state = ctx.state;
     let person = ctx.state.leaver(name);
-    if !id.kind.actions().contains(&action.word()) {
+    if !id.kind.actions().contains(&action.kind()) {
         let action = action.word();
         let kind = id.kind.word();
         return Err(Rejection::invalid(format!("cannot {action} an item of the kind {kind}: the inventory lists its actions")));

@@ -91,5 +91,5 @@ fn valid_token<'a>(state: &'a State, run: &Run, now: Stamp) -> Option<&'a Token>
 }
 
 fn wrong_state(run: &Run, expected: &str) -> Rejection {
-    Rejection::invalid(format!("pipeline run {} is {}, not {expected}", run.id, run.state()))
+    Rejection::invalid(format!("pipeline run {} is {}, not {expected}", run.id, run.state().word()))
 }

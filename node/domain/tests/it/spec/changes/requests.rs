@@ -14,7 +14,7 @@ fn has_value(world: &World) -> bool {
 fn allowed(world: &World, who: &str) -> Vec<&'static str> {
     let asking = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
     let actions = world.state.change_actions(&asking, newest(world));
-    actions.into_iter().filter(|(_, refusal)| refusal.is_none()).map(|(action, _)| action).collect()
+    actions.into_iter().filter(|(_, refusal)| refusal.is_none()).map(|(action, _)| action.word()).collect()
 }
 
 #[test]

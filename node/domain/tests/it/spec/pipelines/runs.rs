@@ -16,7 +16,7 @@ fn renew() -> Request {
 }
 
 fn summary(world: &World) -> (&'static str, Option<Outcome>) {
-    (newest(world).state(), newest(world).end.map(|end| end.outcome))
+    (newest(world).state().word(), newest(world).end.map(|end| end.outcome))
 }
 
 #[test]
