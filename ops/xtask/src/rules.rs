@@ -10,6 +10,7 @@ mod messages;
 mod naming;
 mod order;
 mod places;
+mod rejections;
 mod secrecy;
 mod size;
 mod tuples;
@@ -36,6 +37,7 @@ pub(crate) const ALL: &[Rule] = &[
     Rule { name: "tuples", purpose: "one name per binding, no tuple parameters", check: tuples::check },
     Rule { name: "naming", purpose: "no utils, no handle_, do_, get_", check: naming::check },
     Rule { name: "vocabulary", purpose: "names use standard terms, not retired words", check: vocabulary::check },
+    Rule { name: "rejections", purpose: "code asks a rejection for its kind or reason", check: rejections::check },
     Rule { name: "secrecy", purpose: "types that hold secrets are not printable", check: secrecy::check },
     Rule { name: "messages", purpose: "no search in the text of our own errors, alerts or hints", check: messages::check },
     Rule {

@@ -351,9 +351,9 @@ impl ServiceContext {
 /// Removes the actual length from a size error, because a caller may patch without read permission.
 fn without_length(rejection: Rejection) -> Rejection {
     let max = limits::VALUE_BYTES_MAX;
-    match rejection {
-        Rejection::Limit(_) => Rejection::Limit(format!("with these fields the value has more than {max} bytes")),
-        other => other,
+    match rejection.kind() {
+        RejectionKind::Limit => Rejection::Limit(format!("with these fields the value has more than {max} bytes")),
+        _ => rejection,
     }
 }
 
