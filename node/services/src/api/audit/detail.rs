@@ -10,7 +10,7 @@ use node_domain::areas::changes::{Change, ChangesEvent};
 use node_domain::areas::pki::PkiEvent;
 use node_domain::operation::Operation;
 use node_domain::policy::Rule;
-use node_domain::{Event, role_ids};
+use node_domain::{Event, Rejection, role_ids};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use serde_json::{Map, Value, json};
@@ -63,10 +63,10 @@ pub(super) fn to_json(leaf: &Leaf<'_>) -> String {
     if text.len() > BYTES_MAX { json!({ "omitted_bytes": text.len() }).to_string() } else { text }
 }
 
-/// Returns the code of a refusal. It is empty for other records, and for an event that this release cannot decode.
+/// Returns the code that a refusal was recorded with. It is empty for other records, and for refusals from before codes existed.
 pub(super) fn reason_code(leaf: &Leaf<'_>) -> String {
     match (leaf.outcome != Outcome::Done).then(|| codec::decode::<Event>(Kind::Event, leaf.detail)) {
-        Some(Ok(Event::Refused { rejection, .. })) => rejection.code().to_owned(),
+        Some(Ok(Event::Refused { rejection: Rejection::Recorded(recorded), .. })) => recorded.code,
         _ => String::new(),
     }
 }

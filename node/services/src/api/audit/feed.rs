@@ -77,13 +77,15 @@ fn to_feed_record(stored: &StoredRecord, cluster: &str) -> Result<FeedRecord, Re
         "version": record.version,
         "outcome": record.outcome,
         "reason": record.reason,
-        "reason_code": record.reason_code,
         "request_id": uuid::Uuid::from_slice(&record.request_id).ok().map(|id| id.to_string()),
         "secret_id": record.secret_id,
         "accessor": record.accessor,
         "policies": record.policies,
         "chain": hex::encode(&stored.chain),
     });
+    if !record.reason_code.is_empty() {
+        document["reason_code"] = record.reason_code.into();
+    }
     if let Ok(detail) = serde_json::from_str::<Value>(&record.detail) {
         document["detail"] = detail;
     }
