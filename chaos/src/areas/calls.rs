@@ -116,6 +116,7 @@ mod tests {
             endpoint,
             attempts: 1,
             outcome_unknown: false,
+            details: Box::default(),
         })
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use prost::Message;
 use proto::v1::{self, get_many_result};
+use proto_reason::Reason;
 use tokio::sync::Semaphore;
 use tonic::Code;
 use uuid::Uuid;
@@ -131,7 +132,7 @@ impl Secrets<'_> {
         let client = self.0.with_request_id(Uuid::now_v7());
         let without_wait = client.with_rate_limit_timeout(Duration::ZERO);
         let first = match without_wait.secrets().put(request.clone()).await {
-            Err(error) if error.code == Code::ResourceExhausted && retry::is_rate_limit(&error.message) => error,
+            Err(error) if retry::is_rate_limit(&error.details) => error,
             result => return result,
         };
         let _permit = rate_limited.acquire().await;
@@ -149,7 +150,7 @@ pub fn write_concurrency(sizes_bytes: impl Iterator<Item = usize>) -> usize {
 /// Whether the values exceed one response, or what a slow link carries before the deadline.
 fn is_too_large(error: &ClientError, count: usize) -> bool {
     match error.code {
-        Code::ResourceExhausted => count > 1 && error.message.contains("fewer") && !retry::is_rate_limit(&error.message),
+        Code::ResourceExhausted => count > 1 && matches!(error.reason(), Some(Reason::ResponseTooLarge { .. })),
         Code::DeadlineExceeded => count > BATCH_ITEMS_MAX / BATCH_PARTS,
         _ => false,
     }
@@ -159,6 +160,10 @@ fn into_result(result: v1::GetManyResult) -> Result<v1::GetResponse, v1::Refusal
     match result.result {
         Some(get_many_result::Result::Found(found)) => Ok(found),
         Some(get_many_result::Result::Refused(refusal)) => Err(refusal),
-        None => Err(v1::Refusal { code: Code::Internal as i32, message: "the node returned an empty response".to_owned() }),
+        None => Err(v1::Refusal {
+            code: Code::Internal as i32,
+            message: "the node returned an empty response".to_owned(),
+            ..Default::default()
+        }),
     }
 }

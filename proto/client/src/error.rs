@@ -1,9 +1,14 @@
 //! The error type of client calls.
 
-use tonic::{Code, Status, metadata::MetadataMap};
+use proto_reason::{Fields, Reason};
+use tonic::{Code, Status};
 use uuid::Uuid;
 
-use crate::{error_text, retry};
+use crate::{
+    details::{ErrorDetails, metadata_text},
+    error_text::{self, TransportFailure},
+    retry,
+};
 
 /// A failed call: refused by the cluster, or not answered.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -15,8 +20,8 @@ pub struct ClientError {
     pub message: String,
     /// The cluster's suggested fix, if any (metadata `holdfast-hint`).
     pub hint: Option<String>,
-    /// The exact cause, such as `missing-policy`, or else the error code, such as `not-found`. It is for choosing advice, and may change
-    /// between releases.
+    /// The exact cause, such as `missing-policy`, or else the error code, such as `not-found`. It may change between releases: act on
+    /// [`reason`](ClientError::reason) instead.
     pub case: Option<Box<str>>,
     /// The call's request id, as recorded in the journal (audit log).
     pub request_id: Uuid,
@@ -26,9 +31,29 @@ pub struct ClientError {
     pub attempts: u32,
     /// The call may have taken effect, or still may. Retry with the same request id to find out.
     pub outcome_unknown: bool,
+    /// The code and the fields. They are boxed to keep `Result`s small.
+    pub details: Box<ErrorDetails>,
 }
 
 impl ClientError {
+    /// The typed reason, if the cluster gave one that is in this release's table.
+    #[must_use]
+    pub fn reason(&self) -> Option<Reason> {
+        self.details.reason()
+    }
+
+    /// The stable code: that of a [`Reason`], such as `secret-version`, or else a broader word, such as `not-found`.
+    #[must_use]
+    pub fn reason_code(&self) -> Option<&str> {
+        self.details.reason_code()
+    }
+
+    /// The fields of the reason by name.
+    #[must_use]
+    pub fn fields(&self) -> &Fields {
+        self.details.fields()
+    }
+
     pub(crate) fn from_status(status: &Status, request_id: Uuid, endpoint: &str, attempts: u32) -> ClientError {
         if retry::is_truncated(status) {
             let unavailable = Status::unavailable("the connection broke before the response was complete");
@@ -43,9 +68,11 @@ impl ClientError {
             Code::Unknown | Code::Internal | Code::Cancelled if cause.is_some() => Code::Unavailable,
             code => code,
         };
-        let case = match cause {
-            Some(_) if error_text::is_unknown_ca(&message) => Some("unknown-ca".to_owned()),
-            Some(cause) => error_text::is_certificate_error(cause).then(|| "certificate".to_owned()),
+        let transport = cause.map(|cause| TransportFailure::of(cause, endpoint));
+        let case = match transport {
+            Some(TransportFailure::UnknownCa) => Some("unknown-ca".to_owned()),
+            Some(TransportFailure::Certificate) => Some("certificate".to_owned()),
+            Some(TransportFailure::Other) => None,
             None => {
                 metadata_text(status.metadata(), "holdfast-case").or_else(|| metadata_text(status.metadata(), "holdfast-reason"))
             }
@@ -59,10 +86,7 @@ impl ClientError {
             endpoint: endpoint.to_owned(),
             attempts,
             outcome_unknown: retry::is_outcome_unknown(status),
+            details: Box::new(transport.map_or_else(|| ErrorDetails::from_status(status), ErrorDetails::from_transport)),
         }
     }
-}
-
-fn metadata_text(metadata: &MetadataMap, name: &str) -> Option<String> {
-    metadata.get(name).and_then(|value| value.to_str().ok()).map(str::to_owned)
 }

@@ -1,11 +1,41 @@
 //! Turns low-level socket, DNS and TLS errors into messages for users.
 
-use std::error::Error;
+use std::{error::Error, io};
 
-use crate::{config::error_chain, ping_timeout::UNRESPONSIVE};
+use crate::{config::error_chain, ping_timeout::UNRESPONSIVE, proxy::NoRoute};
 
-/// The prefix of a combined proxy and direct failure, which is already reworded.
-pub(crate) const THROUGH_PROXY: &str = "through the proxy in";
+/// Why no node answered, as far as callers act on that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TransportFailure {
+    /// The server's certificate is not signed by a CA that the client trusts.
+    UnknownCa,
+    /// One side rejected the other's certificate for another reason.
+    Certificate,
+    /// Any other failure, such as a refused or broken connection.
+    Other,
+}
+
+impl TransportFailure {
+    /// Classifies the transport failure of a request to `endpoint`.
+    #[must_use]
+    pub fn of(cause: &dyn Error, endpoint: &str) -> TransportFailure {
+        let is_unknown_ca = match find_no_route(cause) {
+            Some(no_route) => no_route.is_unknown_ca,
+            None => !endpoint.starts_with("http://") && find_cause(cause).is_some_and(|(patterns, _)| patterns == UNKNOWN_CA),
+        };
+        if is_unknown_ca {
+            TransportFailure::UnknownCa
+        } else if is_certificate_error(cause) {
+            TransportFailure::Certificate
+        } else {
+            TransportFailure::Other
+        }
+    }
+}
+
+/// How rustls reports an unknown CA. The CA of another kit has the same name, so its signature is what fails.
+const UNKNOWN_CA: &[&str] = &["unknownissuer", "badsignature"];
 
 /// Lowercase substrings of library errors, and the message for them. The first match wins.
 const CAUSES: [(&[&str], &str); 19] = [
@@ -18,7 +48,7 @@ const CAUSES: [(&[&str], &str); 19] = [
     (&["lookup of the name got no answer"], "the DNS lookup timed out: check this machine's DNS servers"),
     (&["failed to lookup address", "dns error"], "the host name could not be resolved"),
     (&["unreachable", "no route to host"], "there is no network route to the host"),
-    (&["unknownissuer", "badsignature"], "the server's certificate is not signed by the CA in the CA file"),
+    (UNKNOWN_CA, "the server's certificate is not signed by the CA in the CA file"),
     (
         &["notvalidforname", "not valid for name"],
         "the server's certificate is not valid for this host name: `holdfastd kit --renew --name` adds a name",
@@ -40,12 +70,11 @@ const CAUSES: [(&[&str], &str); 19] = [
 #[must_use]
 pub fn of(cause: &dyn Error, endpoint: &str) -> String {
     let original = error_chain(cause);
-    let lower = original.to_ascii_lowercase();
-    let known = CAUSES.iter().find(|(patterns, _)| patterns.iter().any(|pattern| lower.contains(pattern)));
-    match known {
-        _ if original.contains(THROUGH_PROXY) => original,
+    match find_cause(cause) {
+        // Its two causes are already reworded.
+        _ if find_no_route(cause).is_some() => original,
         Some((patterns, message)) if !endpoint.starts_with("http://") || patterns[0] == "connection refused" => {
-            (*message).to_owned()
+            message.to_owned()
         }
         // A TLS port answers plain HTTP with a TLS alert, or not at all.
         _ if endpoint.starts_with("http://") => "it does not speak plain HTTP: write https:// instead of http://".to_owned(),
@@ -59,8 +88,15 @@ pub(crate) fn is_certificate_error(cause: &dyn Error) -> bool {
     ["certificate", "alert: unknownca"].iter().any(|pattern| original.contains(pattern))
 }
 
-/// Whether this crate's description of a failed connection is that of an unknown CA.
-#[must_use]
-pub fn is_unknown_ca(description: &str) -> bool {
-    description.contains("the server's certificate is not signed by")
+fn find_cause(cause: &dyn Error) -> Option<(&'static [&'static str], &'static str)> {
+    let lower = error_chain(cause).to_ascii_lowercase();
+    CAUSES.into_iter().find(|(patterns, _)| patterns.iter().any(|pattern| lower.contains(pattern)))
+}
+
+fn find_no_route(cause: &dyn Error) -> Option<&NoRoute> {
+    std::iter::successors(cause.source(), |&error| error.source()).find_map(|error| {
+        // The `source` of an I/O error skips the error that it wraps.
+        let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
+        error.downcast_ref::<NoRoute>().or_else(|| wrapped?.downcast_ref::<NoRoute>())
+    })
 }

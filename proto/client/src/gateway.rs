@@ -15,7 +15,7 @@ use tonic::{
 };
 use tower::Service;
 
-use crate::retry::OUTCOME_UNKNOWN;
+use crate::{legacy_text, retry::OUTCOME_UNKNOWN};
 
 /// The methods that applications need to keep receiving secrets. Every release implements them and adds `holdfast-reason` to its
 /// denials, so a denial without Holdfast metadata comes from a proxy.
@@ -32,8 +32,6 @@ const DELIVERY_METHODS: [&str; 11] = [
     "Credentials/Create",
     "Leases/Renew",
 ];
-/// The message prefix of the only denial that a node sends without `holdfast-reason`: for a large request without a valid token.
-const NO_VALID_TOKEN: &str = "no valid token was given";
 
 type Filter = fn(Response<Body>) -> Response<Body>;
 
@@ -83,7 +81,7 @@ fn map_page_or_status(response: Response<Body>) -> Response<Body> {
         && !headers.keys().any(|name| name.as_str().starts_with("holdfast-"))
         && let Some(status) = Status::from_header_map(headers)
         && matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied | Code::Unimplemented)
-        && !status.message().starts_with(NO_VALID_TOKEN)
+        && !legacy_text::is_unauthenticated_too_large(status.message())
     {
         return not_from_a_node(&format!("gRPC status {:?}", status.code())).into_http();
     }

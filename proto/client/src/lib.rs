@@ -28,10 +28,12 @@ mod client;
 mod cloud_login;
 mod config;
 mod connection;
+mod details;
 mod dns;
 mod error;
 mod error_text;
 mod gateway;
+mod legacy_text;
 mod link_speed;
 mod node_choice;
 mod ping_finder;
@@ -47,6 +49,7 @@ mod timelines;
 
 pub use proto::{Timeline, v1};
 pub use proto_cloud::{Cloud, IdentityError};
+pub use proto_reason::{Access, CODE_METADATA, Fields, Kind, Reason};
 pub use proxy::has_fallback_proxy;
 
 pub use crate::{
@@ -54,9 +57,11 @@ pub use crate::{
     client::{Client, Credentials, EditObserver, Service},
     cloud_login::{CloudLogin, CloudLoginError},
     config::{ClientConfig, ConfigError, Identity, Token},
+    details::ErrorDetails,
     error::ClientError,
-    error_text::{is_unknown_ca, of as describe_failure},
-    retry::{Attempt, names_overload, with_retries},
+    error_text::{TransportFailure, of as describe_failure},
+    legacy_text::{is_unknown_ca, names_overload},
+    retry::{Attempt, is_overload_code, with_retries},
     services::*,
     streams::{Answers, ReadStream},
     timelines::KnownTimelines,

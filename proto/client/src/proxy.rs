@@ -14,7 +14,20 @@ use tokio::net::TcpStream;
 use tonic::transport::Uri;
 use tower::{BoxError, Service};
 
-use crate::{config::is_loopback, dns::Names, error_text};
+use crate::{
+    config::is_loopback,
+    dns::Names,
+    error_text::{self, TransportFailure},
+};
+
+/// Neither the proxy nor a direct connection reached a node.
+#[derive(Debug, thiserror::Error)]
+#[error("{description}")]
+pub(crate) struct NoRoute {
+    description: String,
+    /// Whether one of the routes led to a server with a certificate from an unknown CA.
+    pub(crate) is_unknown_ca: bool,
+}
 
 /// The proxy for one node.
 #[derive(Clone)]
@@ -47,10 +60,13 @@ impl Proxy {
     /// The error for a node that neither route reached.
     pub(crate) fn unreachable(&self, proxied: &dyn Error, direct: &dyn Error) -> BoxError {
         let host = self.intercept.uri().host().unwrap_or_default();
+        let is_unknown_ca = TransportFailure::of(proxied, "") == TransportFailure::UnknownCa
+            || TransportFailure::of(direct, "") == TransportFailure::UnknownCa;
         let proxied = error_text::of(proxied, "");
         let direct = error_text::of(direct, "");
         let variable = if self.is_preferred { "HOLDFAST_PROXY" } else { "HTTPS_PROXY" };
-        format!("{} {variable} ({host}): {proxied}; directly: {direct}", error_text::THROUGH_PROXY).into()
+        let description = format!("through the proxy in {variable} ({host}): {proxied}; directly: {direct}");
+        Box::new(NoRoute { description, is_unknown_ca })
     }
 }
 

@@ -5,9 +5,12 @@
 
 use std::{error::Error, time::Duration};
 
+use proto_reason::Reason;
 use proto_time::Backoff;
 use tonic::{Code, Status, TimeoutExpired};
 use uuid::Uuid;
+
+use crate::details::ErrorDetails;
 
 /// A metadata entry with which a server marks a status.
 #[derive(Clone, Copy)]
@@ -25,14 +28,6 @@ pub(crate) const OUTCOME_UNKNOWN: MetadataFlag = MetadataFlag { name: "holdfast-
 /// Response metadata: this node accepts no calls, but another one does.
 const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
 const RETRY_AFTER: &str = "retry-after-ms";
-/// Substrings of the messages that report overload during a login. Matched by text, because most have the same status code as a
-/// limit on failed logins. Only older releases send the last one.
-const OVERLOAD_MESSAGES: [&str; 4] = [
-    "too busy to verify the login",
-    "too many passwords at once",
-    "too many unauthenticated requests are in progress",
-    "password checks from your address",
-];
 const RETRY: Backoff = Backoff::from_millis(20, 500).with_jitter(|| Uuid::new_v4().as_bytes()[0]);
 
 /// The outcome of one attempt of [`with_retries`].
@@ -64,28 +59,30 @@ pub(crate) fn is_retryable(status: &Status) -> bool {
         Code::Unavailable | Code::Unknown => !has_metadata(status, RETRY_LATER),
         // A connection that breaks during a call surfaces as either code, with the cause as its source.
         Code::Internal | Code::Cancelled => status.source().is_some() || is_truncated(status),
-        Code::ResourceExhausted if names_overload(status.message()) => true,
+        Code::ResourceExhausted if ErrorDetails::from_status(status).reason_code().is_some_and(is_overload_code) => true,
         _ => has_metadata(status, RETRY_SAME_ID),
     }
 }
 
-/// Whether an error says that a node or an identity provider was too busy for a login. Unlike a failed login, that is safe to repeat.
+/// Whether an error's code says that a node or an identity provider was too busy for a login. Unlike a failed login, that is safe to
+/// repeat. The Vault API sends the code in the header [`CODE_METADATA`](crate::CODE_METADATA).
 #[must_use]
-pub fn names_overload(message: &str) -> bool {
-    OVERLOAD_MESSAGES.iter().any(|text| message.contains(text))
+pub fn is_overload_code(code: &str) -> bool {
+    let overloads = [Reason::LoginOverload {}, Reason::PasswordOverload { retry_ms: 0 }, Reason::UnauthenticatedOverload {}];
+    overloads.iter().any(|reason| reason.code() == code)
 }
 
 /// The wait before attempt `attempt`, if the call exceeded a request rate limit. The backoff spreads out concurrent calls.
 ///
-/// Protective measures and limits on failed logins have the same status, and a repeated login could lock its user out. Only the message,
-/// which is the same in every release, tells them apart.
+/// Protective measures and limits on failed logins have the same status, and a repeated login could lock its user out. Only the reason
+/// tells them apart.
 pub(crate) fn rate_limit_wait(status: &Status, attempt: u32) -> Option<Duration> {
     let milliseconds = status.metadata().get(RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
-    is_rate_limit(status.message()).then(|| Duration::from_millis(milliseconds) + delay(attempt))
+    is_rate_limit(&ErrorDetails::from_status(status)).then(|| Duration::from_millis(milliseconds) + delay(attempt))
 }
 
-pub(crate) fn is_rate_limit(message: &str) -> bool {
-    message.contains("the rate limit")
+pub(crate) fn is_rate_limit(details: &ErrorDetails) -> bool {
+    matches!(details.reason(), Some(Reason::RateLimit { .. }))
 }
 
 /// Whether a response ended without a status, as it does when the node behind a proxy fails. tonic has no type for this.

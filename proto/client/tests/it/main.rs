@@ -4,5 +4,6 @@
 
 mod config;
 mod failures;
+mod legacy_text;
 mod nodes;
 mod read_stream;

@@ -1,6 +1,7 @@
 //! The client against nodes that fail in the ways nodes fail, over real sockets.
 
 mod leader_hints;
+mod reasons;
 mod slow_links;
 mod timelines;
 

@@ -12,7 +12,11 @@ use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::{Code, Request, Response, Status, Streaming, transport::Server};
 
 /// Answers reads in pairs, the second first. `missing` is refused, and `cut` ends the stream.
-struct Backwards;
+#[derive(Default)]
+pub(crate) struct Backwards {
+    /// The error for a `GetMany` of several secrets.
+    pub(crate) batch_error: Option<Status>,
+}
 
 type Outbound<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -29,6 +33,13 @@ macro_rules! refused {
                 request: Request<Streaming<v1::GetStreamRequest>>,
             ) -> Result<Response<Self::GetStreamStream>, Status> {
                 Ok(Response::new(backwards(request.into_inner())))
+            }
+
+            async fn get_many(&self, request: Request<v1::GetManyRequest>) -> Result<Response<v1::GetManyResponse>, Status> {
+                match &self.batch_error {
+                    Some(status) if request.get_ref().items.len() > 1 => Err(status.clone()),
+                    _ => Ok(Response::new(v1::GetManyResponse::default())),
+                }
             }
 
             async fn watch_paths(&self, _: Request<v1::WatchPathsRequest>) -> Result<Response<Self::WatchPathsStream>, Status> {
@@ -50,7 +61,7 @@ macro_rules! refused {
 
 refused! {
     put(PutRequest) -> PutResponse, patch(PatchRequest) -> PutResponse, get(GetRequest) -> GetResponse,
-    get_many(GetManyRequest) -> GetManyResponse, set_metadata(SetMetadataRequest) -> SetMetadataResponse,
+    set_metadata(SetMetadataRequest) -> SetMetadataResponse,
     find_names(FindNamesRequest) -> ListResponse,
     list(ListRequest) -> ListResponse, search(SearchRequest) -> ListResponse, history(HistoryRequest) -> HistoryResponse,
     rollback(RollbackRequest) -> PutResponse, delete(VersionsRequest) -> VersionsResponse,
@@ -78,7 +89,11 @@ fn backwards(mut reads: Streaming<v1::GetStreamRequest>) -> Outbound<v1::GetStre
 fn answer(read: v1::GetStreamRequest) -> v1::GetStreamResponse {
     let path = read.get.unwrap().path;
     let result = if path == "missing" {
-        get_many_result::Result::Refused(v1::Refusal { code: Code::NotFound as i32, message: "nothing at missing".into() })
+        get_many_result::Result::Refused(v1::Refusal {
+            code: Code::NotFound as i32,
+            message: "nothing at missing".into(),
+            ..Default::default()
+        })
     } else {
         let value = v1::Value { kind: Some(v1::value::Kind::Bytes(path.into_bytes().into())) };
         get_many_result::Result::Found(v1::GetResponse { value: Some(value), ..Default::default() })
@@ -89,7 +104,7 @@ fn answer(read: v1::GetStreamRequest) -> v1::GetStreamResponse {
 async fn reads(window: usize) -> ReadStream {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let router = Server::builder().add_service(SecretsServer::new(Backwards));
+    let router = Server::builder().add_service(SecretsServer::new(Backwards::default()));
     tokio::spawn(router.serve_with_incoming(TcpListenerStream::new(listener)));
     let nobody = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let endpoints = [format!("http://{nobody}"), format!("http://{address}")];
