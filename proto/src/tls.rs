@@ -4,8 +4,8 @@
 
 /// The common name of every CA that a kit generates begins with this.
 pub const KIT_CA_NAME: &str = "holdfast cluster authority";
-/// The text by which a health indicator reports that the client-facing certificate was not issued by the kit. `cluster invite`
-/// matches on it.
+/// The text by which a health indicator reports that the client-facing certificate was not issued by the kit. The CLI up to
+/// 0.5.0 matches on it.
 pub const FROM_ANOTHER_CA: &str = "is from another CA";
 /// The client trusts only a kit's CA, and would reject the public certificate.
 pub const KIT_CA_HINT: &[u8] = b"holdfast-kit-ca";

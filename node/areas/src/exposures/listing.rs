@@ -101,6 +101,7 @@ fn recorded_entry(
     if is_unrevoked && !is_running && !state.is_revoked_by_rotation(location) {
         "no rotation will revoke the old value, so revoke it in the rotation target and sign it off"
             .clone_into(&mut entry.manual_reason);
+        entry.needs_proposal = Some(false);
     }
     v1::ExposedValue {
         revoked: status == CredentialStatus::Revoked,
@@ -125,6 +126,7 @@ fn entry(
     let stored = STORED_CREDENTIALS.into_iter().find(|(folder, _)| secret.path.as_str().starts_with(folder));
     let objection = objection.map(|why| stored.map_or(why, |(_, remedy)| remedy));
     let is_protected = state.is_rotation_protected(environment, secret);
+    let needs_proposal = Some(is_protected && objection.is_none());
     let objection =
         objection.or(is_protected.then_some("its folder is protected, so a new value needs `holdfast put --propose`"));
     v1::ExposedValue {
@@ -135,6 +137,7 @@ fn entry(
         detail,
         state: stage.to_string(),
         manual_reason: objection.or(is_pinned.then_some("someone has chosen to keep its value")).unwrap_or_default().to_owned(),
+        needs_proposal,
         ..Default::default()
     }
 }

@@ -71,6 +71,12 @@ impl Renewal {
         self.automatic.contains(&name)
     }
 
+    /// Whether this is a certificate for clients that another CA than the kit's issued.
+    #[must_use]
+    pub fn is_external(&self, name: &str) -> bool {
+        !self.is_automatic(name) && (name == PUBLIC || (name == CLIENT && self.from_kit == [PEER, CA]))
+    }
+
     /// Whether someone has to act: the certificate expires soon, or it is the CA and its replacement is unfinished.
     #[must_use]
     pub fn is_due(&self, name: &str, left: Validity) -> bool {
@@ -86,7 +92,7 @@ impl Renewal {
         match self.ca_step {
             Some(step) if name == CA => format!("{expires}; its replacement has reached the step {}", step.name()),
             _ if self.is_automatic(name) => format!("{expires}, and renews itself"),
-            _ if name == PUBLIC || (name == CLIENT && self.from_kit == [PEER, CA]) => format!("{expires}, and {FROM_ANOTHER_CA}"),
+            _ if self.is_external(name) => format!("{expires}, and {FROM_ANOTHER_CA}"),
             _ => expires,
         }
     }

@@ -99,6 +99,21 @@ impl State {
         })
     }
 
+    /// Whether a secret exists that the caller may update, in an environment that is not sealed. This reveals no more than the error
+    /// of a conditional write.
+    #[must_use]
+    pub fn may_overwrite(
+        &self,
+        access: &AccessContext<'_>,
+        environment: &EnvironmentName,
+        path: &crate::ids::SecretPath,
+    ) -> bool {
+        self.evaluate(access, Capability::Update, Some(environment), path.as_str()).is_allowed()
+            && self.check_unsealed_at(environment, path.as_str()).is_ok()
+            && self.check_protective_seal(Some(&access.token.accessor), environment, access.now).is_ok()
+            && self.environment(environment).is_ok_and(|found| found.secrets.contains_key(path))
+    }
+
     /// Whether [`State::evaluate`] could allow this at some time and from some address: conditions, and the constraints of Vault
     /// policies, are assumed to be in the token's favour.
     #[must_use]

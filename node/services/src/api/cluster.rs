@@ -209,6 +209,7 @@ impl ClusterService {
         } else {
             self.health.report().await.redacted()
         };
+        let has_external_certificate = Some(report.indicators.iter().any(|indicator| indicator.is_external_certificate));
         let indicators = report.indicators.into_iter().map(|indicator| v1::Indicator {
             name: indicator.name.to_owned(),
             status: indicator.status.word().to_owned(),
@@ -224,6 +225,7 @@ impl ClusterService {
             ready: report.ready,
             version: report.version.to_owned(),
             indicators: indicators.collect(),
+            has_external_certificate,
             missing_records: self.services.missing_records().map(|missing| missing.to_proto()),
         })
     }

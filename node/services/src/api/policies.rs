@@ -82,6 +82,12 @@ impl PoliciesService {
         let done = self.0.submit(&caller, &message, command).await?;
         let query = parsed?;
         let own_token = caller.token(&done.view)?.clone();
+        let may_overwrite = message.check_overwrite.then(|| match (&query.environment, convert::path(&message.path)) {
+            (Some(environment), Ok(path)) => {
+                done.view.state.may_overwrite(&caller.access(&done.view, &own_token), environment, &path)
+            }
+            _ => false,
+        });
         let view = done.view.clone();
         let request = caller.vault.clone();
         let clock = self.0.authn.clock.now();
@@ -101,7 +107,7 @@ impl PoliciesService {
             .iter()
             .map(|(token, explanation)| policy_rules::verdict_to_proto(&done.view.state, token, explanation))
             .collect();
-        Ok(v1::TestPolicyResponse { judgements: verdicts, policies })
+        Ok(v1::TestPolicyResponse { judgements: verdicts, policies, may_overwrite })
     }
 
     /// Tests many paths at once. The request is recorded as a single ordinary policy test, so that a leader of any release can

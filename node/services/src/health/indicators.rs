@@ -191,7 +191,7 @@ impl Observations {
                 _ if renewal.is_due(name, left) => with_renewal(warn(name, message)),
                 _ => pass(name, message),
             };
-            indicator.with_value(left.days, "days left")
+            Indicator { is_external_certificate: renewal.is_external(name), ..indicator.with_value(left.days, "days left") }
         });
         let revocations = revocations.map(|days| match days {
             days if days < 0.0 => warn(REVOCATIONS, describe_outdated_crl(days)).with_value(days, "days left"),
@@ -246,15 +246,25 @@ impl Observations {
 }
 
 pub fn pass(name: &'static str, message: String) -> Indicator {
-    Indicator { name, status: Grade::Pass, says: message, why: None, fix: None, kit_action: None, value: None, unit: "" }
+    Indicator {
+        name,
+        status: Grade::Pass,
+        says: message,
+        why: None,
+        fix: None,
+        kit_action: None,
+        value: None,
+        unit: "",
+        is_external_certificate: false,
+    }
 }
 
 pub fn warn(name: &'static str, message: String) -> Indicator {
-    Indicator { name, status: Grade::Warn, says: message, why: None, fix: None, kit_action: None, value: None, unit: "" }
+    Indicator { status: Grade::Warn, ..pass(name, message) }
 }
 
 pub fn fail(name: &'static str, message: impl Into<String>) -> Indicator {
-    Indicator { name, status: Grade::Fail, says: message.into(), why: None, fix: None, kit_action: None, value: None, unit: "" }
+    Indicator { status: Grade::Fail, ..pass(name, message.into()) }
 }
 
 impl Indicator {

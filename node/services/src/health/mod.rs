@@ -95,6 +95,9 @@ pub struct Indicator {
     pub(crate) value: Option<f64>,
     #[serde(skip_serializing_if = "str::is_empty")]
     pub(crate) unit: &'static str,
+    /// Whether it is about a certificate for clients that another CA than the kit's issued.
+    #[serde(skip)]
+    pub(crate) is_external_certificate: bool,
 }
 
 /// Adds indicators from outside this crate to a node's health.

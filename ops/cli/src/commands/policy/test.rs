@@ -130,6 +130,7 @@ impl AccessQuery {
             at_ms: self.at.unwrap_or(0),
             mfa: self.mfa.then_some(true),
             token_age_ms: self.token_age,
+            check_overwrite: false,
         };
         client.policies().test(request).await.context(|| action)
     }
