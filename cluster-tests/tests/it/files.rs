@@ -198,4 +198,27 @@ async fn an_import_writes_only_what_is_new_and_a_dry_run_says_what() {
     assert!(desk.does(&["--token-file", &token, "import", &file, "--prefix", "app", "--overwrite"]).contains("2 written"));
     let denied = desk.says(&["audit", "query", "--actor", "ci/writer", "--outcome", "denied", "-o", "json"]);
     assert_eq!(serde_json::from_str::<Value>(&denied).unwrap()["records"], json!([]));
+
+    a_writer_who_may_not_list_overwrites_a_path_like_a_mistyped_environment(&desk);
+}
+
+fn a_writer_who_may_not_list_overwrites_a_path_like_a_mistyped_environment(desk: &Desk) {
+    let put = |token: &str, path: &str| desk.given("a value", &["--token-file", token, "put", path]).0;
+    let token_with = |name: &str, rule: &str| {
+        let file = desk.file(name).display().to_string();
+        desk.does(&["policy", "put", name, "--allow", rule]);
+        desk.does(&["token", "create", &format!("ci/{name}"), "--policy", name, "--ttl", "1h", "--out", &file]);
+        file
+    };
+    let updater = token_with("updater", "development:*:create,update");
+    let creator = token_with("creator", "development:*:create");
+    assert_eq!(put(&updater, "development:develop:old"), Some(0));
+    assert_eq!(put(&updater, "develop:old"), Some(0));
+    assert_eq!(put(&updater, "develop:new"), Some(3));
+    assert_eq!(put(&creator, "develop:old"), Some(3), "without `update`, it looks like a path that does not exist");
+
+    let writes = desk.says(&["audit", "query", "--actor", "ci/updater", "--operation", "secret.put", "-o", "json"]);
+    let writes: Value = serde_json::from_str(&writes).unwrap();
+    let outcomes: Vec<_> = writes["records"].as_array().unwrap().iter().map(|record| record["outcome"].as_str()).collect();
+    assert_eq!(outcomes, [Some("done"); 2]);
 }

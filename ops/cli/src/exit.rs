@@ -4,7 +4,7 @@ pub(crate) mod cause;
 
 use std::{fmt, io};
 
-use proto_client::{ClientError, CloudLoginError, ConfigError, IdentityError};
+use proto_client::{ClientError, CloudLoginError, ConfigError, IdentityError, Reason};
 use tonic::Code;
 
 pub(crate) use self::cause::Cause;
@@ -92,6 +92,8 @@ pub(crate) struct Failure {
     what: String,
     why: String,
     cause: Cause,
+    /// The typed reason, if a server gave one.
+    reason: Option<Box<Reason>>,
     /// Overrides the default advice of `cause`.
     hint: Option<String>,
     /// Print nothing: the failure was already reported, or the output pipe is closed.
@@ -100,7 +102,7 @@ pub(crate) struct Failure {
 
 impl Failure {
     pub(crate) fn new(exit: Exit, what: impl Into<String>, why: impl Into<String>) -> Failure {
-        Failure { exit, what: what.into(), why: why.into(), cause: Cause::Other, hint: None, silent: false }
+        Failure { exit, what: what.into(), why: why.into(), cause: Cause::Other, reason: None, hint: None, silent: false }
     }
 
     /// The command line or a setting is wrong.
@@ -126,6 +128,10 @@ impl Failure {
 
     pub(crate) fn cause(&self) -> &Cause {
         &self.cause
+    }
+
+    pub(crate) fn reason(&self) -> Option<&Reason> {
+        self.reason.as_deref()
     }
 
     pub(crate) fn caused_by(self, cause: Cause) -> Failure {
@@ -238,6 +244,7 @@ impl Failure {
         let exit = Exit::from_code(error.code);
         let why = format!("{} (request {}, node {})", error.message, error.request_id, error.endpoint);
         let failure = Failure::new(exit, format!("cannot {what}"), why).caused_by(Cause::from_rpc(error));
+        let failure = Failure { reason: error.reason().map(Box::new), ..failure };
         match &error.hint {
             Some(hint) => failure.hint(hint.clone()),
             None => failure,

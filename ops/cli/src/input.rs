@@ -23,7 +23,7 @@ use crate::{
         node::{Kind, Node},
         text,
     },
-    exit::Failure,
+    exit::{Cause, Failure},
     output::{Output, mask::sanitize},
     value::Plain,
 };
@@ -32,8 +32,6 @@ use crate::{
 const VALUE_BYTES_MAX: u64 = 1 << 20;
 /// The maximum size of a document with many values.
 pub(crate) const DOCUMENT_BYTES_MAX: u64 = 256 << 20;
-/// Why a command without a source got no value.
-pub(crate) const EMPTY_PIPE: &str = "there is no terminal, and standard input is empty";
 
 /// One `-`, `@file`, `name=-`, `name=@file` or `name=?` of a command line.
 #[derive(Debug, PartialEq, Eq)]
@@ -260,7 +258,8 @@ pub(crate) fn read_value(arguments: &[String], as_json: bool, out: &Output) -> R
 fn read_piped() -> Result<Zeroizing<Vec<u8>>, Failure> {
     Some(Source::Stdin.read("value")?).filter(|bytes| !bytes.is_empty()).ok_or_else(|| {
         let hint = "pipe the value in, or give @FILE; to store an empty value, give -";
-        Failure::usage("no value was given", EMPTY_PIPE, hint)
+        Failure::usage("no value was given", "there is no terminal, and standard input is empty", hint)
+            .caused_by(Cause::EmptyPipe)
     })
 }
 

@@ -20,6 +20,7 @@ mod help;
 mod http_client;
 mod input;
 mod journal;
+mod legacy_text;
 mod masking;
 mod node_files;
 mod nodes;

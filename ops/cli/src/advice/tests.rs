@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use clap::error::ErrorKind;
+use proto_client::{Access, Reason};
 
 use super::*;
 use crate::{
@@ -10,20 +11,31 @@ use crate::{
     exit::{Exit, cause::LIST_COMMANDS},
 };
 
+fn missing(kind: &str) -> Reason {
+    Reason::Missing { kind: kind.to_owned(), name: "dev".to_owned() }
+}
+
 #[test]
 fn an_exit_code_alone_gives_no_advice() {
     for exit in [Exit::Unexpected, Exit::Usage, Exit::NotFound, Exit::Denied, Exit::Conflict, Exit::Unavailable, Exit::Partial] {
         assert_eq!(Failure::new(exit, "cannot do it", "a reason").to_string(), "error: cannot do it\n  why: a reason");
     }
-    assert_eq!(["a-later-case 7", "missing-later-kind"].map(|case| Cause::from_case(case).advice()), [None, None]);
+    assert_eq!(Cause::from_reason(missing("later-kind")).unwrap().advice(), None);
 }
 
 #[test]
 fn a_commands_advice_does_not_hide_a_cause_that_it_cannot_fix() {
-    let said = |case| Failure::new(Exit::NotFound, "a", "b").caused_by(Cause::from_case(case)).hint("add -r").to_string();
-    assert!(said("missing-secret").ends_with("add -r"));
-    for case in ["missing-environment dev", "missing-person", "sealed-environment qa", "protective-seal", "restricted"] {
-        assert!(said(case).ends_with(&Cause::from_case(case).advice().unwrap()), "{case}");
+    let said = |cause| Failure::new(Exit::NotFound, "a", "b").caused_by(cause).hint("add -r").to_string();
+    assert!(said(Cause::from_reason(missing("secret")).unwrap()).ends_with("add -r"));
+    for reason in [
+        missing("environment"),
+        missing("person"),
+        Reason::SealedEnvironment { environment: "qa".to_owned() },
+        Reason::ProtectiveSeal { environment: "qa".to_owned(), detail: String::new() },
+        Reason::Suspended { access: Access::default(), detail: String::new() },
+    ] {
+        let cause = Cause::from_reason(reason).unwrap();
+        assert!(said(cause.clone()).ends_with(&cause.advice().unwrap()), "{cause:?}");
     }
 }
 

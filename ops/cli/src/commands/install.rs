@@ -53,7 +53,7 @@ use self::{
 };
 use crate::{
     commands::cluster::{audit_copy, join},
-    exit::{ErrorContext, Exit, Failure},
+    exit::{Cause, ErrorContext, Exit, Failure},
     input,
     settings::Session,
 };
@@ -125,9 +125,9 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
         remove_directory(&partial)?;
         let hint = "an interrupted run on this machine may have used the ticket: check its address in `holdfast audit query \
                       --operation wrap.unwrap`, then remove the learner and invite it again";
-        join::download(&ticket, &partial, session).await.map_err(|failure| {
-            if was_interrupted && failure.why().contains("unwrapped") { failure.hint(hint) } else { failure }
-        })?;
+        join::download(&ticket, &partial, session)
+            .await
+            .map_err(|failure| if was_interrupted { failure.hint_for(&Cause::AlreadyUnwrapped, hint) } else { failure })?;
         std::fs::rename(&partial, &fetched).map_err(io_error("create", &fetched))?;
     }
     let node = NodeDirectory::read(&fetched)?;

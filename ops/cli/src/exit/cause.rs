@@ -1,6 +1,6 @@
 //! The causes of failures, each with its advice. Advice never follows from the exit code or the command's name.
 
-use proto_client::ClientError;
+use proto_client::{ClientError, Kind, Reason, TransportFailure};
 use tonic::Code;
 
 /// Why a command failed, as far as that decides what to do next.
@@ -21,9 +21,9 @@ pub(crate) enum Cause {
     /// The principal is suspended, or has reached its read limit.
     Restricted,
     /// The requester and the approver of this promotion are considered the same person.
-    SamePerson(String),
+    SamePerson(u64),
     /// This promotion has too few approvals.
-    Unapproved(String),
+    Unapproved(u64),
     /// The change needs a second person's approval: it is in a protected folder, or weakens that folder's approval rule.
     ApprovalRequired,
     /// A secret is not at the expected version.
@@ -35,6 +35,10 @@ pub(crate) enum Cause {
     NoPolicy,
     InvalidToken,
     LoginRefused,
+    /// The wrapping token or ticket was already used.
+    AlreadyUnwrapped,
+    /// No value was given: there is no terminal, and standard input is empty.
+    EmptyPipe,
     UnknownCa,
     ClusterUnavailable,
     OlderServer,
@@ -76,44 +80,49 @@ pub(crate) const LIST_COMMANDS: [(&str, &str); 27] = [
 ];
 
 impl Cause {
-    /// Classifies an RPC error. The case names are defined in `node/core/src/status/case.rs`.
+    /// Classifies an RPC error by the most specific thing that is known: its reason, its kind, or its status code.
     pub(crate) fn from_rpc(error: &ClientError) -> Cause {
-        match (error.case.as_deref(), error.code) {
-            (Some(case), _) => Cause::from_case(case),
-            (None, Code::Unauthenticated) => Cause::InvalidToken,
-            (None, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled) => Cause::ClusterUnavailable,
-            (None, Code::Unimplemented) => Cause::OlderServer,
-            (None, Code::Internal) => Cause::ServerFault,
+        if let Some(cause) = error.reason().and_then(Cause::from_reason) {
+            return cause;
+        }
+        let details = &error.details;
+        match (details.transport_failure(), error.code) {
+            (Some(TransportFailure::UnknownCa), _) => Cause::UnknownCa,
+            (Some(TransportFailure::Certificate), _) => Cause::Other,
+            _ if details.is_kind(Kind::ApprovalRequired) => Cause::ApprovalRequired,
+            _ if details.is_kind(Kind::NotLoggedIn) => Cause::LoginRefused,
+            _ if details.is_kind(Kind::UnwrappedBefore) => Cause::AlreadyUnwrapped,
+            (_, Code::Unauthenticated) => Cause::InvalidToken,
+            (_, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled) => Cause::ClusterUnavailable,
+            (_, Code::Unimplemented) => Cause::OlderServer,
+            (_, Code::Internal) => Cause::ServerFault,
             _ => Cause::Other,
         }
     }
 
-    pub(crate) fn from_case(case: &str) -> Cause {
-        let (word, name) = case.split_once(' ').unwrap_or((case, ""));
-        match word {
-            "missing-environment" => Cause::MissingEnvironment(name.to_owned()),
-            "missing-person" => Cause::MissingPerson,
-            "sealed-environment" => Cause::SealedEnvironment(name.to_owned()),
-            "protective-seal" => Cause::ProtectiveSeal,
-            "restricted" => Cause::Restricted,
-            "same-person" => Cause::SamePerson(name.to_owned()),
-            "unapproved" => Cause::Unapproved(name.to_owned()),
-            "approval-required" => Cause::ApprovalRequired,
-            "secret-version" => Cause::SecretVersion,
-            "pulled-secret" => Cause::PulledSecret,
-            "pulled-folder" => Cause::PulledFolder,
-            "stale" => Cause::StalePulledValue,
-            "no-policy" => Cause::NoPolicy,
-            "unauthenticated" => Cause::InvalidToken,
-            "not-logged-in" => Cause::LoginRefused,
-            "fault" => Cause::ServerFault,
-            "unknown-ca" => Cause::UnknownCa,
-            _ => match word.split_once('-') {
-                Some(("missing", kind)) => Cause::Missing(kind.to_owned()),
-                Some(("existing", kind)) => Cause::Existing(kind.to_owned()),
-                _ => Cause::Other,
-            },
-        }
+    /// Returns `None` if the reason says no more about what to do than the status code does.
+    pub(crate) fn from_reason(reason: Reason) -> Option<Cause> {
+        Some(match reason {
+            Reason::Missing { kind, name } if kind == "environment" => Cause::MissingEnvironment(name),
+            Reason::Missing { kind, .. } if kind == "person" => Cause::MissingPerson,
+            Reason::Missing { kind, .. } => Cause::Missing(kind),
+            Reason::Existing { kind, .. } => Cause::Existing(kind),
+            Reason::UnknownEnvironment { access, .. } => Cause::MissingEnvironment(access.environment),
+            Reason::SealedEnvironment { environment } => Cause::SealedEnvironment(environment),
+            Reason::ProtectiveSeal { .. } => Cause::ProtectiveSeal,
+            Reason::Suspended { .. } | Reason::ReadLimit { .. } => Cause::Restricted,
+            Reason::SamePerson { promotion, .. } => Cause::SamePerson(promotion),
+            Reason::UnapprovedPromotion { id, .. } => Cause::Unapproved(id),
+            // A secret that does not exist has no history to look at.
+            Reason::SecretVersion { found: 1.., .. } => Cause::SecretVersion,
+            Reason::PulledSecret { .. } => Cause::PulledSecret,
+            Reason::PulledFolder { .. } => Cause::PulledFolder,
+            Reason::StaleValue { .. } => Cause::StalePulledValue,
+            Reason::NoPolicy { .. } => Cause::NoPolicy,
+            // Its status code is `Unavailable`, but the cluster is healthy.
+            Reason::ExternalSystem { .. } => Cause::Other,
+            _ => return None,
+        })
     }
 
     /// Whether this cause's advice replaces the command's hint. No other flag or argument avoids such a failure, so that hint
@@ -132,7 +141,7 @@ impl Cause {
     /// explicitly have none.
     pub(crate) fn advice(&self) -> Option<String> {
         Some(match self {
-            Cause::Other | Cause::LoginRefused => return None,
+            Cause::Other | Cause::LoginRefused | Cause::AlreadyUnwrapped | Cause::EmptyPipe => return None,
             Cause::Missing(kind) if kind == "version" => return Cause::SecretVersion.advice(),
             Cause::Missing(kind) | Cause::Existing(kind) => {
                 format!("run `holdfast {}` to see what exists", LIST_COMMANDS.iter().find(|(listed, _)| listed == kind)?.1)

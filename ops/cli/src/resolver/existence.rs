@@ -5,8 +5,8 @@ use tonic::Code;
 
 use crate::{
     exit::{ErrorContext, Failure},
+    legacy_text,
     numbers::split_version,
-    value::Plain,
 };
 
 /// Looks for `path` in the listing of its parent folder, so that its last segment, which may be a mistyped secret value, is not
@@ -44,15 +44,18 @@ pub(super) async fn is_listed(
     Ok(Some(listed.entries.iter().any(|entry| names.contains(&entry.path.trim_end_matches('/')))))
 }
 
-/// Whether a secret exists, for a caller who may write but not list. Sends a check-and-set write with an impossible version,
-/// which always fails, and whose error reports the current version if there is one.
-pub(super) async fn has_version(client: &Client, environment: &str, path: &str) -> bool {
-    let request = v1::PutRequest {
+/// Whether a secret exists that the caller may overwrite. It is for a caller who may write but not list.
+pub(super) async fn may_overwrite(client: &Client, environment: &str, path: &str) -> bool {
+    let request = v1::TestPolicyRequest {
+        capability: "update".to_owned(),
         environment: environment.to_owned(),
         path: path.to_owned(),
-        value: Some(v1::Value::from(&Plain::bytes(String::new()))),
-        expect: Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(u64::MAX)) }),
-        metadata: None,
+        check_overwrite: true,
+        ..Default::default()
     };
-    client.secrets().put(request).await.is_err_and(|error| error.message.contains(" is at v"))
+    match client.policies().test(request).await.map(|response| response.may_overwrite) {
+        Ok(Some(answer)) => answer,
+        Ok(None) => legacy_text::may_overwrite(client, environment, path).await,
+        Err(_) => false,
+    }
 }

@@ -123,7 +123,7 @@ pub(super) async fn check_environment(
     let is_accepted = match (existence::is_listed(client, environment, start, probe).await?, purpose) {
         (Some(is_listed), _) => is_listed,
         (None, Purpose::Write | Purpose::Prompt) if !path.contains('=') => {
-            existence::has_version(client, environment, path).await
+            existence::may_overwrite(client, environment, path).await
         }
         (None, _) => purpose == Purpose::Lookup,
     };

@@ -37,8 +37,18 @@ const LOOKUPS_MAX: usize = 1_000;
 pub(super) const FUEL: u64 = 5_000_000;
 /// All but the unreserved characters of RFC 3986. The built-in filter leaves `/`, which breaks a password in a URL.
 const URL_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
-/// The prefix of our own error details, which never quote a value.
-const SAFE_ERROR_PREFIX: &str = "cannot print ";
+
+/// The source of our own errors, whose details never quote a value.
+#[derive(Debug)]
+struct Unprintable;
+
+impl std::fmt::Display for Unprintable {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("the value cannot be printed")
+    }
+}
+
+impl std::error::Error for Unprintable {}
 
 /// A call of one of our functions.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -204,7 +214,7 @@ fn to_bytes(value: &Value) -> Result<Vec<u8>, Error> {
 }
 
 pub(super) fn unprintable(what: &str) -> Error {
-    Error::new(ErrorKind::InvalidOperation, format!("{SAFE_ERROR_PREFIX}{what}"))
+    Error::new(ErrorKind::InvalidOperation, format!("cannot print {what}")).with_source(Unprintable)
 }
 
 fn plain_to_value(plain: &Plain) -> Value {
@@ -239,8 +249,9 @@ fn failure(name: &str, error: &Error) -> Failure {
     // The details of other errors may quote a value.
     let is_source_error = [ErrorKind::SyntaxError, ErrorKind::UnknownFilter, ErrorKind::UnknownFunction, ErrorKind::UnknownTest]
         .contains(&error.kind());
+    let is_ours = std::error::Error::source(error).is_some_and(|source| source.is::<Unprintable>());
     let why = match error.detail() {
-        Some(detail) if is_source_error || detail.starts_with(SAFE_ERROR_PREFIX) => detail.to_owned(),
+        Some(detail) if is_source_error || is_ours => detail.to_owned(),
         _ if error.kind() == ErrorKind::UndefinedError => "a variable or field does not exist".to_owned(),
         _ if error.kind() == ErrorKind::OutOfFuel => format!("the template takes more than {FUEL} steps"),
         _ => error.kind().to_string(),

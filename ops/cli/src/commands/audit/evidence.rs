@@ -23,6 +23,36 @@ pub(crate) struct VerifiedClaim {
 /// The outer error is a file that cannot be read, the inner one a file that is not valid.
 pub(crate) type FileResult<T> = Result<Result<T, String>, Failure>;
 
+/// Why a file is not accepted.
+#[derive(Debug)]
+pub(crate) enum VerifyError {
+    Invalid(String),
+    /// A report claims a newer release, and has passed this release's checks so far. Its author may have lied about the release,
+    /// so it must not be accepted.
+    TooNew(String),
+}
+
+impl VerifyError {
+    pub(super) fn is_too_new(&self) -> bool {
+        matches!(self, VerifyError::TooNew(_))
+    }
+}
+
+impl From<String> for VerifyError {
+    fn from(why: String) -> VerifyError {
+        VerifyError::Invalid(why)
+    }
+}
+
+impl std::fmt::Display for VerifyError {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            VerifyError::Invalid(why) => formatter.write_str(why),
+            VerifyError::TooNew(why) => write!(formatter, "the report is newer than this verifier: {why}"),
+        }
+    }
+}
+
 pub(super) fn read_bytes(path: &Path) -> FileResult<Vec<u8>> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));

@@ -347,6 +347,9 @@ pub(in crate::commands) fn to_json(record: &v1::AuditRecord, with_detail: bool) 
     if let Some(at_ms) = offline_at_ms(&record.request_id) {
         document["offline_at"] = time::utc(at_ms).into();
     }
+    if !record.reason_code.is_empty() {
+        document["reason_code"] = record.reason_code.as_str().into();
+    }
     if !record.program.is_empty() {
         document["program"] = record.program.as_str().into();
     }

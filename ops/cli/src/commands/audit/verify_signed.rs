@@ -7,7 +7,7 @@ use proto_proof::{KeyFile, TreeHead};
 use serde_json::{Value, json};
 
 use super::{
-    evidence::{self, VerifiedClaim, read_text},
+    evidence::{self, VerifiedClaim, VerifyError, read_text},
     history::{History, Prefix, prefix},
     reader_list::ReaderList,
     report::{
@@ -55,7 +55,7 @@ pub(super) struct SignedArgs {
 /// What has been verified so far.
 #[derive(Default)]
 struct Findings {
-    results: Vec<(PathBuf, Result<VerifiedClaim, String>)>,
+    results: Vec<(PathBuf, Result<VerifiedClaim, VerifyError>)>,
     history: History,
     /// The newest prefix of the log that each file commits to. All of them should be linked.
     ends: Vec<Prefix>,
@@ -63,10 +63,16 @@ struct Findings {
 
 impl Findings {
     /// Records the result for a file, and returns what was read from a valid one.
-    fn add<T>(&mut self, path: &Path, result: Result<(T, VerifiedClaim), String>) -> Option<T> {
-        let (content, result) = result.map_or_else(|why| (None, Err(why)), |(content, proven)| (Some(content), Ok(proven)));
+    fn add<T>(&mut self, path: &Path, result: Result<(T, VerifiedClaim), impl Into<VerifyError>>) -> Option<T> {
+        let (content, result) =
+            result.map_or_else(|why| (None, Err(why.into())), |(content, proven)| (Some(content), Ok(proven)));
         self.results.push((path.to_owned(), result));
         content
+    }
+
+    /// Records a result that has no content.
+    fn push(&mut self, path: &Path, result: Result<VerifiedClaim, String>) {
+        self.results.push((path.to_owned(), result.map_err(VerifyError::Invalid)));
     }
 
     fn add_proof(&mut self, path: &Path, keys: Option<&KeyFile>) -> Result<Option<TreeHead>, Failure> {
@@ -77,8 +83,8 @@ impl Findings {
     /// Marks a file as invalid because of how it relates to the other files.
     fn reject(&mut self, path: &Path, why: String) {
         match self.results.iter_mut().find(|(existing, _)| path.starts_with(existing)) {
-            Some((_, result)) if result.is_ok() => *result = Err(why),
-            _ => self.results.push((path.to_owned(), Err(why))),
+            Some((_, result)) if result.is_ok() => *result = Err(why.into()),
+            _ => self.push(path, Err(why)),
         }
     }
 }
@@ -137,7 +143,7 @@ impl SignedArgs {
                 self.report.iter().flat_map(|folder| ["checkpoint.txt", "report.tlog-proof"].map(|name| folder.join(name)));
             let files: Vec<PathBuf> =
                 self.proof.iter().chain(&self.checkpoint).cloned().chain(report_files).chain(boundaries).collect();
-            findings.results.push((policy.clone(), witnesses::verify(policy, &files)?));
+            findings.push(policy, witnesses::verify(policy, &files)?);
         }
         print_results(session, &findings, keys)?;
         if self.report.is_some() && bundle.is_none() {
@@ -167,19 +173,25 @@ impl SignedArgs {
         let bundle = match bundle {
             Ok(bundle) => bundle,
             Err(why) => {
-                findings.results.push((path.to_owned(), Err(why)));
+                findings.push(path, Err(why));
                 return Ok(());
             }
         };
         if self.needs_recount() || saved.is_empty() {
-            findings.results.push((path.to_owned(), bundle.describe()));
+            findings.push(path, bundle.describe());
         } else {
-            findings.results.extend(saved.iter().map(|(_, head)| (path.to_owned(), bundle.require_checkpoint(head))));
+            for (_, head) in saved {
+                findings.push(path, bundle.require_checkpoint(head));
+            }
         }
         // With only a report, the export needs no separate link check, because `Recount::finish` ties it to the report.
         findings.ends.extend(bundle.end().filter(|_| report.is_none() || !lists.is_empty()));
-        findings.results.extend(self.report.clone().zip(recount.map(|recount| recount.finish(&bundle))));
-        findings.results.extend(self.readers.iter().cloned().zip(lists.into_iter().map(|list| list?.finish(&bundle))));
+        if let Some((folder, recount)) = self.report.as_deref().zip(recount) {
+            findings.push(folder, recount.finish(&bundle));
+        }
+        for (file, list) in self.readers.iter().zip(lists) {
+            findings.push(file, list.and_then(|list| list.finish(&bundle)));
+        }
         Ok(())
     }
 }
@@ -205,14 +217,14 @@ fn require_link(folder: &Path, head: &TreeHead, saved: &[(&Path, TreeHead)], fin
 
 /// Rejects consistency proofs that do not start from a given checkpoint: nodes that rewrite the log can sign a new "older"
 /// checkpoint too. The first `proofs` results belong to proofs, and the rest to checkpoints and the report.
-fn require_given_start(results: &mut [(PathBuf, Result<VerifiedClaim, String>)], proofs: usize) {
+fn require_given_start(results: &mut [(PathBuf, Result<VerifiedClaim, VerifyError>)], proofs: usize) {
     let (proofs, checkpoints) = results.split_at_mut(proofs);
     let valid = checkpoints.iter().filter_map(|(_, result)| result.as_ref().ok());
     let given: Vec<Value> = valid.map(|proven| proven.document["checkpoint"].clone()).collect();
     for (_, result) in proofs {
         let old = result.as_ref().ok().and_then(|proven| proven.document.get("old"));
         if old.is_some_and(|old| !given.contains(old)) {
-            *result = Err("its older checkpoint is not one of those given with --checkpoint".to_owned());
+            *result = Err("its older checkpoint is not one of those given with --checkpoint".to_owned().into());
         }
     }
 }
@@ -226,18 +238,18 @@ fn read_keys(path: &Path) -> Result<KeyFile, Failure> {
 fn print_results(session: &Session, findings: &Findings, keys: Option<&KeyFile>) -> Result<(), Failure> {
     let Findings { results, history, ends } = findings;
     let is_linked = history.contradiction.is_none() && history.are_linked(ends.iter().copied());
-    let is_newer = |why: &str| why.starts_with(folder::TOO_NEW);
-    let to_json = |(path, result): &(PathBuf, Result<VerifiedClaim, String>)| {
-        let mut document = result.as_ref().map_or_else(|why| json!({ "error": why }), |proven| proven.document.clone());
+    let to_json = |(path, result): &(PathBuf, Result<VerifiedClaim, VerifyError>)| {
+        let mut document =
+            result.as_ref().map_or_else(|why| json!({ "error": why.to_string() }), |proven| proven.document.clone());
         document["file"] = path.display().to_string().into();
         document["valid"] = result.is_ok().into();
-        if result.as_ref().is_err_and(|why| is_newer(why)) {
+        if result.as_ref().is_err_and(VerifyError::is_too_new) {
             document["newer"] = true.into();
         }
         document
     };
     let failed =
-        results.iter().filter_map(|(path, result)| Some((path, result.as_ref().err()?))).min_by_key(|(_, why)| is_newer(why));
+        results.iter().filter_map(|(path, result)| Some((path, result.as_ref().err()?))).min_by_key(|(_, why)| why.is_too_new());
     let files: Vec<Value> = results.iter().map(to_json).collect();
     let fingerprint = keys.map(KeyFile::fingerprint);
     let document = json!({
@@ -251,19 +263,21 @@ fn print_results(session: &Session, findings: &Findings, keys: Option<&KeyFile>)
         results.iter().try_for_each(|(path, result)| {
             let verdict = match result {
                 Ok(proven) => format!("valid: {}", proven.claim),
-                Err(why) if is_newer(why) => format!("NOT VERIFIED: {why}"),
+                Err(why) if why.is_too_new() => format!("NOT VERIFIED: {why}"),
                 Err(why) => format!("INVALID: {why}"),
             };
             writeln!(out, "{}", sanitize(&format!("{}: {verdict}", path.display())))
         })
     })?;
     if let Some((path, why)) = failed {
-        let (what, hint) = if is_newer(why) {
+        let (what, hint) = if why.is_too_new() {
             ("was not verified", "verify it with a newer release of Holdfast, not with the script in its folder")
         } else {
             ("failed verification", "do not rely on it; keep it, and ask for a new copy")
         };
-        return Err(Failure::new(Exit::Integrity, sanitize(&format!("{} {what}", path.display())), sanitize(why)).hint(hint));
+        return Err(
+            Failure::new(Exit::Integrity, sanitize(&format!("{} {what}", path.display())), sanitize(&why.to_string())).hint(hint)
+        );
     }
     if !is_linked {
         session

@@ -1,12 +1,13 @@
 //! Warns if clients may reject a new node, because the members present a public certificate that the kit does not contain.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use proto::tls::{FROM_ANOTHER_CA, KIT_CA_NAME};
+use proto::tls::KIT_CA_NAME;
 use proto_client::{Client, v1};
 use serde::Deserialize;
 
 use crate::{
     documents::{deserialize, toml},
+    legacy_text,
     node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS},
     output::Output,
 };
@@ -20,7 +21,7 @@ pub(super) async fn warn_if_missing(client: &Client, files: &NodeFiles, out: &Ou
         return;
     }
     let Ok(health) = client.cluster().health(v1::HealthRequest::default()).await else { return };
-    if health.indicators.iter().any(|indicator| indicator.says.contains(FROM_ANOTHER_CA)) {
+    if health.has_external_certificate.unwrap_or_else(|| legacy_text::has_external_certificate(&health.indicators)) {
         out.warn(&format!(
             "node {} presents a certificate from another CA, but the kit does not have it, so clients may reject the new node. Before \
              the node starts, put the certificate and its key into its tls directory as public-certificate.pem and public-certificate.key",

@@ -36,7 +36,7 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     if !pairs.is_empty() {
         session.out.note("users can choose some of their names: before you link two logins, ask their owner, because each gains the other's access");
     }
-    if pairs.iter().any(|pair| pair.link_command().starts_with("holdfast entity merge")) {
+    if pairs.iter().any(Pair::needs_merge) {
         session.out.note("`holdfast entity merge` deletes the second entity with its own policies; its logins and groups move");
     }
     Ok(())
@@ -57,6 +57,13 @@ impl Pair {
         Pair { logins, reason: duplicate.reason }
     }
 
+    /// Whether both logins have an entity, and those can be merged. Entities with logins at one mount cannot.
+    fn needs_merge(&self) -> bool {
+        let [first, second] = &self.logins;
+        let share_mount = mount(first).is_some() && mount(first) == mount(second);
+        !first.entity.is_empty() && !second.entity.is_empty() && !share_mount
+    }
+
     fn link_command(&self) -> String {
         let [first, second] = &self.logins;
         let link =
@@ -67,11 +74,11 @@ impl Pair {
                 let entity = format!("person-{}", first.principal.replace('/', "-"));
                 format!("holdfast entity put {entity} && {} && {}", link(&entity, first), link(&entity, second))
             }
-            (entity, "") => link(entity, second),
+            (target, source) if self.needs_merge() => {
+                format!("holdfast entity merge {} {}", shell_word(target), shell_word(source))
+            }
             ("", entity) => link(entity, first),
-            // Entities with logins at one mount cannot be merged.
-            (entity, _) if mount(first).is_some() && mount(first) == mount(second) => link(entity, second),
-            (target, source) => format!("holdfast entity merge {} {}", shell_word(target), shell_word(source)),
+            (entity, _) => link(entity, second),
         }
     }
 

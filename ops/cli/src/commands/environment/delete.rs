@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use proto_client::{Client, v1};
+use proto_client::{Client, ClientError, Reason, v1};
 use serde_json::json;
 
 use super::is_sensitive;
@@ -26,12 +26,12 @@ pub(super) async fn run(session: &Session, name: &str, destroy_secrets: bool) ->
     let request = v1::DeleteEnvironmentRequest { name: name.to_owned() };
     // The first attempt checks permissions, seals, protection and other dependents before anything is destroyed.
     let mut response = client.environments().delete(request.clone()).await;
-    if count > 0 && response.as_ref().is_err_and(|error| dependents(&error.message).is_some_and(are_only_secrets)) {
+    if count > 0 && response.as_ref().is_err_and(|error| has_only_secrets(error) == Some(true)) {
         destroy_all(session, &client, name, count).await?;
         response = client.environments().delete(request).await;
     }
-    let hint = response.as_ref().err().and_then(|error| dependents(&error.message)).map(|dependents| {
-        let first = if are_only_secrets(dependents) { "" } else { "remove what is not a secret, and try again. " };
+    let hint = response.as_ref().err().and_then(has_only_secrets).map(|only_secrets| {
+        let first = if only_secrets { "" } else { "remove what is not a secret, and try again. " };
         format!("{first}`holdfast env delete {name} --destroy-secrets` also destroys its secrets, permanently")
     });
     let response = response.context(|| format!("delete the environment {name}")).map_err(|failure| match hint {
@@ -55,14 +55,10 @@ async fn destroy_all(session: &Session, client: &Client, name: &str, confirmed: 
     destroy::destroy_all(session, client, name, &paths, false).await
 }
 
-/// Extracts the list of dependents from the server's error message, such as `routes, secrets (a, b)`.
-fn dependents(message: &str) -> Option<&str> {
-    Some(message.split_once(" is in use by ")?.1.rsplit_once(", but must be unused")?.0)
-}
-
-/// Whether all dependents are secrets. Relies on paths containing no parentheses. Unknown wording is treated as another kind of
-/// dependent.
-fn are_only_secrets(dependents: &str) -> bool {
-    let kinds: String = dependents.split(['(', ')']).step_by(2).collect();
-    kinds.split(',').all(|kind| matches!(kind.trim(), "secrets" | "deleted secrets that are not destroyed"))
+/// Whether only its own secrets keep the environment in use. It is `None` if the deletion failed for another reason.
+fn has_only_secrets(error: &ClientError) -> Option<bool> {
+    match error.reason()? {
+        Reason::EnvironmentInUse { only_secrets, .. } => Some(only_secrets),
+        _ => None,
+    }
 }

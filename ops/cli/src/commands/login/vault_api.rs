@@ -1,6 +1,7 @@
 //! Unauthenticated requests to the cluster's Vault API, which serves the OIDC and LDAP logins.
 
 use std::{
+    error::Error,
     sync::atomic::{AtomicU32, Ordering},
     time::Duration,
 };
@@ -8,7 +9,7 @@ use std::{
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use proto_client::{Attempt, Client, describe_failure, names_overload, with_retries};
+use proto_client::{Attempt, CODE_METADATA, Client, Kind, TransportFailure, describe_failure, is_overload_code, with_retries};
 use proto_time::Backoff;
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -22,6 +23,7 @@ use tonic::{
 
 use crate::{
     exit::{Cause, Exit, Failure},
+    legacy_text,
     output::mask,
     settings::Session,
 };
@@ -41,6 +43,28 @@ pub(super) struct VaultApi {
 pub(super) struct Response {
     pub(super) status: u16,
     pub(super) body: Value,
+    /// The error's code. Servers up to 0.5.0 send none.
+    code: Option<String>,
+}
+
+/// Why a node gave no usable response.
+struct NodeError {
+    why: String,
+    cause: Cause,
+}
+
+impl NodeError {
+    fn unavailable(why: String) -> NodeError {
+        NodeError { why, cause: Cause::ClusterUnavailable }
+    }
+
+    fn transport(error: &dyn Error, address: &str) -> NodeError {
+        let cause = match TransportFailure::of(error, address) {
+            TransportFailure::UnknownCa => Cause::UnknownCa,
+            _ => Cause::ClusterUnavailable,
+        };
+        NodeError { why: describe_failure(error, address), cause }
+    }
 }
 
 impl VaultApi {
@@ -57,27 +81,26 @@ impl VaultApi {
     /// Returns the first response, successful or not, from a node that is neither unavailable nor overloaded.
     pub(super) async fn request(&self, target: &str, body: Option<Value>) -> Result<Response, Failure> {
         let body = body.map(|body| Bytes::from(body.to_string()));
-        let last_failure = Mutex::new("no node answered in time".to_owned());
+        let last_failure = Mutex::new(NodeError::unavailable("no node answered in time".to_owned()));
         let rounds = AtomicU32::new(1);
         let attempts = with_retries(u32::MAX, BACKOFF, || async {
             for (address, node) in &self.nodes {
-                let why = match send_to_node(node, address, target, body.clone()).await {
-                    Ok(response) if names_overload(&response.errors()) => {
+                let error = match send_to_node(node, address, target, body.clone()).await {
+                    Ok(response) if response.is_overload() => {
                         rounds.store(1, Ordering::Relaxed);
-                        response.errors()
+                        NodeError::unavailable(response.errors())
                     }
-                    Ok(response) if (502..=504).contains(&response.status) => response.errors(),
+                    Ok(response) if (502..=504).contains(&response.status) => NodeError::unavailable(response.errors()),
                     Ok(response) => return Attempt::Final(Some(response)),
-                    Err(why) => why,
+                    Err(error) => error,
                 };
-                *last_failure.lock().await = format!("{why} (node {address})");
+                *last_failure.lock().await = NodeError { why: format!("{} (node {address})", error.why), ..error };
             }
             if rounds.fetch_add(1, Ordering::Relaxed) < ROUNDS { Attempt::Transient(None, None) } else { Attempt::Final(None) }
         });
         let response = tokio::time::timeout(self.timeout, attempts).await.ok().flatten();
-        let last_failure = last_failure.into_inner();
-        let cause = if proto_client::is_unknown_ca(&last_failure) { Cause::UnknownCa } else { Cause::ClusterUnavailable };
-        response.ok_or_else(|| Failure::new(Exit::Unavailable, "cannot log in", last_failure).caused_by(cause))
+        let NodeError { why, cause } = last_failure.into_inner();
+        response.ok_or_else(|| Failure::new(Exit::Unavailable, "cannot log in", why).caused_by(cause))
     }
 }
 
@@ -89,7 +112,18 @@ impl Response {
     /// Whether the auth mount does not exist. A "token is missing" error means that too, because the server demands a token for
     /// every path that is not a login, even a nonexistent one.
     pub(super) fn is_mount_missing(&self) -> bool {
-        self.status == 404 || (self.status == 403 && self.errors().contains("the token is missing"))
+        self.status == 404 || (self.status == 403 && self.is_unauthenticated())
+    }
+
+    fn is_unauthenticated(&self) -> bool {
+        match &self.code {
+            Some(code) => code == Kind::Unauthenticated.word(),
+            None => legacy_text::is_unauthenticated(&self.errors()),
+        }
+    }
+
+    fn is_overload(&self) -> bool {
+        self.code.as_deref().map_or_else(|| legacy_text::is_overload(&self.errors()), is_overload_code)
     }
 
     /// The server's reasons for a refusal, safe to print.
@@ -114,13 +148,16 @@ pub(super) fn percent_encode(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-async fn send_to_node(node: &Client, address: &str, target: &str, body: Option<Bytes>) -> Result<Response, String> {
+async fn send_to_node(node: &Client, address: &str, target: &str, body: Option<Bytes>) -> Result<Response, NodeError> {
     let request = if body.is_some() { Request::post(target) } else { Request::get(target) };
     let request = request.version(Version::HTTP_2).header(CONTENT_TYPE, "application/json");
-    let request = request.body(Body::new(Full::from(body.unwrap_or_default()))).map_err(|error| error.to_string())?;
+    let request = request
+        .body(Body::new(Full::from(body.unwrap_or_default())))
+        .map_err(|error| NodeError::unavailable(error.to_string()))?;
     let mut service = node.service();
-    std::future::poll_fn(|context| service.poll_ready(context)).await.map_err(|error| describe_failure(&error, address))?;
-    let (head, body) = service.call(request).await.map_err(|error| describe_failure(&error, address))?.into_parts();
-    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await.map_err(|error| describe_failure(&*error, address))?;
-    Ok(Response { status: head.status.as_u16(), body: serde_json::from_slice(&body.to_bytes()).unwrap_or_default() })
+    std::future::poll_fn(|context| service.poll_ready(context)).await.map_err(|error| NodeError::transport(&error, address))?;
+    let (head, body) = service.call(request).await.map_err(|error| NodeError::transport(&error, address))?.into_parts();
+    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await.map_err(|error| NodeError::transport(&*error, address))?;
+    let code = head.headers.get(CODE_METADATA).and_then(|code| code.to_str().ok()).map(str::to_owned);
+    Ok(Response { status: head.status.as_u16(), code, body: serde_json::from_slice(&body.to_bytes()).unwrap_or_default() })
 }

@@ -8,6 +8,7 @@ use super::report::{Action, Step};
 use crate::{
     commands::exposure::qualified_path,
     exit::{ErrorContext, Exit},
+    legacy_text,
     settings::Session,
 };
 
@@ -136,7 +137,7 @@ impl Checklist {
                 }
                 ("", Some(why)) => why.clone(),
                 ("", None) => "it changed meanwhile, or the request was full: run this again".to_owned(),
-                (why, _) if why.contains("--propose") => why.to_owned(),
+                (why, _) if entry.needs_proposal.unwrap_or_else(|| legacy_text::needs_proposal(why)) => why.to_owned(),
                 (why, _) => format!("it is pinned or issued elsewhere ({why}): replace it by hand, or use --sign-off"),
             };
             Step::failed(Action::Rotate, item, why)

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use clap::Args;
-use proto_client::{Client, v1};
+use proto_client::{Client, Reason, v1};
 use serde_json::{Value, json};
 
 use super::{rule, simulate};
@@ -88,7 +88,7 @@ async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) 
     confirm(session, &format!("This replaces the policy {name} for all its holders."))?;
     let request = v1::PutPolicyRequest { policy: Some(to_policy(proposal)), expect: expectation(Some(proposal.version)) };
     let version = match client.policies().put(request).await {
-        Err(error) if error.case.as_deref() == Some("conflict") => {
+        Err(error) if matches!(error.reason(), Some(Reason::ObjectVersion { .. })) => {
             let failure = Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), error.message);
             return Err(failure.hint("review it again"));
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{Args, builder::NonEmptyStringValueParser};
-use proto_client::{Client, v1};
+use proto_client::{Client, Reason, v1};
 use serde_json::json;
 
 use super::{
@@ -201,8 +201,10 @@ fn print_result(
 
 /// Replaces the hint of a missing-schedule error: the secret exists, so the usual advice to look for it would not help.
 fn with_schedule_hint(failure: Failure) -> Failure {
-    let path = failure.why().strip_prefix("rotation schedule for ").and_then(|rest| rest.split(' ').next());
-    let Some(path) = path.map(str::to_owned) else { return failure };
+    let path = match failure.reason() {
+        Some(Reason::Missing { kind, name }) if kind == "rotation-schedule-for" => name.clone(),
+        _ => return failure,
+    };
     failure.hint(format!(
         "if another system issues the value, replace it there and store it with `holdfast put {path}`. To have Holdfast generate \
          one, run `holdfast rotate schedule create {path} --never` and repeat this command"

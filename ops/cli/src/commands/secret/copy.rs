@@ -6,7 +6,7 @@ mod paths;
 use std::sync::Arc;
 
 use clap::Args;
-use proto_client::{Client, EditObserver, v1};
+use proto_client::{Client, EditObserver, Reason, v1};
 use serde_json::json;
 use tonic::Code;
 
@@ -222,7 +222,7 @@ async fn send(
             Err(error) if error.code == Code::Unimplemented && !error.outcome_unknown => {
                 return fallback::transfer(session, client, &request).await;
             }
-            Err(error) if error.message.contains(" secrets are done: ") => {
+            Err(error) if matches!(error.reason(), Some(Reason::PartialTransfer { .. })) => {
                 let mut failure = Failure::from_rpc(&format!("{verb} all secrets"), &error);
                 failure.exit = Exit::Partial;
                 return Err(failure);

@@ -8,7 +8,7 @@ use proto_client::{Client, v1};
 use super::{Expect, metadata::MetadataFlags, report_write};
 use crate::{
     commands::change::{Proposal, item, put_item},
-    exit::{ErrorContext, Failure},
+    exit::{Cause, ErrorContext, Failure},
     input::{self, GenerateSpec},
     resolver::{self, Purpose},
     settings::Session,
@@ -164,6 +164,6 @@ pub(super) fn purpose_of_write(has_source: bool) -> Purpose {
 /// Reads the value. If the pipe is empty and the path contains `=`, reports that a value was given in place of the path.
 pub(super) fn read_value(session: &Session, path: &str, sources: &[String], as_json: bool) -> Result<Plain, Failure> {
     input::read_value(sources, as_json, &session.out).map_err(|failure| {
-        if path.contains('=') && failure.why() == input::EMPTY_PIPE { resolver::value_as_path() } else { failure }
+        if path.contains('=') && *failure.cause() == Cause::EmptyPipe { resolver::value_as_path() } else { failure }
     })
 }

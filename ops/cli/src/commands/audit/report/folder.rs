@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     commands::audit::{
-        evidence::{self, FileResult, VerifiedClaim, decode_text, read_bytes},
+        evidence::{self, VerifiedClaim, VerifyError, decode_text, read_bytes},
         history::History,
     },
     exit::Failure,
@@ -31,9 +31,6 @@ pub(super) const KEYS: &str = "keys.txt";
 pub(super) const REPORT: &str = "report.json";
 pub(super) const MANIFEST_PROOF: &str = "report.tlog-proof";
 pub(super) const CONSISTENCY_PROOF: &str = "report.consistency-proof";
-/// Error prefix for a report that claims a newer release, and has passed this release's checks so far. Its author may have lied
-/// about the release, so it must not be accepted.
-pub(crate) const TOO_NEW: &str = "the report is newer than this verifier";
 const MANIFEST: &str = "SHA256SUMS";
 /// The number of the operation `audit.report`.
 const AUDIT_REPORT: u64 = 525;
@@ -103,7 +100,7 @@ pub(crate) fn verify(
     trusted: Option<&KeyFile>,
     controls: Option<&str>,
     history: &mut History,
-) -> FileResult<(VerifiedReport, VerifiedClaim)> {
+) -> Result<Result<(VerifiedReport, VerifiedClaim), VerifyError>, Failure> {
     std::fs::read_dir(path).map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error))?;
     Ok(verify_files(path, trusted, controls, history))
 }
@@ -113,7 +110,7 @@ fn verify_files(
     trusted: Option<&KeyFile>,
     controls: Option<&str>,
     history: &mut History,
-) -> Result<(VerifiedReport, VerifiedClaim), String> {
+) -> Result<(VerifiedReport, VerifiedClaim), VerifyError> {
     let read = |name: &str| read_file(path, name);
     let keys = match trusted {
         Some(keys) => keys.clone(),
@@ -130,7 +127,7 @@ fn verify_files(
         || receipt["outcome"] != "done"
         || receipt["subject"] != format!("sha256:{}", sha256_hex(&manifest))
     {
-        return Err(format!("{MANIFEST} is not the one that {MANIFEST_PROOF} proves"));
+        return Err(format!("{MANIFEST} is not the one that {MANIFEST_PROOF} proves").into());
     }
     let manifest = String::from_utf8_lossy(&manifest);
     let listed = verify_manifest(path, &manifest)?;
@@ -146,24 +143,24 @@ fn verify_files(
         let name = record["proof"].as_str().filter(|name| listed.contains_key(name));
         let (_, proof) = verified(name.ok_or_else(|| format!("record {seq} has no proof"))?)?;
         if proof["checkpoint"] != checkpoint.document["checkpoint"] {
-            return Err(format!("the proof of record {seq} is not for {CHECKPOINT}"));
+            return Err(format!("the proof of record {seq} is not for {CHECKPOINT}").into());
         }
         if !matches_proof(seq, record, &proof["record"]) {
-            return Err(format!("record {seq} in {REPORT} differs from its proof"));
+            return Err(format!("record {seq} in {REPORT} differs from its proof").into());
         }
     }
     let link = path.join(CONSISTENCY_PROOF).exists().then(|| verified(CONSISTENCY_PROOF)).transpose()?;
     let unlinked = link.is_none().then_some(receipt_head);
     let is_mismatch = link.is_some_and(|(new, proof)| new != receipt_head || proof["old"] != checkpoint.document["checkpoint"]);
     if is_mismatch || receipt["seq"].as_u64() <= Some(head.last()) {
-        return Err(format!("{MANIFEST_PROOF} is not shown to continue the log of {CHECKPOINT}"));
+        return Err(format!("{MANIFEST_PROOF} is not shown to continue the log of {CHECKPOINT}").into());
     }
     history.add_checkpoint(path, &head);
     if let Some(format) = newer_format {
-        return Err(format!("{TOO_NEW}: it has format {format}, and the newest known one is {FORMAT}"));
+        return Err(VerifyError::TooNew(format!("it has format {format}, and the newest known one is {FORMAT}")));
     }
     if report["checkpoint"]["root"] != checkpoint.document["checkpoint"]["root"] {
-        return Err(format!("{REPORT} is not for {CHECKPOINT}"));
+        return Err(format!("{REPORT} is not for {CHECKPOINT}").into());
     }
     let records = records.values().filter_map(|record| Some((record["seq"].as_u64()?, record.clone()))).collect();
     let catalog = Catalog::from_report(&report).ok_or_else(|| format!("the controls in {REPORT} are malformed"))?;
@@ -179,7 +176,7 @@ fn verify_presentation(
     listed: &BTreeMap<&str, &str>,
     receipt: &Value,
     checkpoint: &VerifiedClaim,
-) -> Result<VerifiedClaim, String> {
+) -> Result<VerifiedClaim, VerifyError> {
     let digest = catalog.digest(&report["format"]);
     verify_controls(&digest, controls, &report["generator"])?;
     let is_rendered = verify_layout(report, listed)?;
@@ -235,21 +232,21 @@ fn verify_manifest<'a>(folder: &Path, manifest: &'a str) -> Result<BTreeMap<&'a 
 
 /// Accepts only built-in controls, or those with the `expected` digest. An edited filter could hide records, so the auditor must
 /// approve custom controls.
-fn verify_controls(digest: &str, expected: Option<&str>, generator: &Value) -> Result<(), String> {
+fn verify_controls(digest: &str, expected: Option<&str>, generator: &Value) -> Result<(), VerifyError> {
     let parse_version =
         |release: &str| release.split(['.', '-', '+']).take(3).map(|part| part.parse().ok()).collect::<Option<Vec<u64>>>();
     let release = generator.as_str().and_then(|text| text.strip_prefix("holdfast ")).unwrap_or_default();
     match expected {
         Some(expected) if !expected.eq_ignore_ascii_case(digest) => {
-            Err(format!("its controls have the digest {digest}, not the one given with --controls"))
+            Err(format!("its controls have the digest {digest}, not the one given with --controls").into())
         }
         None if !catalog::is_built_in(digest) && parse_version(release) > parse_version(env!("CARGO_PKG_VERSION")) => {
-            Err(format!("{TOO_NEW}: it says that holdfast {release} wrote it, and its controls are unknown"))
+            Err(VerifyError::TooNew(format!("it says that holdfast {release} wrote it, and its controls are unknown")))
         }
         None if !catalog::is_built_in(digest) => Err(format!(
             "its controls are not the built-in ones of this or an earlier release; if you have reviewed and accept its questions and \
              filters, give --controls {digest}"
-        )),
+        ).into()),
         _ => Ok(()),
     }
 }

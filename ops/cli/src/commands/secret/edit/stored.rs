@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use proto_client::{Client, v1};
+use proto_client::{Client, Reason, v1};
 
 use crate::{
     commands::{
@@ -48,14 +48,14 @@ pub(super) async fn load(
                 versions.insert(name.clone(), version);
                 values.insert(name, value);
             }
-            Err(failure) => match expired_version(&failure) {
-                Some(version) => {
+            Err(failure) => match failure.reason() {
+                Some(&Reason::VersionExpired { version, .. }) => {
                     session
                         .out
                         .note(&format!("{} has expired and is not shown; enter a value to replace it", location.join(&name)));
                     versions.insert(name, version);
                 }
-                None => failed.push(failure),
+                _ => failed.push(failure),
             },
         }
     }
@@ -89,8 +89,12 @@ pub(super) async fn current_versions(client: &Client, location: &Location) -> Re
     }
     let version = match read(client, location).await {
         Ok((version, _)) => version,
-        Err(failure) if failure.exit == Exit::NotFound || failure.why().contains(" deleted") => return Ok(Versions::new()),
-        Err(failure) => expired_version(&failure).ok_or(failure)?,
+        Err(failure) if failure.exit == Exit::NotFound => return Ok(Versions::new()),
+        Err(failure) => match failure.reason() {
+            Some(Reason::VersionDeleted { .. } | Reason::VersionDestroyed { .. }) => return Ok(Versions::new()),
+            Some(Reason::VersionExpired { version, .. }) => *version,
+            _ => return Err(failure),
+        },
     };
     Ok(Versions::from([(String::new(), version)]))
 }
@@ -124,9 +128,4 @@ async fn read(client: &Client, location: &Location) -> Result<(u64, Plain), Fail
     let request = v1::GetRequest { environment: location.environment.clone(), path: location.path.clone(), version: 0 };
     let response = client.secrets().get(request).await.context(|| format!("read {location}"))?;
     Ok((response.version.unwrap_or_default().version, Plain::from(response.value)))
-}
-
-/// Parses the version from the error "PATH v3 expired at …", which needs no list permission.
-fn expired_version(failure: &Failure) -> Option<u64> {
-    failure.why().split_once(" expired at ")?.0.rsplit_once(" v")?.1.parse().ok()
 }
