@@ -65,6 +65,8 @@ def test_versions_can_be_written_conditionally_and_brought_back(connect):
         with pytest.raises(SecretsManagementError) as raised:
             client.put("key", "x", **condition)
         assert raised.value.reason in ("conflict", "invalid")
+        if condition == {"if_version": 7}:
+            assert (raised.value.code, raised.value.fields) == ("secret-version", {"path": "key", "found": 1, "expected": 7})
     client.patch("key", {"c": 3}, remove=["a"], if_version=1)
     assert client.get("key").reveal_fields() == {"b": "2", "c": 3}
     assert client.rollback("key", 1).version == 3

@@ -1,6 +1,7 @@
 """The six public exceptions, and which of them a problem document (RFC 9457) of the server becomes."""
 
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Any
 
 
@@ -9,6 +10,8 @@ class SecretsManagementError(Exception):
 
     Attributes:
         reason: A stable word for programs, such as `conflict` or `configuration`.
+        code: A stable word that may be more specific than `reason`, such as `secret-version`. Otherwise it equals `reason`.
+        fields: The details that belong to the code, such as `{"path": "db", "found": 3, "expected": 2}`. May be empty.
         status: The HTTP status, or None if the error did not come from a server.
         request_id: Finds the request in the audit log.
         outcome_unknown: True if a change may have been made despite the error.
@@ -22,12 +25,27 @@ class SecretsManagementError(Exception):
         status: int | None = None,
         request_id: str | None = None,
         outcome_unknown: bool = False,
+        code: str = "",
+        fields: Mapping[str, Any] | None = None,
     ) -> None:
         super().__init__(message)
         self.reason = reason
         self.status = status
         self.request_id = request_id
         self.outcome_unknown = outcome_unknown
+        if code:
+            self.code = code
+        if fields:
+            self.fields = dict(fields)
+
+    # The defaults are not assigned above, so that a subclass keeps its own attribute with one of these names.
+    @cached_property
+    def code(self) -> str:
+        return self.reason
+
+    @cached_property
+    def fields(self) -> dict[str, Any]:
+        return {}
 
     def __str__(self) -> str:
         message = super().__str__()
@@ -74,7 +92,15 @@ def from_problem(problem: Mapping[str, Any], request_id: str | None, advice: str
     # A server that does not have a method gives no detail.
     unexplained = "the server does not support this call; upgrade it" if status == 501 else f"HTTP status {status} ({reason})"
     message = "; ".join(part for part in (problem.get("detail") or unexplained, problem.get("hint"), advice) if part)
-    return kind(message, reason=reason, status=status, request_id=request_id, outcome_unknown=problem.get("outcome") == "unknown")
+    return kind(
+        message,
+        reason=reason,
+        code=problem.get("code", ""),
+        fields=problem.get("fields"),
+        status=status,
+        request_id=request_id,
+        outcome_unknown=problem.get("outcome") == "unknown",
+    )
 
 
 def is_refusal(error: Exception) -> bool:

@@ -119,6 +119,8 @@ class AuditRecord:
     detail: str | None = None
     # The person behind an OIDC or LDAP actor, such as `ana@example.org (oidc)`.
     actor_name: str | None = None
+    # The error code of a refusal, such as `no-rule`. Empty in other records, and from a server of release 0.5.0 or earlier.
+    reason_code: str = ""
 
 
 @dataclass(frozen=True)

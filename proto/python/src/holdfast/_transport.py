@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, cast
 
-from . import _timelines, _wire
+from . import _legacy_text, _timelines, _wire
 from ._backoff import Backoff
 from ._circuit_breaker import CircuitBreaker
 from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
@@ -25,7 +25,6 @@ _BACKOFF_SECONDS_MAX = 0.5
 _RETRIED_STATUSES = (429, 502, 503, 504)
 # These logins wait in a node's queue for an identity provider or a password check.
 _QUEUED_LOGINS = ("/login/jwt", "/login/password")
-_BUSY_LOGIN = "too busy to verify the login"
 # Under load, a node closes a connection after 16 unauthenticated requests in a row.
 _BUSY_LOGIN_SECONDS = (0.25, 2.0)
 
@@ -247,7 +246,7 @@ class Transport:
                 failures[addresses[node]] = problem
                 maybe_done |= document.get("outcome") == "unknown" or document["status"] in (502, 504)
                 pause = document.get("retry_after_ms", 0) / 1000
-                if _BUSY_LOGIN in document.get("detail", ""):
+                if document.get("code") == "login-overload" or _legacy_text.is_login_overload(document):
                     # Keep the node and the connection: pods behind one address share a limit on TLS handshakes.
                     pause, headers = max(pause, busy_backoff.next()), request.headers
                 elif len(addresses) == 1 and not pause:
@@ -314,9 +313,14 @@ def _exhausted(failures: dict[str, NetworkError | _Problem], request_id: str, ma
     )
     if all(isinstance(failure, NetworkError) and failure.is_untrusted for failure in failures.values()):
         return misconfigured(f"the server's certificate is not trusted ({causes}); check ca_file or HOLDFAST_CA_FILE")
+    # The code has to match the error's reason.
+    unavailable = [problem for problem in problems if problem["reason"] == "unavailable"]
+    cause: Json = unavailable[-1] if unavailable else {}
     return BackendUnavailableError(
         f"the cluster is unavailable ({causes})" + ("; the change may have been made" if maybe_done else ""),
         reason="unavailable",
+        code=cause.get("code", ""),
+        fields=cause.get("fields"),
         status=problems[-1]["status"] if problems else None,
         request_id=request_id,
         outcome_unknown=maybe_done,

@@ -212,7 +212,7 @@ class Secrets:
             batch = paths[start : start + _BATCH_MAX]
             answer = await self.transport.call("POST", self.transport.route("read"), {"items": [{"path": p} for p in batch]})
             for path, result in zip(batch, answer["results"], strict=True):
-                # A refused item has no reason. Read alone, it raises the exact error with its request ID.
+                # A refused item has no reason. Read alone, it raises the exact error with its code and request ID.
                 secrets.append(_secret(path, result["found"]) if "found" in result else await self._fresh(path, None))
         return secrets
 

@@ -22,6 +22,7 @@ from typing import Any
 
 import holdfast
 
+from .. import _legacy_text
 from .._errors import misconfigured
 from .._files import locked, variable
 from .._secret import encode
@@ -40,9 +41,6 @@ _CALLS_PER_SECOND = 20
 # After each of these waits for a scan, the circuit breaker tells a slow store from one that is down.
 _SCAN_SECONDS = (2, 10, 120)
 _OUTAGE_PAUSE_SECONDS = 30
-# How the server words the errors of a scan that has covered the rest of the store.
-_UNLISTED = "folders could not be listed"
-_PARTIAL = ("were skipped", _UNLISTED)
 _DEFAULT_ENVIRONMENT = "development"
 # Replaces a mark that no longer applies, because only the host that created it can delete it.
 _UNMARKED = "-"
@@ -214,7 +212,7 @@ class SharedStore:
             return
         # A dry run only lists names. A mirror would fetch the values of other environments.
         plan = self.client.routes.plan(NAME, "/", to=NAME, tags=[NAME], remote_prefix=self._unused_names.folder or "/")
-        if not any("could not be listed, so" in warning for warning in plan.warnings):
+        if not _legacy_text.is_store_unlisted(plan.warnings):
             self._checked_for_stale |= unchecked
         setting = f"{_PLAIN_NAMES}={self.environment}"
         remedy = (
@@ -409,10 +407,9 @@ class SharedStore:
 
     def _check_listed(self, folder: str, name: str) -> None:
         """A secret that the last scan could not have found is not known to be absent."""
-        if _UNLISTED in (error := self._scan_errors.get(self._mirror_environments[folder], "")):
-            folders = re.findall(r'"([^"]*)\*"', error)
-            if f"{_UNLISTED} ({len(folders)} in all)" not in error or name.startswith(tuple(folders)):
-                raise _unavailable(f"cannot scan the store: {error}")
+        error = self._scan_errors.get(self._mirror_environments[folder], "")
+        if _legacy_text.may_be_unlisted(error, name):
+            raise _unavailable(f"cannot scan the store: {error}")
 
     def _scan(self, client: holdfast.Client, *, force: bool) -> None:
         started = time.monotonic()
@@ -426,10 +423,10 @@ class SharedStore:
                     raise
                 continue
             # A store that could not be listed must not look empty.
-            if store.last_error and not any(words in store.last_error for words in _PARTIAL):
+            if store.last_error and not _legacy_text.is_partial_scan(store.last_error):
                 raise _unavailable(f"cannot scan the store: {store.last_error}")
             # A credential that is limited to one environment cannot list the others.
-            is_expected = f"{_UNLISTED} (1 in all)" in store.last_error and f'"{ROOT}*"' in store.last_error
+            is_expected = _legacy_text.is_only_unlisted_folder(store.last_error, ROOT)
             if store.last_error not in ("", self._scan_errors.get(client.environment)) and not is_expected:
                 _log.warning("some secrets of the store cannot be found: %s", store.last_error)
             self._scan_errors[client.environment] = store.last_error

@@ -149,7 +149,9 @@ class AccessManager(Facade):
                 f"this token is of {own_principal(self.client)}, and may not check the permissions of {principal}. "
                 "Pass the token's own principal, or use a client with the caller's token"
             )
-            raise holdfast.AccessDeniedError(message, reason=error.reason, status=403, request_id=error.request_id) from None
+            raise holdfast.AccessDeniedError(
+                message, reason=error.reason, code=error.code, fields=error.fields, status=403, request_id=error.request_id
+            ) from None
         results = [AuthResult(judgement["allowed"], judgement["why"]) for judgement in judgements]
         return max(results, key=bool, default=AuthResult(False, f"{principal} has no valid token"))
 
