@@ -5,6 +5,7 @@ import { createStore } from "../lib/store";
 import type { Value } from "../lib/values";
 import { nodeUrl } from "./address";
 import { confirmedEdit, isEdit, type EditReport } from "./edits";
+import { isConfirmationUnsupported } from "./legacy-text";
 import type { Version } from "./types";
 import { warn } from "./warnings";
 
@@ -31,9 +32,13 @@ export const heldGrant = createStore<Grant | null>(null);
 /** The break-glass grant that this tab uses instead of the user's own token. Both tokens are in cookies. */
 export const grant = createStore<Grant | null>(null);
 
+type Fields = Readonly<Record<string, string | number | boolean>>;
+
 interface ProblemBody {
   status?: number;
   reason?: string;
+  code?: string;
+  fields?: Fields;
   detail?: string;
   hint?: string;
   outcome?: string;
@@ -45,11 +50,17 @@ interface ProblemBody {
 export class ApiError extends Error {
   /** 0 if the node did not answer. */
   readonly status: number;
+  /** The stable error code. It is the `reason` if the node has no more specific one, and empty if there is neither. */
+  readonly code: string;
+  /** The details that belong to the code. */
+  readonly fields: Fields;
   readonly problem: ProblemBody;
 
   constructor(status: number, problem: ProblemBody) {
     super(problem.detail ?? problem.errors?.[0] ?? `The server answered with status ${status}.`);
     this.status = status;
+    this.code = problem.code ?? problem.reason ?? "";
+    this.fields = problem.fields ?? {};
     this.problem = problem;
   }
 }
@@ -110,6 +121,8 @@ export async function request(method: string, url: string, options: Options = {}
     if (response?.ok) return response;
     const status = response?.status ?? 0;
     const problem: ProblemBody = response ? await response.json().catch(() => ({})) : { detail: "This node does not answer." };
+    // The Vault API has the code in a header.
+    problem.code ??= response?.headers.get("holdfast-code") ?? undefined;
     const isTransient = [0, 502, 503, 504].includes(status) && problem.reason !== "sealed";
     mayBeApplied ||= method !== "GET" && (problem.outcome === "unknown" || (isTransient && !problem.reason));
     const delay = RETRY_DELAYS_MS[attempt];
@@ -143,8 +156,7 @@ export function call<T>(method: string, path: string, options?: Options): Promis
   if (!isEdit(method, path)) return send("");
   return confirmedEdit<T>((query) =>
     send((path.includes("?") ? "&" : "?") + query).catch((error: unknown) => {
-      // During an upgrade, a node of an older release refuses the parameter.
-      if (error instanceof ApiError && error.status === 400 && error.message.includes('confirmation"')) return send("");
+      if (error instanceof ApiError && isConfirmationUnsupported(error)) return send("");
       throw error;
     }),
   );

@@ -128,6 +128,8 @@ export interface AuditRecord {
   version: number;
   outcome: string;
   reason: string;
+  /** Earlier releases omit it. */
+  reason_code?: string;
   request_id: string;
   accessor: string;
   detail: string;

@@ -1,4 +1,5 @@
 import { api, ApiError, change } from "../api/client";
+import { isNoBackupLocation } from "../api/legacy-text";
 import { ActionButton, DialogButton, FormDialog } from "../components/Dialog";
 import { Field, type FormValues } from "../components/Form";
 import { Card, Empty, Facts, Notice, Page } from "../components/Layout";
@@ -136,10 +137,12 @@ function SnapshotList(backups: Backups) {
   );
 }
 
+const lacksLocation = (error: unknown): boolean =>
+  error instanceof ApiError && (error.code === "no-backup-location" || isNoBackupLocation(error));
+
 function Contents() {
   const query = useQuery<Backups>("/snapshots");
-  if (query.data?.place === "" || (query.error instanceof ApiError && query.error.message.includes("backup.to")))
-    return <NoLocation />;
+  if (query.data?.place === "" || lacksLocation(query.error)) return <NoLocation />;
   return <Loaded query={query}>{(backups) => <SnapshotList {...backups} />}</Loaded>;
 }
 

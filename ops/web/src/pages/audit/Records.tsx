@@ -23,6 +23,7 @@ function RecordDialog(record: AuditRecord) {
           Version: record.version,
           Outcome: <Badge>{record.outcome}</Badge>,
           Reason: record.reason,
+          "Error code": record.reason_code && <code>{record.reason_code}</code>,
           "Token accessor": record.accessor && <code>{record.accessor}</code>,
           "Request id": <code>{record.request_id}</code>,
         }}

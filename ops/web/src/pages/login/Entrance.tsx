@@ -1,5 +1,6 @@
 // Everything before a session: the start, a node that cannot serve, and the login.
 import { useEffect } from "preact/hooks";
+import { withoutVaultPrefix } from "../../api/legacy-text";
 import { finishSso, withLink } from "../../api/logins";
 import { resume, session } from "../../api/session";
 import { nodeStatus } from "../../api/status";
@@ -19,8 +20,7 @@ async function start(): Promise<void> {
     if (link) return await withLink(link);
     if (sso.has("state")) return navigate(await finishSso(sso), { replace: true });
   } catch (error) {
-    // The cause follows fixed words that Vault's clients look for.
-    const cause = asError(error).message.replace(/^\w+ login failed\. (.*? Cause: )?/, "");
+    const cause = withoutVaultPrefix(asError(error).message);
     failure = `${link ? "This login link cannot be used" : "Single sign-on failed"}: ${cause}`;
   }
   await resume().catch((error: unknown) => (failure ??= asError(error).message));
