@@ -2,6 +2,7 @@
 //!
 //! The page of commands is made by a test of `ops-cli`, because it needs the command line itself.
 
+mod error_codes;
 mod metrics;
 mod operations;
 mod settings;
@@ -21,7 +22,7 @@ pub(crate) struct Page {
 /// # Errors
 /// What has to be said in the sources before a page can be made.
 pub(crate) fn pages(workspace: &Workspace) -> Result<Vec<Page>, Finding> {
-    Ok(vec![settings::page(workspace)?, operations::page(workspace)?, metrics::page(workspace)?])
+    Ok(vec![settings::page(workspace)?, operations::page(workspace)?, metrics::page(workspace)?, error_codes::page(workspace)?])
 }
 
 /// The text of the doc comments among `attributes`, on one line.
