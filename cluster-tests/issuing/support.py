@@ -3,9 +3,10 @@
 import json
 import ssl
 import subprocess
-import urllib.request
+import threading
 from collections.abc import Generator
 from contextlib import AbstractContextManager, contextmanager
+from http.client import HTTPException, HTTPSConnection
 from typing import Any
 
 from testkit import BUSY_MACHINE, Cluster, until
@@ -26,9 +27,15 @@ class RotatingCluster(Cluster):
         # On one machine, a new leader need not wait 19 seconds for what the old one has sent.
         variables = {"HOLDFAST_HOLD": str(self.held), "HOLDFAST_FAULT": "rotation: nothing arrives late"}
         self.node_variables = dict.fromkeys(self.ids, variables)
-        tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.ca_file))
-        self._opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), tls)
+        self._tls = ssl.create_default_context(cafile=self.ca_file)
+        # By thread and node.
+        self._connections: dict[tuple[int, int], HTTPSConnection] = {}
         self.variables["HOLDFAST_ENV"] = "production"
+
+    def stop(self) -> None:
+        super().stop()
+        for connection in list(self._connections.values()):
+            connection.close()
 
     def attempt(self, *arguments: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Runs a command that may fail, and confirms its prompts."""
@@ -47,18 +54,22 @@ class RotatingCluster(Cluster):
         else:
             self.run("put", path, "-", "--json", *flags, stdin=json.dumps(value))
 
-    def get(self, route: str) -> Json:
+    def get(self, route: str, environment: str = "production") -> Json:
         """Asks the running nodes in turn, until one answers."""
+        target = f"/api/v1/environments/{environment}/{route}"
 
         def answer() -> Json:
             for node in list(self.nodes):
-                url = f"https://{self.address(node)}/api/v1/environments/production/{route}"
-                request = urllib.request.Request(url, headers={"authorization": f"Bearer {self.root_token}"})
+                connection = self._connection(node)
                 try:
-                    with self._opener.open(request, timeout=30) as response:
-                        return json.load(response)
-                except OSError:
+                    connection.request("GET", target, headers={"authorization": f"Bearer {self.root_token}"})
+                    response = connection.getresponse()
+                    body = response.read()
+                except (OSError, HTTPException):
+                    connection.close()
                     continue
+                if response.status == 200:
+                    return json.loads(body)
             return {}
 
         return until(f"a node answers {route}", answer)
@@ -109,3 +120,10 @@ class RotatingCluster(Cluster):
         """All that operators and auditors get to see."""
         audit, alerts = self.run("audit", "query", "--limit", "1000", "-o", "json"), self.run("alert", "list", "-o", "json")
         return audit + alerts + "".join(self.log(node).read_text() for node in self.ids)
+
+    def _connection(self, node: int) -> HTTPSConnection:
+        """It stays open, because a TLS handshake costs more than a poll. After it was closed, it connects again by itself."""
+        key = threading.get_ident(), node
+        if key not in self._connections:
+            self._connections[key] = HTTPSConnection(self.address(node), context=self._tls, timeout=30)
+        return self._connections[key]
