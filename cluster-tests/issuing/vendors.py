@@ -35,6 +35,8 @@ class Iam(Server):
     def start(self) -> None:
         super().start()
         self.url = f"http://127.0.0.1:{self.port}"
+        # A client takes longer to create than to use.
+        self._clients: dict[tuple[str, ...], Any] = {}
         # botocore has no type annotations.
         self._session = importlib.import_module("botocore.session").Session()
         self._config = importlib.import_module("botocore.config").Config(proxies={})
@@ -70,7 +72,11 @@ class Iam(Server):
 
     def _client(self, service: str, key: Json) -> Any:
         credentials = {f"aws_{name}": key[name] for name in ("access_key_id", "secret_access_key")}
-        return self._session.create_client(service, "us-east-1", endpoint_url=self.url, config=self._config, **credentials)
+        name = (service, *credentials.values())
+        if name not in self._clients:
+            options = {"endpoint_url": self.url, "config": self._config, **credentials}
+            self._clients[name] = self._session.create_client(service, "us-east-1", **options)
+        return self._clients[name]
 
 
 class KeyWebhook(key_webhook.Webhook):
