@@ -47,6 +47,13 @@ class Credential:
         return quote(self.text, safe="")
 
 
+@dataclass(repr=False)
+class Export:
+    # Every version and its state, as they were just before the export.
+    histories: dict[str, list[Json]]
+    secrets: list[Json]
+
+
 class Oracle:
     def __init__(self, cluster: RotatingCluster, folder: str, accounts: Sequence[Account]) -> None:
         self.cluster, self.folder = cluster, folder
@@ -57,6 +64,7 @@ class Oracle:
         self.kept: dict[str, list[int]] = {}
         # Includes versions that were deleted or pruned since.
         self.versions: dict[tuple[str, int], Value] = {}
+        self._exports: dict[str, Export] = {}
 
     def find(self, value: Value, place: str = "") -> list[Credential]:
         """The credentials in a value. A new one first appears at the place of its account."""
@@ -121,12 +129,19 @@ class Oracle:
         return text
 
     def _export(self, environment: str) -> list[Json]:
+        """The value of a version never changes, so the last export is reused while the histories are the same."""
+        entries = self.cluster.get(f"secrets?prefix={self.folder}/&recursive=true&include_deleted=true", environment)["entries"]
+        histories = {entry["path"]: self.cluster.get(f"history/{entry['path']}", environment)["versions"] for entry in entries}
+        if (last := self._exports.get(environment)) and last.histories == histories:
+            return last.secrets
+
         def attempt() -> list[Json]:
             # It fails if a rotation deletes a version meanwhile.
             done = self.cluster.attempt("export", "--all", "-e", environment, f"--prefix={self.folder}/")
             return json.loads(done.stdout)["environments"][0]["secrets"] if done.returncode == 0 else []
 
-        return until(f"{environment}:{self.folder}/ is exported", attempt)
+        self._exports[environment] = Export(histories, until(f"{environment}:{self.folder}/ is exported", attempt))
+        return self._exports[environment].secrets
 
 
 def _from_export(value: Json) -> Value:
