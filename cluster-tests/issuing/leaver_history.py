@@ -235,8 +235,15 @@ class History:
         return self.cluster.get(f"rotations?folder={self.folder}").get("rotations", [])
 
     def _watch_rotations(self, seconds: float) -> None:
-        """Judges at each change of state, until every rotation has ended or failed."""
+        """Judges at each change of state, until every rotation has ended, has failed, or has a longer grace period."""
         states: list[str] = []
+        # A margin of two seconds covers the rounding and the last poll.
+        deadline = _time_in(seconds + 2)
+
+        def has_stopped(rotation: Json) -> bool:
+            if rotation["state"] == "grace" and (rotation.get("grace_ends_at") or "") > deadline:
+                return True
+            return rotation["state"] == "waiting" or bool(rotation["failures"] and (rotation["next_try_at"] or "") > _time_in(2))
 
         def have_stopped() -> bool:
             rotations = self._rotations()
@@ -244,8 +251,7 @@ class History:
             if now != states:
                 states[:] = now
                 self._judge()
-            soon = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 2))
-            return all(one["state"] == "waiting" or (one["failures"] and (one["next_try_at"] or "") > soon) for one in rotations)
+            return all(map(has_stopped, rotations))
 
         _wait_at_most(seconds, have_stopped)
         if states:
@@ -298,6 +304,11 @@ class History:
             self.log.append(f"    exit code {done.returncode}: {' '.join(self.oracle.redact(done.stderr).split())[:200]}")
             assert may_refuse and done.returncode in REFUSALS, "the last command failed"
         return done.stdout
+
+
+def _time_in(seconds: float) -> str:
+    """It can be compared with the API's times as text."""
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + seconds))
 
 
 def _wait_at_most(seconds: float, is_so: Callable[[], bool]) -> None:
