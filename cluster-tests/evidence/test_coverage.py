@@ -3,12 +3,14 @@
 import json
 import os
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from datetime import datetime, timedelta, timezone
 
 from support import Case, until
 
 # isort: split
 from audit_support import ConfiguredCluster, RestoredCluster
+from http_support import Session
 
 
 class CoverageCase(Case):
@@ -170,10 +172,11 @@ class Archives(CoverageCase):
 
     def archive(self, record):
         def is_archived():
-            for _ in range(10):
-                custom = {f"key{number}": os.urandom(250).hex() for number in range(30)}
-                self.http("POST", f"/v1/development/metadata/{self.app}/new", {"custom_metadata": custom})
-            return self.http("GET", "/api/v1/audit/head")["held_seq"] > record
+            with closing(Session(self.cluster)) as session:
+                for _ in range(10):
+                    custom = {f"key{number}": os.urandom(250).hex() for number in range(30)}
+                    session.request("POST", f"/v1/development/metadata/{self.app}/new", {"custom_metadata": custom})
+                return session.request("GET", "/api/v1/audit/head")["held_seq"] > record
 
         until("the record is archived", is_archived, 180)
 
@@ -253,10 +256,11 @@ class UnequalSegments(CoverageCase):
         ask = f"holdfast --addr https://{cluster.address(follower)}"
 
         def counts_from_inside_a_segment():
-            for _ in range(3):
-                custom = {f"key{number}": os.urandom(250).hex() for number in range(60)}
-                self.http("POST", f"/v1/development/metadata/{self.app}/key", {"custom_metadata": custom})
-                self.http("GET", f"/v1/development/data/{self.app}/key")
+            with closing(Session(cluster)) as session:
+                for _ in range(3):
+                    custom = {f"key{number}": os.urandom(250).hex() for number in range(60)}
+                    session.request("POST", f"/v1/development/metadata/{self.app}/key", {"custom_metadata": custom})
+                    session.request("GET", f"/v1/development/data/{self.app}/key")
             answer = self.json(f"{ask} secret readers $APP/key")
             start = max((gap["seq"] for gap in answer["coverage"]["gaps"]), default=1)
             reads = self.json(f"{ask} audit query --operation secret.read --limit 1000")["records"]
