@@ -37,6 +37,21 @@ ln -s "$root/ops/demo.sh" "$root/ops/deploy" "$home/checkout/ops"
 # The README's `ops/test.sh` is what runs this script.
 ln -s "$(type -P true)" "$home/checkout/ops/test.sh"
 
+# Writes a `python3` whose virtual environments borrow the test kit's pip: installing pip into each compiles all of its modules.
+wrap_python() {
+    local pip
+    pip=$(tool uv)/bin/pip
+    mkdir -p "$home/python"
+    printf '#!/usr/bin/env bash\npython=%q pip=%q\n' "$(type -P python3)" "$pip" > "$home/python/python3"
+    cat >> "$home/python/python3" << 'END'
+[ "${1:-} ${2:-}" = "-m venv" ] || exec "$python" "$@"
+"$python" "$@" --without-pip || exit
+printf '#!/usr/bin/env bash\nexec %q --python %q "$@"\n' "$pip" "$(realpath "$3")/bin/python" > "$3/bin/pip"
+chmod +x "$3/bin/pip"
+END
+    chmod +x "$home/python/python3"
+}
+
 # follow PAGE [NAME=VALUE...]: runs its commands from the stand-in, with these variables and none of Holdfast's.
 follow() {
     page=$1
@@ -90,7 +105,9 @@ auditor() {
 }
 
 tour() {
-    follow use/tour.md
+    wrap_python
+    # Most installed modules are never imported, so pip need not compile them.
+    follow use/tour.md PATH="$home/python:$PATH" PIP_COMPILE=false
     printed "the link to the web UI" "https://.*/ui/"
     printed "the secrets in the program" 'postgres://localhost/shop; API_KEY has 32 characters'
     printed "the secret in Python" '<Secret shop/API_KEY v1> has 32 characters'
