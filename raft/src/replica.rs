@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::{
     Instant, LinearizerOption, RaftNetworkFactory, ReadPolicy,
+    alias::InstantOf,
     async_runtime::watch::WatchReceiver,
     errors::{ForwardToLeader, LinearizableReadError, RaftError},
     network::NetSnapshot,
@@ -66,6 +67,8 @@ struct Inner {
     lost_log: Arc<watch::Sender<Option<LostLog>>>,
     stalled: watch::Receiver<bool>,
     held: Arc<AtomicU64>,
+    /// When Raft loaded the stored vote. It dates that like a message from the leader.
+    vote_loaded: Option<InstantOf<TypeConfig>>,
     tasks: Mutex<JoinSet<()>>,
 }
 
@@ -142,7 +145,8 @@ impl Replica {
         let raft = Raft::new(id, settings, transport, log, state_machine).await;
         let raft = raft.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
         // Wait for Raft's initial metrics, which it publishes before it answers any request.
-        raft.with_raft_state(|_| ()).await.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
+        let vote_loaded = raft.with_raft_state(|state| state.vote_last_modified()).await;
+        let vote_loaded = vote_loaded.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
 
         let (role_sender, role) = watch::channel(role::from_metrics(&raft.server_metrics().borrow_watched()));
         let (snapshots, requests) = mpsc::channel(1);
@@ -171,6 +175,7 @@ impl Replica {
             lost_log,
             stalled,
             held,
+            vote_loaded,
             tasks,
         };
         Ok(Replica { inner: Arc::new(inner) })
@@ -332,7 +337,7 @@ impl Replica {
     }
 
     /// The time since a quorum last acknowledged this leader, or since this follower last heard from its leader. `None` if no
-    /// leader is known or the node has stopped.
+    /// leader is known, none was heard since the start, or the node has stopped.
     pub async fn since_last_contact(&self) -> Option<Duration> {
         let status = self.status();
         if status.leader == Some(self.id()) {
@@ -340,7 +345,7 @@ impl Replica {
         }
         status.leader?;
         let last_contact = self.raft().with_raft_state(|state| state.vote_last_modified()).await;
-        last_contact.ok()?.map(|instant| instant.elapsed())
+        last_contact.ok()?.filter(|instant| Some(*instant) != self.inner.vote_loaded).map(|instant| instant.elapsed())
     }
 
     /// Waits until the status satisfies `predicate`, and returns it.

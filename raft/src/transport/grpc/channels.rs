@@ -10,8 +10,11 @@ use tonic::{
     transport::{Channel, Endpoint, Uri},
 };
 
-use super::{Dial, PeerTrust, peer_name, proof::NotAccepted, trust::PeerConnection};
+use super::{Dial, PeerStream, PeerTrust, peer_name, proof::NotAccepted, trust::PeerConnection};
 use crate::config::{BULK_PING_TIMEOUT, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES};
+
+/// How long only the name of a node is dialled, before also the address that it has last connected from.
+const NAME_HEAD_START: Duration = Duration::from_millis(100);
 
 /// Opens connections to other nodes, and pools three per node: [`urgent`](PeerChannels::urgent), [`shared`](PeerChannels::shared)
 /// and [`shared_bulk`](PeerChannels::shared_bulk).
@@ -174,7 +177,47 @@ async fn connect_with_timeout(trust: &PeerTrust, dial: &dyn Dial, target: u64, a
 }
 
 async fn connect(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerConnection> {
-    let stream = dial.dial(target, address).await?;
+    let stream = dial_name_or_origin(trust, dial, target, address).await?;
+    let reached = stream.peer_addr();
+    let connected = authenticate(trust, stream, target).await;
+    // Another program may have taken over the address that DNS still returns.
+    match trust.origins().alternative(target, address).filter(|origin| connected.is_err() && Some(*origin) != reached) {
+        Some(origin) => match dial.dial(target, &origin.to_string()).await {
+            Ok(stream) => authenticate(trust, stream, target).await.or(connected),
+            Err(_) => connected,
+        },
+        None => connected,
+    }
+}
+
+/// Dials `address`. If that fails or is slow, also dials where the node has last connected from, or connects from meanwhile.
+async fn dial_name_or_origin(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerStream> {
+    let origins = trust.origins();
+    let by_origin = async {
+        time::sleep(NAME_HEAD_START).await;
+        let mut origin = origins.next_alternative(target, address, None).await;
+        loop {
+            origin = tokio::select! {
+                Ok(stream) = dial.dial(target, &origin.to_string()) => return stream,
+                next = origins.next_alternative(target, address, Some(origin)) => next,
+            };
+        }
+    };
+    let failure = tokio::select! {
+        biased;
+        by_name = dial.dial(target, address) => match by_name {
+            Ok(stream) => return Ok(stream),
+            Err(error) => error,
+        },
+        stream = by_origin => return Ok(stream),
+    };
+    let Some(origin) = origins.alternative(target, address) else { return Err(failure) };
+    // The last origin may be as dead as the name's address, so the caller's next attempt must not wait for it long.
+    let by_origin = time::timeout(NAME_HEAD_START * 2, dial.dial(target, &origin.to_string())).await;
+    by_origin.ok().and_then(Result::ok).ok_or(failure)
+}
+
+async fn authenticate(trust: &PeerTrust, stream: PeerStream, target: u64) -> io::Result<PeerConnection> {
     let peer_addr = stream.peer_addr();
     let connection = trust.connect(stream, target).await?;
     if let Some(address) = peer_addr {

@@ -12,6 +12,7 @@ mod dial;
 mod handshake_limit;
 mod identity;
 pub(crate) mod message;
+mod origins;
 mod proof;
 mod server;
 mod service;

@@ -104,7 +104,17 @@ impl Port {
         let Ok(_slot) = self.slots.try_acquire() else {
             return self.refusals.log(from, &io::Error::other("too many peer connections are open on this node"));
         };
+        // Read nodes announce their own IP address, and get a new id when they restart.
+        let origin = from.map(|from| from.ip().to_canonical()).filter(|_| stream.is_proven() && !crate::is_read_node(peer.0));
+        let opened = Instant::now();
+        if let Some(address) = origin {
+            self.trust.origins().record_connection(peer.0, address, opened);
+        }
+        let trust = self.trust.clone();
         let identified = self.routes.clone().map_request(move |mut request: Request<_>| {
+            if let Some(address) = origin {
+                trust.origins().record_request(peer.0, address, opened);
+            }
             request.extensions_mut().insert(peer);
             request
         });

@@ -20,6 +20,7 @@ use super::{
     PeerIdentity, PeerStream, PeerTls,
     handshake_limit::HandshakeLimiter,
     identity::{self, Subject},
+    origins::Origins,
     peer_name,
     proof::{self, ALPN_H2, ALPN_PROOF, Challenges, NotAccepted, Proof},
 };
@@ -34,19 +35,20 @@ pub struct PeerTrust {
     tls: Arc<PeerTls>,
     proof: Option<Arc<dyn Proof>>,
     limiter: Arc<HandshakeLimiter>,
+    origins: Arc<Origins>,
 }
 
 impl PeerTrust {
     /// Requires only a certificate from the cluster's CA.
     #[must_use]
     pub fn certificates_only(tls: Arc<PeerTls>) -> PeerTrust {
-        PeerTrust { tls, proof: None, limiter: Arc::default() }
+        PeerTrust { tls, proof: None, limiter: Arc::default(), origins: Arc::default() }
     }
 
     /// Also requires a membership proof, at least from every peer that supports one.
     #[must_use]
     pub fn with_proof(tls: Arc<PeerTls>, proof: Arc<dyn Proof>) -> PeerTrust {
-        PeerTrust { tls, proof: Some(proof), limiter: Arc::default() }
+        PeerTrust { tls, proof: Some(proof), limiter: Arc::default(), origins: Arc::default() }
     }
 
     /// This node's id.
@@ -57,6 +59,11 @@ impl PeerTrust {
     /// The limiter for incoming handshakes.
     pub(super) fn limiter(&self) -> &Arc<HandshakeLimiter> {
         &self.limiter
+    }
+
+    /// Where the other members connect from.
+    pub(super) fn origins(&self) -> &Origins {
+        &self.origins
     }
 
     /// The ALPN protocols to offer, in order of preference.
@@ -144,6 +151,13 @@ async fn wait_until_required(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
 pub(super) struct PeerConnection {
     stream: TlsStream<PeerStream>,
     expiry: Expiry,
+}
+
+impl PeerConnection {
+    /// Whether the peer has proved its membership, and not only shown a certificate.
+    pub(super) fn is_proven(&self) -> bool {
+        self.stream.get_ref().1.alpn_protocol() == Some(ALPN_PROOF)
+    }
 }
 
 /// Closes a connection without proofs once they become mandatory.

@@ -1,0 +1,114 @@
+//! Remembers the IP address from which each member last connected. A member that returns at a new address, as a restarted pod does,
+//! is dialled there while DNS still has the old one.
+//!
+//! Only connections that have proved their membership count, and whoever answers at the address has to prove it again. A copy of a
+//! member's disk passes those checks too. So an address is never used if the member was also alive at another one.
+
+use std::{
+    collections::HashMap,
+    net::{IpAddr, SocketAddr},
+};
+
+use tokio::{sync::watch, time::Instant};
+
+/// Most contested addresses that are kept for one member.
+const CONTESTED_MAX: usize = 8;
+
+/// Where the members connect from.
+#[derive(Default)]
+pub(super) struct Origins(watch::Sender<HashMap<u64, Origin>>);
+
+struct Origin {
+    address: IpAddr,
+    /// When the member first connected from there.
+    since: Instant,
+    /// Addresses from which the member's identity was used at the same time.
+    contested: Vec<IpAddr>,
+}
+
+impl Origins {
+    /// Records an authenticated connection of `member`.
+    pub(super) fn record_connection(&self, member: u64, address: IpAddr, now: Instant) {
+        self.0.send_if_modified(|origins| {
+            let contested = match origins.get(&member) {
+                Some(known) if known.address == address => return false,
+                Some(known) => known.contested.clone(),
+                None => Vec::new(),
+            };
+            origins.insert(member, Origin { address, since: now, contested });
+            true
+        });
+    }
+
+    /// Records a request on a connection that was opened at `opened`. After a move, the old connections are silent.
+    pub(super) fn record_request(&self, member: u64, address: IpAddr, opened: Instant) {
+        self.0.send_if_modified(|origins| {
+            if let Some(known) = origins.get_mut(&member).filter(|known| known.address != address && opened <= known.since) {
+                known.contested.retain(|other| ![address, known.address].contains(other));
+                known.contested.splice(0..0, [address, known.address]);
+                known.contested.truncate(CONTESTED_MAX);
+            }
+            false
+        });
+    }
+
+    /// Another place to look for `member`, whose address is `name` (`host:port`). An IP address has no alternative: a member that
+    /// changes it announces that.
+    pub(super) fn alternative(&self, member: u64, name: &str) -> Option<SocketAddr> {
+        let port = name.rsplit_once(':').filter(|_| name.parse::<SocketAddr>().is_err())?.1.parse().ok()?;
+        let origins = self.0.borrow();
+        let origin = origins.get(&member).filter(|origin| !origin.contested.contains(&origin.address))?;
+        Some(SocketAddr::new(origin.address, port))
+    }
+
+    /// Waits until `member` has an [`alternative`](Origins::alternative) other than `tried`.
+    pub(super) async fn next_alternative(&self, member: u64, name: &str, tried: Option<SocketAddr>) -> SocketAddr {
+        let mut changes = self.0.subscribe();
+        loop {
+            if let Some(address) = self.alternative(member, name).filter(|address| Some(*address) != tried) {
+                return address;
+            }
+            // `self` holds the sender, so the wait cannot fail.
+            let _ = changes.changed().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    const NAME: &str = "holdfast-1.holdfast:7200";
+
+    fn ip(last: u8) -> IpAddr {
+        IpAddr::from([10, 0, 0, last])
+    }
+
+    #[test]
+    fn a_member_with_a_host_name_is_also_found_where_it_last_connected_from() {
+        let origins = Origins::default();
+        let start = Instant::now();
+        assert_eq!(origins.alternative(2, NAME), None);
+        origins.record_connection(2, ip(1), start);
+        origins.record_request(2, ip(1), start);
+        origins.record_connection(2, ip(9), start + Duration::from_secs(3));
+        assert_eq!(origins.alternative(2, NAME), Some(SocketAddr::new(ip(9), 7200)));
+        assert_eq!(origins.alternative(3, NAME), None);
+        assert_eq!(origins.alternative(2, "10.0.0.1:7200"), None);
+    }
+
+    #[test]
+    fn a_copy_that_ran_beside_the_member_is_not_dialled_while_the_member_restarts() {
+        let origins = Origins::default();
+        let start = Instant::now();
+        origins.record_connection(2, ip(1), start);
+        origins.record_connection(2, ip(9), start + Duration::from_secs(1));
+        origins.record_request(2, ip(1), start);
+        assert_eq!(origins.alternative(2, NAME), None);
+        origins.record_connection(2, ip(1), start + Duration::from_secs(2));
+        origins.record_connection(2, ip(9), start + Duration::from_secs(3));
+        assert_eq!(origins.alternative(2, NAME), None);
+    }
+}
