@@ -258,10 +258,10 @@ impl Node {
         &self.replica
     }
 
-    /// Whether it has applied the cluster's initialization and knows a leader.
+    /// Whether it can serve requests.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        self.published.view().state.is_initialized() && self.replica.leader().is_some()
+        self.health.is_serving()
     }
 
     pub(crate) fn health(&self) -> Arc<Health> {

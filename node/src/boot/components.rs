@@ -7,7 +7,6 @@ use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::config::Config;
 use node_core::data_dir::{LocalNode, NodeStores};
-use node_core::engine::contact::Contact;
 use node_core::engine::forward_stream::{LeaderClient, forward_service};
 use node_core::engine::proposer::Submission;
 use node_core::engine::rules::RuleChecker;
@@ -111,10 +110,9 @@ pub(super) fn forwarder(
     channels: &PeerChannels,
     published: &Arc<PublishedView>,
     queue: mpsc::Sender<Submission>,
-    contact: Arc<Contact>,
 ) -> Forwarder {
     let client = LeaderClient::new(channels.clone(), replica.clone());
-    Forwarder::new(replica.clone(), published.clone(), queue, client, contact)
+    Forwarder::new(replica.clone(), published.clone(), queue, client)
 }
 
 /// Builds the context that all client services share.
@@ -232,6 +230,7 @@ pub(super) fn health_checks(
         engine: services.engine.clone(),
         replica: greetings.replica().clone(),
         member_settings: greetings.settings.clone(),
+        presence: greetings.presence.clone(),
         settings_backup: backup.settings.clone(),
         wal: opened.wal.clone(),
         clock: clock.clone(),

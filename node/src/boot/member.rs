@@ -74,9 +74,10 @@ pub(super) async fn start(
     let promoter = components::promoter(config, platform, opened, &replica, &channels, &gate);
     let routes = components::peer_routes(boot, &greetings, &standbys, &queue, &keys, &backups, &promoter);
     components::serve_peers(jobs, listener, trust, routes, stop_peers.clone());
-    let forwarder = components::forwarder(&replica, &channels, &published, queue, tasks::track_contact(&replica, jobs));
+    let forwarder = components::forwarder(&replica, &channels, &published, queue);
     let repairers = RepairPeers::new(channels.clone(), replica.clone());
     let ctx = components::service_context(boot, forwarder, repairers, &gate, &backups);
+    tasks::monitor_serving(&ctx.engine, &replica, jobs);
     ctx.authn.set_client_tls(certificates.client());
     components::start_fencing(boot, &ctx, &replica, &channels, &promoter, jobs).await?;
     bootstrap::init_if_new(config, platform, local, &replica, &ctx, jobs, stop_peers)?;

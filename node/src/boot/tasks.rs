@@ -10,7 +10,6 @@ use node_core::config::Config;
 use node_core::data_dir::LocalNode;
 use node_core::data_dir::lost_log;
 use node_core::engine::Engine;
-use node_core::engine::contact::Contact;
 use node_core::engine::materializer::Materializer;
 use node_core::engine::proposer::{Proposer, Submission};
 use node_core::engine::stores::Stores;
@@ -69,15 +68,13 @@ pub(super) fn start_proposer(
     });
 }
 
-/// Tracks whether this node is in contact with its cluster.
-pub(super) fn track_contact(replica: &Replica, tasks: &mut JoinSet<Result<(), String>>) -> Arc<Contact> {
-    let contact = Arc::<Contact>::default();
-    let monitor = contact.clone().monitor(replica.clone());
+/// Tracks whether this node can serve requests.
+pub(super) fn monitor_serving(engine: &Arc<Engine>, replica: &Replica, tasks: &mut JoinSet<Result<(), String>>) {
+    let monitor = engine.clone().monitor_serving(replica.clone());
     tasks.spawn(async move {
         monitor.await;
         Ok(())
     });
-    contact
 }
 
 /// Starts the backup tasks. The leader saves snapshots if a backup location is configured.

@@ -17,15 +17,19 @@ fn is_transient(error: &ClientError) -> bool {
 }
 
 /// Passes each message to `on_message` until the stream is interrupted, and returns the reason. A non-transient error is returned
-/// as a failure of `action`.
+/// as a failure of `action`. `interruption` gives the reason if a message asks to continue elsewhere.
 pub(crate) async fn read_until_closed<T>(
     stream: &mut Answers<T>,
     action: &str,
+    interruption: impl Fn(&T) -> Option<&'static str>,
     mut on_message: impl FnMut(T) -> Result<(), Failure>,
 ) -> Result<String, Failure> {
     loop {
         match stream.next().await {
-            Some(Ok(message)) => on_message(message)?,
+            Some(Ok(message)) => match interruption(&message) {
+                Some(reason) => return Ok(reason.to_owned()),
+                None => on_message(message)?,
+            },
             Some(Err(error)) if !is_transient(&error) => return Err(Failure::from_rpc(action, &error)),
             Some(Err(error)) => return Ok(error.to_string()),
             None => return Ok("the node closed the stream".to_owned()),

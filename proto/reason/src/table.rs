@@ -295,6 +295,10 @@ reasons! {
         /// What to do, as text.
         detail: String,
     } => ("{detail}");
+
+    /// The node has not received a new root key yet. Another node has it, and this one will shortly.
+    RootKeyPending "root-key-pending" Unavailable {
+    } => ("this node has not received the current root key yet: use another node, or try again");
 }
 
 impl Reason {

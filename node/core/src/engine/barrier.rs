@@ -149,6 +149,11 @@ impl Barrier {
         self.keyring.read().check_membership(&self.cluster, challenge, proof)
     }
 
+    /// Whether this node has this version of the root key.
+    pub(crate) fn has_root(&self, version: u32) -> bool {
+        self.keyring.read().root(version).is_some()
+    }
+
     /// Replaces the keyring after its root key versions have changed.
     pub(crate) fn replace_keyring(&self, keyring: Keyring) {
         *self.keyring.write() = keyring;

@@ -3,9 +3,9 @@
 //! A retry carries the same request id, so the receipts in the state make writes exactly-once. An unwrap has no receipt, so it is
 //! not retried once it may have been applied.
 
-use crate::engine::contact::Contact;
-use crate::engine::forward_stream::LeaderClient;
+use crate::engine::forward_stream::{LeaderClient, ReadIndex};
 use crate::engine::proposer::{Decided, Outcome, ReplyTo, Submission, Undecided};
+use crate::engine::serving::Serving;
 use crate::engine::{PublishedView, View};
 use crate::fault;
 use node_domain::identity::LoginCommand;
@@ -18,11 +18,6 @@ use std::time::Duration;
 use storage::injected_bugs;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
-
-/// An empty node cannot tell whether its cluster is new, running or still to be restored.
-pub const NOT_JOINED: &str = "this node has no data and has not joined a cluster yet. To replace a lost cluster, restore a backup \
-    on one stopped node (see operate/region-loss.md). Otherwise check that the other nodes run and can reach this one; a new \
-    cluster is initialized by the first node of the kit";
 
 const RETRY: Backoff = Backoff::from_millis(5, 100);
 /// How long this node retries before it reports failure, even if the deadline is later. An election is over by then, and if only
@@ -59,7 +54,7 @@ pub struct Forwarder {
     published: Arc<PublishedView>,
     proposer: mpsc::Sender<Submission>,
     client: LeaderClient,
-    contact: Arc<Contact>,
+    serving: Serving,
 }
 
 impl Forwarder {
@@ -68,13 +63,17 @@ impl Forwarder {
         published: Arc<PublishedView>,
         proposer: mpsc::Sender<Submission>,
         client: LeaderClient,
-        contact: Arc<Contact>,
     ) -> Forwarder {
-        Forwarder { replica, published, proposer, client, contact }
+        Forwarder { replica, published, proposer, client, serving: Serving::default() }
     }
 
     pub fn published(&self) -> &PublishedView {
         &self.published
+    }
+
+    /// Whether this node can serve requests.
+    pub fn serving(&self) -> &Serving {
+        &self.serving
     }
 
     /// Submits a command, and waits until it is decided and this node has applied it.
@@ -85,13 +84,13 @@ impl Forwarder {
         deadline: Instant,
     ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
-            let decided = self.decide(request, command, deadline, RETRY_TIMEOUT, None).await?;
+            let decided = self.decide(request, command, deadline, RETRY_TIMEOUT, false).await?;
             self.wait_applied(decided, deadline).await
         }
     }
 
-    /// Like [`submit`](Self::submit), for a client request. Fails at once if this node has lost contact with its cluster, and
-    /// after `retry_timeout` if no leader responds.
+    /// Like [`submit`](Self::submit), for a client request. Fails at once if this node is cut off from its cluster, and after
+    /// `retry_timeout` if it does not serve for another reason or no leader responds.
     pub fn submit_for_caller(
         &self,
         request: RequestMeta,
@@ -100,12 +99,16 @@ impl Forwarder {
         retry_timeout: Duration,
     ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
+            let asked = Instant::now();
             // Failing fast would hide the planted bug from its test.
-            if self.contact.is_lost() && !injected_bugs::is_active("lease-read") {
-                return Err(SubmitError::Unavailable(self.isolation_message()));
+            if !injected_bugs::is_active("lease-read") {
+                let admitted = self.serving.admit(deadline.min(asked + retry_timeout)).await;
+                admitted.map_err(|why| SubmitError::Unavailable(why.to_string()))?;
             }
-            let decided = self.decide(request, command, deadline, retry_timeout, Some(&self.contact)).await?;
-            self.wait_applied(decided, deadline).await
+            let decided = self.decide(request, command, deadline, retry_timeout, true).await?;
+            let applied = self.wait_applied(decided, deadline).await?;
+            self.serving.confirm(asked);
+            Ok(applied)
         }
     }
 
@@ -116,14 +119,19 @@ impl Forwarder {
 
     /// Like [`leader_is_current`](Self::leader_is_current), on any node. Contact with the leader is not enough: it may be in a
     /// minority too.
-    pub fn is_current(&self) -> impl Future<Output = bool> + Send {
+    pub(super) fn is_current(&self) -> impl Future<Output = bool> + Send {
         async move {
             let Some(leader) = self.replica.leader() else { return false };
             if leader.id == self.replica.id() {
                 return self.leader_is_current().await;
             }
-            let Some(index) = self.client.read_index(leader).await else { return false };
-            self.replica.watch_applied().wait_for(|applied| *applied >= Some(index)).await.is_ok()
+            let index = match self.client.read_index(leader).await {
+                ReadIndex::Confirmed(index) => Some(index),
+                // Such a leader's messages still say what it has committed.
+                ReadIndex::Unsupported => self.replica.status().cluster_committed,
+                ReadIndex::Failed => return false,
+            };
+            self.replica.watch_applied().wait_for(|applied| *applied >= index).await.is_ok()
         }
     }
 
@@ -175,21 +183,21 @@ impl Forwarder {
         }
     }
 
-    /// Retries until there is an outcome or none can be expected. With `contact`, gives up as soon as this node is cut off from
-    /// its cluster.
+    /// Retries until there is an outcome or none can be expected. If `is_for_caller`, gives up as soon as this node is cut off
+    /// from its cluster.
     async fn decide(
         &self,
         mut request: RequestMeta,
         mut command: Command,
         deadline: Instant,
         retry_timeout: Duration,
-        contact: Option<&Contact>,
+        is_for_caller: bool,
     ) -> Result<Decided, SubmitError> {
         if let Some(rejection) = command.rejection_mut() {
             // The leader may run an older release.
             rejection.adapt_to_level(self.published.view().state.members().level());
         }
-        let is_isolated = || contact.is_some_and(Contact::is_lost);
+        let is_isolated = || is_for_caller && self.serving.cut_off().is_some();
         let mut backoff = RETRY;
         // Once an attempt may have been applied, the outcome stays unknown however later attempts fail.
         let mut unknown: Option<String> = None;
@@ -222,7 +230,7 @@ impl Forwarder {
             let wait = backoff.next_delay();
             let has_stopped = matches!(*role.borrow(), Role::Stopped { .. });
             if is_isolated() || has_stopped || Instant::now() + wait >= deadline.min(failing_since + retry_timeout) {
-                let why = if self.contact.is_lost() { self.isolation_message() } else { last_error };
+                let why = self.serving.cut_off().map_or(last_error, |why| why.to_string());
                 return Err(unknown.map_or(SubmitError::Unavailable(why), SubmitError::Unknown));
             }
             let role_change = async {
@@ -232,17 +240,6 @@ impl Forwarder {
                 }
             };
             let _ = tokio::time::timeout(wait, role_change).await;
-        }
-    }
-
-    /// Returns the error message of a node that has no contact with a leader.
-    fn isolation_message(&self) -> String {
-        match self.replica.voters().len() {
-            0 if raft::is_read_node(self.replica.id()) => "this read node has not joined its cluster yet; see its log".to_owned(),
-            0 => NOT_JOINED.to_owned(),
-            voters => format!(
-                "this node reaches no majority of the {voters} voters; start those that are down, or see operate/region-loss.md"
-            ),
         }
     }
 

@@ -4,6 +4,7 @@
 use super::addresses::Addresses;
 use super::admission::REMOVED;
 use super::certificate_names::MemberCertificates;
+use super::presence::Presence;
 use super::requires_proof;
 use super::settings::MemberSettings;
 use crate::certificates::{CertificateNames, Certificates};
@@ -27,7 +28,7 @@ use tonic::{Code, Request, Response, Status};
 
 /// The interval between greetings.
 const INTERVAL: Duration = Duration::from_secs(5);
-/// The interval while there is no leader.
+/// The interval while there is no leader, or a voter does not answer.
 const LEADERLESS_INTERVAL: Duration = Duration::from_secs(1);
 /// The intervals until this node has compared its clock with the others'.
 const STARTUP_BACKOFF: Backoff = Backoff::from_millis(10, 500);
@@ -43,6 +44,7 @@ pub struct Greetings {
     clock: Arc<AgreedClock>,
     addresses: Arc<Addresses>,
     pub settings: Arc<MemberSettings>,
+    pub presence: Arc<Presence>,
     replica: Replica,
     channels: PeerChannels,
 }
@@ -69,6 +71,7 @@ impl greetings_server::Greetings for Greetings {
             settings: self.settings.fingerprints().collect(),
             certificate_names: names.issued,
             foreign_certificate_names: names.foreign,
+            machine: self.presence.own_machine(),
         }))
     }
 }
@@ -97,7 +100,17 @@ impl Greetings {
         let addresses = Arc::new(Addresses::new(config, disk));
         let certificates = MemberCertificates::new(certificates.clone(), replica.clone());
         let settings = Arc::new(MemberSettings::new(replica.id(), config, barrier, certificates));
-        Greetings { removed: Arc::default(), published: published.clone(), clock, addresses, settings, replica, channels }
+        let presence = Arc::new(Presence::new(replica.id()));
+        Greetings {
+            removed: Arc::default(),
+            published: published.clone(),
+            clock,
+            addresses,
+            settings,
+            presence,
+            replica,
+            channels,
+        }
     }
 
     /// Whether announced addresses are accepted. Not while a certificate alone authenticates a peer, since a stolen one could
@@ -127,6 +140,7 @@ impl Greetings {
             let members: Vec<MemberState> = self.replica.members().into_values().collect();
             self.channels.forget_read_nodes(|id| members.iter().any(|member| member.id == id));
             self.settings.retain(|id| members.iter().any(|member| member.id == id));
+            self.presence.retain(|id| members.iter().any(|member| member.id == id));
             let voters: Vec<u64> = members.iter().filter(|member| member.voter).map(|member| member.id).collect();
             // A leader that has just started waits for the comparison, so an unreachable standby must not delay it.
             let compared = async {
@@ -139,7 +153,7 @@ impl Greetings {
             // Check for recent contact, because a node remembers its last leader indefinitely.
             let has_leader = self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADERLESS_INTERVAL * 2);
             self.addresses.reconcile(&self.replica, &self.channels, has_leader, &reached).await;
-            let pause = match (self.clock.is_compared(), has_leader) {
+            let pause = match (self.clock.is_compared(), has_leader && !self.presence.is_any_silent(&voters)) {
                 (false, _) => backoff.next_delay(),
                 (true, false) => LEADERLESS_INTERVAL,
                 (true, true) => INTERVAL,
@@ -170,8 +184,9 @@ impl Greetings {
             // If this node was paused, even a timely response is read late.
             Ok(Ok(response)) if sent_at.elapsed() <= TIMEOUT => {
                 self.addresses.mark_seen(member.id);
-                let peer::GreetResponse { now_us, moved, settings, certificate_names, foreign_certificate_names } =
+                let peer::GreetResponse { now_us, moved, settings, certificate_names, foreign_certificate_names, machine } =
                     response.into_inner();
+                self.presence.record_answer(member.id, machine);
                 self.settings.compare(member.id, settings);
                 let names = CertificateNames { issued: certificate_names, foreign: foreign_certificate_names };
                 self.settings.certificates.record(member.id, names);
@@ -189,6 +204,12 @@ impl Greetings {
             Ok(Err(status)) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
                 self.addresses.mark_seen(member.id);
                 self.clock.record(member.id, None);
+                // One that has lost its data knows no members, and is as good as down.
+                if status.code() == Code::PermissionDenied && !status.metadata().contains_key(REMOVED) {
+                    self.presence.record_silence(member.id, sent_at);
+                } else {
+                    self.presence.record_answer(member.id, String::new());
+                }
                 if status.metadata().contains_key(REMOVED) && !self.removed.swap(true, Ordering::Relaxed) {
                     tracing::error!(
                         "this node was removed from the cluster: stop it; it can rejoin with an empty data directory and a new \
@@ -196,8 +217,16 @@ impl Greetings {
                     );
                 }
             }
-            Ok(Err(status)) => tracing::trace!(node = member.id, %status, "the handshake with a member failed"),
-            _ => tracing::trace!(node = member.id, "the handshake with a member timed out"),
+            Ok(Err(status)) => {
+                self.presence.record_silence(member.id, sent_at);
+                tracing::trace!(node = member.id, %status, "the handshake with a member failed");
+            }
+            // This node was paused, which says nothing about the member.
+            _ if sent_at.elapsed() > TIMEOUT * 2 => {}
+            _ => {
+                self.presence.record_silence(member.id, sent_at);
+                tracing::trace!(node = member.id, "the handshake with a member timed out");
+            }
         }
         None
     }

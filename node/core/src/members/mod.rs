@@ -10,6 +10,7 @@ pub mod leadership;
 pub mod liveness;
 pub mod moved;
 pub mod placement;
+pub mod presence;
 mod proof;
 pub mod read_nodes;
 pub mod settings;

@@ -70,7 +70,7 @@ impl AuditService {
         check_retained(&self.0, message.from_seq, first)?;
         let last = committed.index.saturating_sub(u64::from(message.last)).max(first);
         let from = if message.from_seq == 0 { last } else { message.from_seq };
-        Ok(spawn_stream(|sender| tail(self.0.clone(), caller, from, sender, permit)))
+        Ok(spawn_stream(|sender| tail(self.0.clone(), caller, from, message.end_when_cut_off, sender, permit)))
     }
 
     async fn export(&self, call: Call<v1::ExportRequest>) -> Reply<Records<v1::ExportedRecord>> {
@@ -159,6 +159,7 @@ async fn tail(
     services: Arc<ServiceContext>,
     caller: Caller,
     from: u64,
+    end_when_cut_off: bool,
     sender: mpsc::Sender<Reply<v1::AuditRecord>>,
     _permit: OpenStream,
 ) -> Result<(), Refused> {
@@ -182,6 +183,7 @@ async fn tail(
             changed = revision.changed() => if changed.is_err() { return Ok(()) },
             () = sender.closed() => return Ok(()),
             () = services.gate.clone().closed() => return Err(services.gate.refusal()),
+            why = services.forwarder.serving().interrupted(), if end_when_cut_off => return Err(Refused::unavailable(why.to_string())),
         }
     }
 }

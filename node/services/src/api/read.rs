@@ -4,7 +4,6 @@ use crate::api::convert;
 use crate::api::write::crypto_rejection;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
-use node_core::engine::barrier::BarrierError;
 use node_core::engine::values::ValueKey;
 use node_core::status::{Code, Refused, name_missing_environment};
 use node_domain::decide::Readable;
@@ -207,10 +206,6 @@ impl ServiceContext {
         self.barrier.open(&env.metadata, readable.clearance(), &payload).map_err(|error| {
             if error.is_damage() {
                 return LocalReadError::Damaged(format!("secret {} v{} of {environment}: {error}", secret.0, key.1));
-            }
-            // A node that catches up gets a rotated root key after the state that uses it. Clients retry this code on another node.
-            if matches!(error, BarrierError::NoRoot { .. }) {
-                return Refused::unavailable(format!("cannot read a value on this node: {error}")).into();
             }
             // The environment may have been sealed since the read was decided.
             crypto_rejection(error).into()

@@ -91,6 +91,11 @@ fn progress(index: u64) -> v1::WatchEvent {
     v1::WatchEvent { index, progress: true, ..Default::default() }
 }
 
+/// A heartbeat that is due once the watch has sent the changes before it.
+struct Heartbeat {
+    cut_off: bool,
+}
+
 struct Watch {
     services: Arc<ServiceContext>,
     caller: Caller,
@@ -110,7 +115,7 @@ impl Watch {
             async move { context.read_journal(from, READ_RECORDS).await }
         });
         let mut next_progress = std::pin::pin!(tokio::time::sleep(PROGRESS_INTERVAL));
-        let mut is_progress_due = false;
+        let mut heartbeat = None;
         let mut announced = BTreeSet::new();
         // The watcher may have cached values since `after`, and its access may have changed before this watch began.
         let mut access = self.read_access();
@@ -155,7 +160,9 @@ impl Watch {
                     return Ok(());
                 }
             }
-            if std::mem::take(&mut is_progress_due) && self.sender.send(Ok(progress(cursor))).await.is_err() {
+            if let Some(Heartbeat { cut_off }) = heartbeat.take()
+                && self.sender.send(Ok(v1::WatchEvent { cut_off, ..progress(cursor) })).await.is_err()
+            {
                 return Ok(());
             }
             tokio::select! {
@@ -163,30 +170,25 @@ impl Watch {
                 () = self.sender.closed() => return Ok(()),
                 () = self.services.gate.clone().closed() => return Err(self.services.gate.refusal()),
                 () = &mut next_progress => {
-                    self.check_quorum().await?;
+                    heartbeat = Some(self.next_heartbeat().await?);
                     self.check_access()?;
-                    is_progress_due = true;
                     next_progress.set(tokio::time::sleep(PROGRESS_INTERVAL));
                 }
             }
         }
     }
 
-    /// Ends a watch of named paths if this node is partitioned. The node would miss changes, while its heartbeats kept the
-    /// client's cached values alive.
-    async fn check_quorum(&self) -> Result<(), Refused> {
-        // Folder-only watches are exempt: their heartbeats do not promise freshness, and released clients rely on them to survive
-        // an outage, during which no new watch can be opened.
-        if self.scope.paths.is_empty() {
-            return Ok(());
-        }
-        let forwarder = &self.services.forwarder;
-        let is_current = tokio::select! {
-            is_current = self.services.streams.quorum.passes(move || forwarder.is_current()) => is_current,
+    /// A node that is cut off misses changes. It ends a watch of named paths, whose heartbeats keep the client's cached values alive.
+    ///
+    /// A watch of a folder is only told, because released clients rely on it to survive an outage, during which no new watch can
+    /// be opened.
+    async fn next_heartbeat(&self) -> Result<Heartbeat, Refused> {
+        let is_up_to_date = tokio::select! {
+            is_up_to_date = self.services.forwarder.serving().is_up_to_date() => is_up_to_date,
             () = self.services.gate.clone().closed() => return Err(self.services.gate.refusal()),
         };
-        if is_current {
-            Ok(())
+        if is_up_to_date || self.scope.paths.is_empty() {
+            Ok(Heartbeat { cut_off: !is_up_to_date })
         } else {
             Err(Refused::unavailable("no majority confirms that this node is up to date: watch on another node"))
         }

@@ -404,10 +404,14 @@ fn find_version(
     Ok((secret.id, version.clone()))
 }
 
-/// Converts an encryption or decryption error into a rejection: a sealed environment, or else a node fault.
+/// Converts an encryption or decryption error into a rejection: a sealed environment, a missing root key, or else a node fault.
 pub fn crypto_rejection(error: BarrierError) -> Rejection {
     if let BarrierError::Sealed { environment } = &error {
         return Reason::SealedEnvironment { environment: environment.to_string() }.into();
+    }
+    // A node that catches up gets a rotated root key after the state that uses it.
+    if matches!(error, BarrierError::NoRoot { .. }) {
+        return Reason::RootKeyPending {}.into();
     }
     drop(Refused::fault("encrypt or decrypt a value", &error));
     Rejection::NodeFault(error.to_string())

@@ -6,6 +6,7 @@ use super::{
 };
 use node_core::certificates::{Lifetimes, REVOCATIONS, describe_outdated_crl};
 use node_core::clock::agreed::describe_skew;
+use node_core::engine::serving::NotServing;
 use node_core::members::placement;
 use node_domain::ids::Stamp;
 use raft::{MemberState, ReplicaStatus, is_read_node};
@@ -13,8 +14,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use storage::journal::JournalHead;
 
-/// After this long without contact, a node is considered cut off. Longer than an election takes.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// An older disk sample means that the disk is unresponsive.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(15);
 /// Warn if the disk is projected to be full within this many days.
@@ -27,14 +26,12 @@ pub(super) struct Observations {
     pub(super) status: ReplicaStatus,
     /// Time since the last contact with the cluster.
     pub(super) silence: Option<Duration>,
+    pub(super) serving: Result<(), NotServing>,
     pub(super) log_failure: Option<String>,
     /// How long the current log write has taken.
     pub(super) stalled_for: Option<Duration>,
     pub(super) is_stalled: bool,
     pub(super) learner_lag_max: u64,
-    pub(super) is_initialized: bool,
-    /// Whether this node has applied the record that announces its build, which is written after it joins.
-    pub(super) is_announced: bool,
     pub(super) sealed_environments: usize,
     pub(super) journal: JournalHead,
     pub(super) journal_failure: Option<String>,
@@ -67,26 +64,22 @@ impl Observations {
     }
 
     fn quorum(&self) -> Indicator {
-        let last_contact = self.silence.filter(|silence| *silence <= SILENCE_MAX);
-        match (self.is_initialized, self.status.leader, last_contact) {
-            (false, ..) if is_read_node(self.status.id) => {
-                fail("quorum", "this read node has not joined its cluster yet; see its log")
-            }
-            (false, ..) => fail("quorum", node_core::engine::forwarder::NOT_JOINED),
-            (_, None, _) => self.no_quorum("no leader is known"),
-            (_, Some(leader), None) => {
-                let message = match self.silence {
-                    Some(silence) => {
+        match (&self.serving, self.status.leader, self.silence) {
+            (Err(why @ (NotServing::NotJoined | NotServing::ReadNodeNotJoined)), ..) => fail("quorum", why.to_string()),
+            (Err(NotServing::NoLeader { .. } | NotServing::Stopped(_)), leader, silence) => {
+                self.no_quorum(&match (leader, silence) {
+                    (None, _) => "no leader is known".to_owned(),
+                    (Some(leader), None) => format!("nothing heard yet of node {leader}, which is the leader"),
+                    (Some(leader), Some(silence)) => {
                         format!("nothing heard of the cluster for {:.1} s; node {leader} was the leader", silence.as_secs_f64())
                     }
-                    None => format!("nothing heard yet of node {leader}, which is the leader"),
-                };
-                self.no_quorum(&message)
+                })
             }
             (_, Some(leader), Some(silence)) => {
                 let message = format!("node {leader} is the leader in term {}", self.status.term);
                 pass("quorum", message).with_value(silence.as_secs_f64() * 1000.0, "ms since heard")
             }
+            _ => pass("quorum", "a leader is being elected".to_owned()),
         }
     }
 
@@ -98,11 +91,16 @@ impl Observations {
     fn lag(&self) -> Indicator {
         let committed = self.status.cluster_committed.max(self.status.committed).map_or(0, |index| index + 1);
         let own_lag = committed.saturating_sub(self.status.applied.map_or(0, |index| index + 1));
-        if is_read_node(self.status.id) && (!self.is_announced || own_lag > self.learner_lag_max) {
-            return fail("lag", "this read node is catching up").with_value(own_lag as f64, "entries");
-        }
-        if self.standbys.contains(&self.status.id) && own_lag > self.learner_lag_max {
-            return fail("lag", "this standby is catching up").with_value(own_lag as f64, "entries");
+        if self.serving == Err(NotServing::CatchingUp) {
+            let is_standby = self.standbys.contains(&self.status.id);
+            let this = if is_read_node(self.status.id) {
+                "read node"
+            } else if is_standby {
+                "standby"
+            } else {
+                "node"
+            };
+            return fail("lag", format!("this {this} is catching up")).with_value(own_lag as f64, "entries");
         }
         // Read nodes start empty, and report their own lag. Standbys have their own indicator.
         let followers = self.status.followers.iter().filter(|node| !is_read_node(node.id) && !self.standbys.contains(&node.id));
@@ -151,6 +149,7 @@ impl Observations {
 
     fn keys(&self) -> Indicator {
         match self.sealed_environments {
+            _ if self.serving == Err(NotServing::NoRootKey) => fail("keys", NotServing::NoRootKey.to_string()),
             0 => pass("keys", "unsealed".to_owned()),
             1 => warn("keys", "unsealed; one environment is sealed".to_owned()),
             count => warn("keys", format!("unsealed; {count} environments are sealed")),
@@ -309,8 +308,7 @@ mod tests {
             stalled_for: None,
             is_stalled: false,
             learner_lag_max: 100,
-            is_initialized: true,
-            is_announced: true,
+            serving: Ok(()),
             sealed_environments: 0,
             journal: JournalHead { first_seq: 1, next_seq: 11, chain: [0; 32] },
             journal_failure: None,
@@ -352,9 +350,11 @@ mod tests {
 
     #[test]
     fn a_node_that_hears_nobody_has_no_quorum_although_it_remembers_a_leader() {
-        assert_eq!(grade(&Observations { silence: Some(Duration::from_secs(3)), ..seen() }, "quorum"), Grade::Fail);
-        assert_eq!(grade(&Observations { silence: None, ..seen() }, "quorum"), Grade::Fail);
-        let unfounded = Observations { is_initialized: false, ..seen() }.quorum();
+        let cut_off = || Observations { serving: Err(NotServing::NoLeader { voters: 3 }), ..seen() };
+        assert_eq!(grade(&Observations { silence: Some(Duration::from_secs(3)), ..cut_off() }, "quorum"), Grade::Fail);
+        assert_eq!(grade(&Observations { silence: None, ..cut_off() }, "quorum"), Grade::Fail);
+        assert_eq!(grade(&Observations { silence: None, ..seen() }, "quorum"), Grade::Pass, "an election");
+        let unfounded = Observations { serving: Err(NotServing::NotJoined), ..seen() }.quorum();
         assert!(unfounded.status == Grade::Fail && unfounded.says.contains("the first node of the kit"), "{unfounded:?}");
         assert!(unfounded.says.contains("restore a backup"), "{unfounded:?}");
     }

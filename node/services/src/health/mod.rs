@@ -17,6 +17,7 @@ mod rotation;
 mod settings;
 mod slow_writes;
 mod standby;
+mod voters;
 
 use crate::rotation::Heartbeat;
 use archive::ArchiveHealth;
@@ -32,6 +33,7 @@ use node_core::clock::agreed::AgreedClock;
 use node_core::config::{BackupConfig, Config};
 use node_core::engine::{Engine, NotLive};
 use node_core::gate::Gate;
+use node_core::members::presence::Presence;
 use node_core::members::settings::MemberSettings;
 use node_core::members::standby::Standbys;
 use node_core::repair::Repairs;
@@ -193,6 +195,7 @@ pub struct HealthSources {
     pub archive: Arc<Archive>,
     pub standbys: Arc<Standbys>,
     pub member_settings: Arc<MemberSettings>,
+    pub presence: Arc<Presence>,
     pub settings_backup: Arc<SettingsBackup>,
     pub features: Arc<dyn IndicatorSource>,
 }
@@ -223,6 +226,11 @@ impl Health {
             slow_writes: SlowWrites::default(),
             cached: Mutex::new(None),
         }
+    }
+
+    /// Whether the node can serve requests, whatever its gate and its disks say.
+    pub fn is_serving(&self) -> bool {
+        self.sources.engine.forwarder.serving().check().is_ok()
     }
 
     pub(crate) fn standbys(&self) -> &Arc<Standbys> {
@@ -261,12 +269,11 @@ impl Health {
         let observed = Observations {
             status: sources.replica.status(),
             silence: sources.replica.since_last_contact().await,
+            serving: sources.engine.forwarder.serving().check(),
             log_failure: sources.replica.log_failure(),
             stalled_for: sources.wal.stalled_for(),
             is_stalled: *sources.replica.watch_stalled().borrow(),
             learner_lag_max: sources.replica.config().learner_lag_max,
-            is_initialized: view.state.is_initialized(),
-            is_announced: view.state.members().build(sources.engine.node_id).is_some(),
             sealed_environments: sealed_environments(&view.state),
             journal: sources.engine.journal.head(),
             journal_failure: sources.engine.journal.failure(),
@@ -288,6 +295,8 @@ impl Health {
         let mut indicators: Vec<Indicator> = observed.indicators().into_iter().map(qualify).collect();
         let not_live = sources.engine.check_live().err().filter(|why| *why != NotLive::Starting);
         indicators.extend(not_live.map(|why| indicators::warn("timeline", why.to_string())));
+        let voters: Vec<u64> = observed.members.iter().filter(|member| member.voter).map(|member| member.id).collect();
+        indicators.extend(voters::indicators(&sources.presence, &voters));
         indicators.extend(standby::indicator(&sources.standbys.progress()));
         let unsaved = sources.settings_backup.failure().filter(|_| sources.replica.is_leader());
         indicators.extend(settings::indicator(&sources.member_settings.differences(&view.state), unsaved));
@@ -299,7 +308,7 @@ impl Health {
             zone: self.zone.clone(),
             role: node_role(&role, observed.standbys.contains(&sources.engine.node_id)),
             status: indicators.iter().map(|indicator| indicator.status).max().unwrap_or(Grade::Pass),
-            ready: !observed.draining && observed.is_initialized && !["quorum", "lag", "disk", "journal"].into_iter().any(failed),
+            ready: observed.serving.is_ok() && !observed.draining && !["disk", "journal"].into_iter().any(failed),
             live: !matches!(role, Role::Stopped { .. }) && observed.log_failure.is_none(),
             version: env!("CARGO_PKG_VERSION"),
             indicators,

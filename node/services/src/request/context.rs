@@ -29,7 +29,7 @@ use node_domain::operation::Operation;
 use node_domain::policy::{AccessContext, Capability};
 use node_domain::redaction::{PLACEHOLDER, environment_or_placeholder};
 use node_domain::state::EnvironmentMetadata;
-use node_domain::{Command, CommandReply, Rejection, RequestMeta};
+use node_domain::{Command, CommandReply, Rejection, RejectionKind, RequestMeta};
 use proto_record::source::Source;
 use std::net::IpAddr;
 use std::ops::Deref;
@@ -277,6 +277,10 @@ impl ServiceContext {
         // The call arrived before this node had the cluster's state, so its local rejection may be wrong. Let the client retry.
         if caller.is_early && command.is_err() {
             return Err(Refused::unavailable(NOT_JOINED));
+        }
+        // Nothing was decided, and another node can serve the call.
+        if let Some(unavailable) = command.as_ref().err().filter(|rejection| rejection.kind() == RejectionKind::Unavailable) {
+            return Err(unavailable.clone().into());
         }
         if caller.operation.level() > 0 {
             let started = tokio::time::timeout(JOIN_WAIT, self.forwarder.published().wait_started()).await;

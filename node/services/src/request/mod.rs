@@ -11,7 +11,6 @@ mod fingerprint;
 pub mod grpc;
 pub mod json_limits;
 mod operation_metrics;
-mod quorum_check;
 pub mod rate_limit;
 pub mod refusals;
 mod retries;

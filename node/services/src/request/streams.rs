@@ -5,7 +5,6 @@
 
 use crate::request::Caller;
 use crate::request::change_feed::ChangeFeed;
-use crate::request::quorum_check::QuorumCheck;
 use crate::request::rate_limit::ClientId;
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
@@ -30,7 +29,6 @@ const JOURNAL_READS_MAX: usize = 8;
 pub struct Streams {
     /// The feed of new journal records, shared by all watches.
     pub(crate) feed: ChangeFeed,
-    pub(crate) quorum: QuorumCheck,
     pub(crate) journal_reads: Arc<Semaphore>,
     common: Budget,
     /// `None` if the operator has set one limit for all streams.
@@ -55,7 +53,6 @@ impl Streams {
         let budget = |max: usize| Budget { max, open: Arc::default() };
         Streams {
             feed: ChangeFeed::default(),
-            quorum: QuorumCheck::default(),
             journal_reads: Arc::new(Semaphore::new(JOURNAL_READS_MAX)),
             common: budget(limits.streams_per_principal.unwrap_or(LimitsConfig::STREAMS_DEFAULT) as usize),
             watches: limits.streams_per_principal.is_none().then(|| budget(WATCHES_DEFAULT)),

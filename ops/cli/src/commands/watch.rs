@@ -58,7 +58,8 @@ impl Watch {
                 after_index = after_index.max(event.index);
                 show(session, &event)
             };
-            let reason = read_until_closed(&mut events, "continue watching", show_next).await?;
+            let cut_off = |event: &v1::WatchEvent| event.cut_off.then_some("the node is cut off from its cluster");
+            let reason = read_until_closed(&mut events, "continue watching", cut_off, show_next).await?;
             let from = if after_index == 0 { "from now on".to_owned() } else { format!("after record {after_index}") };
             session.out.note(&format!("continuing {from} on another node: {reason}"));
             let reopen = async |after: u64| target.open(&client, after).await;

@@ -59,15 +59,16 @@ impl Watcher {
         if has_failed {
             // Not every fix produces a watch event: a corrected policy does not.
             let retry = tokio::time::Instant::now() + self.backoff.next_delay();
-            match tokio::time::timeout_at(retry, self.wait_for_change(client, read_set, true)).await {
+            match tokio::time::timeout_at(retry, self.wait_for_change(client, read_set, true, out)).await {
                 Ok(Err(failure)) if failure.exit == Exit::NotAuthenticated => return Err(failure),
                 Ok(Err(_)) => tokio::time::sleep_until(retry).await,
                 _ => {}
             }
             return Ok(());
         }
-        let watched =
-            tokio::time::timeout(until_expiry(read_set), self.wait_for_change(client, read_set, false)).await.unwrap_or(Ok(()));
+        let watched = tokio::time::timeout(until_expiry(read_set), self.wait_for_change(client, read_set, false, out))
+            .await
+            .unwrap_or(Ok(()));
         match watched {
             Err(failure) if failure.exit != Exit::NotAuthenticated => {
                 let pause = if failure.exit == Exit::Unavailable { self.backoff.next_delay() } else { RETRY.max() };
@@ -90,14 +91,20 @@ impl Watcher {
     }
 
     /// Follows one stream for each environment.
-    async fn wait_for_change(&mut self, client: &Client, read_set: &ReadSet, has_failed: bool) -> Result<(), Failure> {
+    async fn wait_for_change(
+        &mut self,
+        client: &Client,
+        read_set: &ReadSet,
+        has_failed: bool,
+        out: &Output,
+    ) -> Result<(), Failure> {
         let mut streams = Vec::new();
         for (environment, index) in &read_set.first_index {
             let opened = watch_paths(client, read_set, environment, *index).await;
             if opened.is_none() && !has_failed {
                 self.check_listable(client, read_set, environment).await?;
             }
-            streams.push(Box::pin(watch_environment(client, read_set, environment.as_str(), *index, opened, self.timeline)));
+            streams.push(Box::pin(watch_environment(client, read_set, environment.as_str(), *index, opened, self.timeline, out)));
         }
         if !has_failed {
             self.backoff = RETRY;
@@ -182,6 +189,7 @@ async fn watch_environment(
     after_index: u64,
     opened: Option<WatchResult>,
     expected: Option<Timeline>,
+    out: &Output,
 ) -> Result<Option<Timeline>, ClientError> {
     let folders = || read_set.folders.iter().filter(|folder| folder.environment == environment);
     let paths =
@@ -201,6 +209,10 @@ async fn watch_environment(
             event => event?,
         };
         let is_read = folders().any(|folder| folder.contains(environment, &event.path)) || paths().any(|path| path == event.path);
+        if event.cut_off {
+            out.warn("the node is cut off from its cluster, and may be missing changes; reading again through another node");
+            break;
+        }
         // In a folder, a move is reported at its destination only, so any move may have taken a secret away.
         if !event.progress
             && (event.change() == Some(v1::WatchChange::Move) || (is_read && event.change() != Some(v1::WatchChange::Metadata)))

@@ -49,6 +49,9 @@ class Watch:
                         self._after = event["index"]
                         if not event["progress"]:
                             yield parse(Change, event)
+                        elif event.get("cut_off"):
+                            # The node may be missing changes. It refuses a new watch, so the next one is on another node.
+                            break
                         elif event.get("access_changed"):
                             self._on_access_change()
                         elif not event.get("maintenance"):

@@ -53,7 +53,7 @@ impl Tail {
             records.reverse();
             return show(session, json!({}), &records, self.detail);
         }
-        let request = v1::TailRequest { last: self.last, from_seq: self.from_seq.unwrap_or(0) };
+        let request = v1::TailRequest { last: self.last, from_seq: self.from_seq.unwrap_or(0), end_when_cut_off: true };
         let client = session.client().await?;
         let mut records = client.audit().tail(request).await.context(|| "follow the journal".to_owned())?;
         let mut next = self.from_seq.unwrap_or(0);
@@ -65,13 +65,17 @@ impl Tail {
                 next = record.seq + 1;
                 session.out.show_item(&to_json(&record, self.detail), &row(&record).map(|cell| sanitize(&cell)).join("  "))
             };
-            let cause = read_until_closed(&mut records, "continue following the journal", show_new).await?;
+            let cause = read_until_closed(&mut records, "continue following the journal", |_| None, show_new).await?;
             session.out.note(&format!("continuing at record {next} on another node: {cause}"));
             // A `from_seq` of 0 requests the newest records.
             let mut after = next.saturating_sub(1);
             let step = next.min(1);
-            let reopen =
-                async |after: u64| client.audit().tail(v1::TailRequest { last: RESUME_OVERLAP, from_seq: after + step }).await;
+            let reopen = async |after: u64| {
+                client
+                    .audit()
+                    .tail(v1::TailRequest { last: RESUME_OVERLAP, from_seq: after + step, end_when_cut_off: true })
+                    .await
+            };
             let opened = resume(records.timeline(), &mut after, &session.out, reopen).await;
             next = after + step;
             records = opened.context(|| format!("continue following the journal at record {next}"))?;
