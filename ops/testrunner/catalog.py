@@ -35,6 +35,7 @@ RECOVERY_DRILLS = (
     "test_restorable.py::FailingUploads::*",
     "test_background_fill.py",
     "test_damaged_backups.py",
+    "test_stale_dns.py",
 )
 
 
