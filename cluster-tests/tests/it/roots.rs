@@ -203,7 +203,7 @@ async fn strangers_learn_neither_version_nor_paths_and_callers_with_a_token_do()
     assert!(version.is_empty() && told.contains("see this node's log") && !told.contains("tls."), "{version} {told}");
     let page = over_http(&health, "/health").await;
     assert!(page.contains("\"version\":\"\"") && page.contains(&told) && !page.contains(env!("CARGO_PKG_VERSION")), "{page}");
-    assert!(over_http(&health, "/health/ready").await.ends_with("ready"));
+    assert!(over_http(&health, "/health/ready").await.starts_with("HTTP/1.1 200"));
     assert!(over_http(&health, "/metrics").await.contains("\nholdfast_"), "Prometheus reads them here");
     assert_eq!(standing(&node).await.unwrap().version, "");
     assert_eq!(standing(&root).await.unwrap().version, env!("CARGO_PKG_VERSION"));
