@@ -1,13 +1,11 @@
 """The only module that reads the wording of a server's messages. All other code acts on `reason`, `code` and `fields`.
 
-Servers up to release 0.5.0 send no error codes. The problems of a store's scan are only text in every release so far.
+Servers up to release 0.5.0 send no error codes, and report the gaps of a store's scan or a route's plan only as text.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any
-
-_UNLISTED = "folders could not be listed"
 
 
 def is_login_overload(problem: Mapping[str, Any]) -> bool:
@@ -15,24 +13,22 @@ def is_login_overload(problem: Mapping[str, Any]) -> bool:
     return "code" not in problem and "too busy to verify the login" in problem.get("detail", "")
 
 
-def is_store_unlisted(plan_warnings: Iterable[str]) -> bool:
-    """Whether a route's plan assumes an empty store, because it could not list it."""
-    return any("could not be listed, so" in warning for warning in plan_warnings)
+def plan_fields(plan: Mapping[str, Any]) -> dict[str, Any]:
+    """The typed field that an older server's plan lacks."""
+    if "unlisted_stores" in plan:
+        return {}
+    matches = (re.match(r"store (\S+) could not be listed, so", warning) for warning in plan["warnings"])
+    return {"unlisted_stores": [match[1] for match in matches if match]}
 
 
-def is_partial_scan(scan_error: str) -> bool:
-    """Whether the scan left out some names or folders, and covered the rest of the store."""
-    return "were skipped" in scan_error or _UNLISTED in scan_error
-
-
-def is_only_unlisted_folder(scan_error: str, folder: str) -> bool:
-    """Whether the scan could list all folders but this one."""
-    return f"{_UNLISTED} (1 in all)" in scan_error and f'"{folder}*"' in scan_error
-
-
-def may_be_unlisted(scan_error: str, name: str) -> bool:
-    """Whether `name` may be in a folder that the scan could not list. The error names only the first few of them."""
-    if _UNLISTED not in scan_error:
-        return False
-    folders = re.findall(r'"([^"]*)\*"', scan_error)
-    return f"{_UNLISTED} ({len(folders)} in all)" not in scan_error or name.startswith(tuple(folders))
+def scan_fields(store: Mapping[str, Any]) -> dict[str, Any]:
+    """The typed fields that an older server's status of a route at one store lacks."""
+    if "unlisted_folder_count" in store:
+        return {}
+    skipped = re.search(r"were skipped \((\d+) in all\)", store["last_error"])
+    unlisted = re.search(r"folders could not be listed \((\d+) in all\)(.*)", store["last_error"])
+    return {
+        "skipped_name_count": int(skipped[1]) if skipped else 0,
+        "unlisted_folder_count": int(unlisted[1]) if unlisted else 0,
+        "unlisted_folders": re.findall(r'(?:\[|, )"([^"\\]*)\*"', unlisted[2]) if unlisted else [],
+    }

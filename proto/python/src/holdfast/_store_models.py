@@ -1,6 +1,6 @@
 """What calls about external stores and their routes return. None of these contains a secret value."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
 
@@ -79,11 +79,15 @@ class PlannedCopy:
 
 @dataclass(frozen=True)
 class RoutePlan:
-    """What a route would do. `items` has up to 1,000 secrets; `counts` covers all, by action."""
+    """What a route would do. `items` has up to 1,000 secrets; `counts` covers all, by action.
+
+    The plan assumes that the `unlisted_stores` are empty, because they could not be listed.
+    """
 
     items: list[PlannedCopy]
     counts: dict[str, int]
     warnings: list[str]
+    unlisted_stores: list[str] = field(default_factory=list[str])
 
 
 @dataclass(frozen=True)
@@ -111,7 +115,11 @@ class StoreCopy:
 
 @dataclass(frozen=True)
 class StoreProgress:
-    """How many secrets of a route are in each state at one store, and how far that store lags."""
+    """How many secrets of a route are in each state at one store, and how far that store lags.
+
+    If `last_error` reports a scan that covered only part of the store, `skipped_name_count` or `unlisted_folder_count` is not 0.
+    `unlisted_folders` has the prefixes of up to 3 of those folders.
+    """
 
     store: str
     breaker: str
@@ -125,6 +133,10 @@ class StoreProgress:
     scanned_at: datetime | None
     scanned_index: int
     state: str | None = None
+    skipped_name_count: int = 0
+    unlisted_folder_count: int = 0
+    # Not hashed, so that the model stays hashable.
+    unlisted_folders: list[str] = field(default_factory=list[str], hash=False)
 
 
 @dataclass(frozen=True)

@@ -51,6 +51,7 @@ impl RoutesService {
                 let listed = listed.unwrap_or_else(|why| {
                     plan.warnings
                         .push(format!("store {} could not be listed, so the plan assumes that it is empty: {why}", store.name));
+                    plan.unlisted_stores.push(store.name.to_string());
                     Page::default()
                 });
                 plan.warnings

@@ -1,6 +1,7 @@
 //! The status of a route. A store is `in-sync` only after it has confirmed at least one secret.
 
 use super::views;
+use crate::legacy_text::scan_gaps;
 use crate::stores::client::{credential_written, kind_of};
 use crate::stores::metrics::lag_ms;
 use crate::stores::names::remote_prefix;
@@ -31,6 +32,7 @@ pub(super) fn status_of(
         let error = store.outage.as_ref().map(|outage| &outage.error).or(scan.map(|scan| &scan.error));
         let breaker = if store.is_paused { v1::BreakerState::Paused } else { views::breaker(store) };
         let is_changed = is_store_changed(route, store, credential_written(state, environment, store));
+        let gaps = error.map(|error| scan_gaps(error)).unwrap_or_default();
         let status = v1::RouteStoreStatus {
             store: store.name.to_string(),
             state: state_in(env, route, store, is_changed, if route.direction == Direction::Pull { &primary } else { &progress })
@@ -45,6 +47,9 @@ pub(super) fn status_of(
             lag_ms: lag_ms(route, &progress, state.stamp()),
             scanned_at_ms: scan.map_or(0, |scan| scan.begins.as_ms()),
             scanned_index: scan.map_or(0, |scan| scan.index),
+            skipped_name_count: gaps.skipped_name_count,
+            unlisted_folder_count: gaps.unlisted_folder_count,
+            unlisted_folders: gaps.unlisted_folders,
         };
         warnings.extend(warning(route, store, &status, store.name == *active));
         stores.push(status);

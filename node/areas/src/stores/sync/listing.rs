@@ -1,6 +1,7 @@
 //! Lists the names of a pull route in a store, and maps them to paths.
 
 use super::link::{Link, error};
+use crate::legacy_text::{NAMES_SKIPPED, quote, quote_unlisted};
 use crate::stores::client::primary_kind;
 use crate::stores::names::{counterpart, pulled_path};
 use node_adapters::stores::{DeniedFolder, ErrorKind, StoreError, StoreKind};
@@ -11,8 +12,6 @@ use std::collections::{HashMap, HashSet};
 /// Bounds a listing that never stops returning pages.
 const PAGES_MAX: usize = 100_000;
 const NAMES_MAX: usize = 1_000_000;
-/// Names that the error of a scan quotes.
-const QUOTED_MAX: usize = 3;
 
 /// The secrets to compare, with the name under which the store listed them.
 pub(super) type Paths = HashMap<SecretPath, Option<String>>;
@@ -94,7 +93,7 @@ impl RemoteNames {
                 paths.insert(path, Some(name));
             }
         }
-        let problems = [quote("names that cannot be paths in Holdfast were skipped", &skipped), denial];
+        let problems = [quote(NAMES_SKIPPED, &skipped), denial];
         (paths, problems.into_iter().flatten().collect::<Vec<_>>().join("; "))
     }
 
@@ -108,8 +107,8 @@ impl RemoteNames {
     }
 
     fn denial(&self) -> Option<String> {
-        let folders: Vec<String> = self.denied.iter().map(|folder| format!("{}*", folder.prefix)).collect();
-        Some(format!("{}: {}", quote("folders could not be listed", &folders)?, self.denied.first()?.error))
+        let folders = quote_unlisted(self.denied.iter().map(|folder| folder.prefix.as_str()))?;
+        Some(format!("{folders}: {}", self.denied.first()?.error))
     }
 }
 
@@ -120,8 +119,4 @@ pub(super) fn required_names(stores: &EnvironmentStores, route: &Route, kind: St
         .copies_from(&route.store, "")
         .filter(move |copy| copy.route == route.name && copy.version > 0 && copy.drift.is_none());
     pulled.map(move |copy| counterpart(route, &copy.name, primary, kind))
-}
-
-fn quote(what: &str, names: &[String]) -> Option<String> {
-    (!names.is_empty()).then(|| format!("{what} ({} in all): {:?}", names.len(), &names[..names.len().min(QUOTED_MAX)]))
 }

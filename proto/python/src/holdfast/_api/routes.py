@@ -4,7 +4,7 @@ import builtins
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Literal, TypedDict
 
-from .. import _wire
+from .. import _legacy_text, _wire
 from .._errors import BackendUnavailableError, RotationFailedError, SecretNotFoundError, SecretsManagementError
 from .._models import parse
 from .._store_models import PlannedCopy, Route, RoutePlan, RouteStatus, StoreCopy, StoreProgress
@@ -60,7 +60,8 @@ class AsyncRoutes:
     async def plan(self, name: str, prefix: str, **options: "Unpack[RouteOptions]") -> RoutePlan:
         """What `put` would lead to with these arguments. Nothing is changed."""
         answer = await self._transport.call("POST", f"{self._route(name)}/plan", _body(prefix, options), _PLAN_SECONDS)
-        return parse(RoutePlan, answer, items=[parse(PlannedCopy, item) for item in answer["items"]])
+        items = [parse(PlannedCopy, item) for item in answer["items"]]
+        return parse(RoutePlan, answer, items=items, **_legacy_text.plan_fields(answer))
 
     async def list(self) -> builtins.list[Route]:
         """The routes of the client's environment on which the caller has `governance`."""
@@ -195,7 +196,7 @@ def _status(status: Json) -> RouteStatus:
         RouteStatus,
         status,
         route=parse(Route, status["route"]),
-        stores=[parse(StoreProgress, store) for store in status["stores"]],
+        stores=[parse(StoreProgress, store, **_legacy_text.scan_fields(store)) for store in status["stores"]],
         problems=[parse(StoreCopy, copy) for copy in status["problems"]],
     )
 

@@ -22,7 +22,6 @@ from typing import Any
 
 import holdfast
 
-from .. import _legacy_text
 from .._errors import misconfigured
 from .._files import locked, variable
 from .._secret import encode
@@ -110,7 +109,7 @@ class SharedStore:
         self._scan_due: dict[str, float] = {}
         # By path: a name in the store, its version in the mirror, and the version here that has its value.
         self._copied: dict[str, tuple[str, int, int]] = {}
-        self._scan_errors: dict[str, str] = {}
+        self._last_scans: dict[str, holdfast.StoreProgress] = {}
         self._retry_at = 0.0
         usual = f"{local}-{target.kind}-{digest}"
         with contextlib.ExitStack() as on_error:
@@ -212,7 +211,7 @@ class SharedStore:
             return
         # A dry run only lists names. A mirror would fetch the values of other environments.
         plan = self.client.routes.plan(NAME, "/", to=NAME, tags=[NAME], remote_prefix=self._unused_names.folder or "/")
-        if not _legacy_text.is_store_unlisted(plan.warnings):
+        if not plan.unlisted_stores:
             self._checked_for_stale |= unchecked
         setting = f"{_PLAIN_NAMES}={self.environment}"
         remedy = (
@@ -407,9 +406,11 @@ class SharedStore:
 
     def _check_listed(self, folder: str, name: str) -> None:
         """A secret that the last scan could not have found is not known to be absent."""
-        error = self._scan_errors.get(self._mirror_environments[folder], "")
-        if _legacy_text.may_be_unlisted(error, name):
-            raise _unavailable(f"cannot scan the store: {error}")
+        if not (scan := self._last_scans.get(self._mirror_environments[folder])):
+            return
+        # The server names only the first few folders.
+        if scan.unlisted_folder_count > len(scan.unlisted_folders) or name.startswith(tuple(scan.unlisted_folders)):
+            raise _unavailable(f"cannot scan the store: {scan.last_error}")
 
     def _scan(self, client: holdfast.Client, *, force: bool) -> None:
         started = time.monotonic()
@@ -423,13 +424,14 @@ class SharedStore:
                     raise
                 continue
             # A store that could not be listed must not look empty.
-            if store.last_error and not _legacy_text.is_partial_scan(store.last_error):
+            if store.last_error and not (store.skipped_name_count or store.unlisted_folder_count):
                 raise _unavailable(f"cannot scan the store: {store.last_error}")
             # A credential that is limited to one environment cannot list the others.
-            is_expected = _legacy_text.is_only_unlisted_folder(store.last_error, ROOT)
-            if store.last_error not in ("", self._scan_errors.get(client.environment)) and not is_expected:
+            is_expected = store.unlisted_folder_count == 1 and store.unlisted_folders == [ROOT]
+            previous = self._last_scans.get(client.environment)
+            if store.last_error not in ("", previous and previous.last_error) and not is_expected:
                 _log.warning("some secrets of the store cannot be found: %s", store.last_error)
-            self._scan_errors[client.environment] = store.last_error
+            self._last_scans[client.environment] = store
             self._scan_due[client.environment] = started + (store.synced + store.failed - _FREE_CALLS) / _CALLS_PER_SECOND
             return
 
