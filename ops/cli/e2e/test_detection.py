@@ -72,6 +72,14 @@ class Detection(Case):
     def measures(self, flags=""):
         return [one for one in self.json(f"holdfast protect list {flags}")["measures"] if one["principal"].startswith(self.app)]
 
+    def refused(self, exit_code, reason_code, line, **variables):
+        """Runs a command that must fail, and checks the error code in the audit record of its request."""
+        done = self.attempt(line, **variables)
+        self.assertEqual(done.returncode, exit_code, done.stderr)
+        codes = {one.get("reason_code") for one in self.records("--limit 100") if one["request_id"] in done.stderr}
+        self.assertEqual(codes, {reason_code}, done.stderr)
+        return done
+
     def kill_leader(self):
         leader = self.json("holdfast cluster status")["leader_id"]
         self.addCleanup(self.cluster.start)
@@ -104,7 +112,7 @@ class Detection(Case):
         for name, token in tokens.items():
             reads = self.records(f"--actor $APP-{name} --operation secret.read --outcome done --limit 1000")
             self.assertEqual(len({record["subject"] for record in reads}), LIMIT, name)
-            self.fails(4, "is suspended", "holdfast get $APP/s0", HOLDFAST_TOKEN=token)
+            self.refused(4, "suspended", "holdfast get $APP/s0", HOLDFAST_TOKEN=token)
             print(f"{name}: asked for {SECRETS} secrets, got {LIMIT}, and is suspended")
         self.assertEqual([one["action"] for one in self.measures()], ["suspend"] * 3)
         self.sh("holdfast protect lift --principal $APP-rest")
@@ -122,13 +130,14 @@ class Detection(Case):
         until("the watch is open", lambda: self.records("--actor $APP-thief --operation secret.watch"))
         for name in ["password", "manual", "kept", "bait"]:
             self.sh(f"holdfast get $APP/{name}", HOLDFAST_TOKEN=token)
-        denied = self.fails(4, "is suspended", "holdfast get $APP/manual", HOLDFAST_TOKEN=token)
+        denied = self.refused(4, "suspended", "holdfast get $APP/manual", HOLDFAST_TOKEN=token)
         self.assertIn("another policy does not help", denied.stderr)
         self.assertIn("read the canary", self.alerts("canary")[0]["text"])
 
         until("the alert is escalated", lambda: self.alerts("escalation"))
         until("the rotations are started", lambda: len(self.measures()) == 2)
-        self.fails(6, "holdfast protect lift", "holdfast get $APP/manual")
+        sealed = self.refused(6, "protective-seal", "holdfast get $APP/manual")
+        self.assertIn("holdfast protect list", sealed.stderr)
         self.assertEqual(watch.wait(60), 4, self.read("log"))
         self.sh("holdfast protect lift --principal $APP-thief --reason drill")
         measures = {one["action"]: one for one in self.measures("--all")}
@@ -150,7 +159,11 @@ class Detection(Case):
         self.assertEqual([(one["action"], one["principal"]) for one in self.measures()], [("rate-limit", f"{self.app}-busy")])
         self.assertIn("9 reads within 1h", self.alerts("anomaly")[0]["text"])
         self.assertIn(429, self.statuses(3, busy, route * 3))
-        self.fails(10, "protective measure", "holdfast get $APP/hot && holdfast get $APP/hot", HOLDFAST_TOKEN=busy)
+        twice = "holdfast get $APP/hot && holdfast get $APP/hot"
+        self.fails(10, "cannot read", twice, HOLDFAST_TOKEN=busy)
+        # Other limits have the same exit code, but would outlast the measure.
+        self.sh("holdfast protect lift --principal $APP-busy")
+        self.sh(twice, HOLDFAST_TOKEN=busy)
 
         def replayed(flags):
             return [
@@ -162,5 +175,7 @@ class Detection(Case):
         self.assertEqual(replayed(""), ["secret-reads"])
         self.assertEqual(replayed("--rule secret-reads --threshold 50"), [])
         self.assertEqual(self.statuses(1, self.root, ["/api/v1/detection/replay"], {"rule": {"name": "volume"}}), [200])
-        self.fails(2, "has no factor", "holdfast detect replay --rule denials --factor 2")
-        self.fails(4, "may not", "holdfast detect replay", HOLDFAST_TOKEN=backup)
+        # The rule and the option are each valid, but this rule has no factor.
+        self.sh("holdfast detect replay --rule denials --threshold 2 && holdfast detect replay --rule volume --factor 2")
+        self.fails(2, "cannot replay", "holdfast detect replay --rule denials --factor 2")
+        self.refused(4, "no-rule", "holdfast detect replay", HOLDFAST_TOKEN=backup)

@@ -143,10 +143,14 @@ def test_a_named_snapshot_is_not_pruned(connect):
 def test_an_application_records_events_only_about_what_it_may_read(connect, root, token):
     own = token("read", path="app/*")
     client = connect(token=own)
-    record = client.audit.record_event("app/key", "export", "success", principal="ana")
+    records = [client.audit.record_event("app/key", "export", "success", principal="ana")]
     with pytest.raises(holdfast.AccessDeniedError):
         client.audit.record_event("other", "export", "success")
-    for action, why in ("", "needs an action"), ("x" * 1025, "at most 1024"), (own, "looks like a token"):
-        with pytest.raises(holdfast.SecretsManagementError, match=why):
-            client.audit.record_event("app/key", action, "success")
-    assert [(one.seq, one.actor) for one in root.audit.query(operation="application.event", outcome="done")] == [(record, "app")]
+    # These refusals share a code, so the nearest valid action shows what each is about.
+    for invalid, valid in ("", "x"), ("x" * 1025, "x" * 1024), (own, "x" * len(own)):
+        with pytest.raises(holdfast.SecretsManagementError) as refused:
+            client.audit.record_event("app/key", invalid, "success")
+        assert (refused.value.status, refused.value.code) == (400, "invalid")
+        records.append(client.audit.record_event("app/key", valid, "success"))
+    done = root.audit.query(operation="application.event", outcome="done")
+    assert sorted((one.seq, one.actor) for one in done) == [(record, "app") for record in records]

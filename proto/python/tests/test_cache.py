@@ -248,8 +248,9 @@ def test_a_stale_value_does_not_hide_a_sealed_environment_or_an_expired_version(
     root.request("POST", f"/environments/{root.environment}/seal", json={})
     for path in ("short", "key"):
         advance(1001)
-        with pytest.raises(holdfast.BackendUnavailableError, match="sealed"):
+        with pytest.raises(holdfast.BackendUnavailableError) as refused:
             client.get(path)
+        assert (refused.value.code, refused.value.fields) == ("sealed-environment", {"environment": root.environment})
     root.request("POST", f"/environments/{root.environment}/unseal", json={})
 
 

@@ -37,8 +37,9 @@ def test_a_protected_folder_changes_only_through_approved_requests(root, policy,
     with pytest.raises(holdfast.SecretsManagementError) as refused:
         ana.put("pay/a", "new")
     assert refused.value.reason == "approval-required"
-    with pytest.raises(holdfast.SecretsManagementError, match="v7"):
+    with pytest.raises(holdfast.SecretsManagementError) as refused:
         ana.changes.propose({"pay/a": "new"}, if_versions={"pay/a": 7})
+    assert (refused.value.code, refused.value.fields) == ("secret-version", {"path": "pay/a", "found": 1, "expected": 7})
     for mistake in ({"destroy": {"pay/a": []}}, {"if_versions": {"pay/typo": 1}}):
         with pytest.raises(ValueError, match="names"):
             ana.changes.propose(**mistake)

@@ -34,8 +34,9 @@ def test_variables_come_from_the_folder_unless_the_environment_sets_them(root, r
 
 def test_a_broken_reference_names_its_variable():
     os.environ["MAHAVISHNU_SECRETS__TOKEN"] = "holdfast:///typo"
-    with pytest.raises(holdfast.SecretNotFoundError, match=r"MAHAVISHNU_SECRETS__TOKEN: .*typo"):
+    with pytest.raises(holdfast.SecretNotFoundError, match=r"MAHAVISHNU_SECRETS__TOKEN: \S") as refused:
         config.load("mahavishnu")
+    assert (refused.value.code, refused.value.fields) == ("missing", {"kind": "secret", "name": "typo"})
 
 
 def test_two_secrets_with_one_variable_name_are_refused(root):

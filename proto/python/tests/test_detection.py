@@ -15,6 +15,8 @@ import holdfast
 from servers import Relay, eventually
 
 HOUR_MS = 3_600_000
+EXIT_CONFLICT = 6
+EXIT_OVER_LIMIT = 10
 # For each rule: its settings, and the reads that trigger it.
 RULES = {
     "denials": ({"threshold": 1}, ["closed/a", "closed/b"]),
@@ -34,7 +36,7 @@ def with_cli(reader, environment, path):
     command = ["holdfast", "--addr", reader.address, "get", path, "-e", environment]
     variables = {**reader.node.variables, "HOLDFAST_TOKEN": reader.token}
     done = subprocess.run(command, env=variables, capture_output=True, text=True)
-    return done.stderr if done.returncode else None
+    return done.returncode or None
 
 
 def with_sdk(reader, environment, path):
@@ -42,18 +44,21 @@ def with_sdk(reader, environment, path):
         try:
             client.get(path)
         except holdfast.SecretsManagementError as error:
-            return str(error)
+            return error.code
     return None
 
 
 def with_hvac(reader, environment, path):
     client = hvac.Client(reader.address, reader.token, verify=str(reader.node.ca_file))
     client.session.trust_env = False
+    # hvac's exceptions have no headers.
+    responses = []
+    client.session.hooks["response"].append(lambda response, **_: responses.append(response))
     with client.session:
         try:
             client.secrets.kv.v2.read_secret_version(path, mount_point=environment, raise_on_deleted_version=True)
-        except hvac.exceptions.VaultError as error:
-            return str(error)
+        except hvac.exceptions.VaultError:
+            return responses[-1].headers["holdfast-code"]
     return None
 
 
@@ -74,7 +79,7 @@ class Reader:
         self.root.protection.add_canary("open/bait")
 
     def refusal(self, secret):
-        """Reads a secret, and returns the error if that fails."""
+        """Reads a secret, and returns the error code if that fails. The CLI gives its exit code."""
         environment, _, path = secret.rpartition(":")
         return self.client(self, environment or self.name, path)
 
@@ -147,13 +152,17 @@ def test_a_rate_limit_applies_to_each_client(readers):
     trigger(readers, "volume", "rate-limit", reads_per_minute=1)
     for reader in readers:
         assert reader.refusal("open/a") is None
-        assert "minute" in reader.refusal("open/b")
+        assert reader.refusal("open/b") == (EXIT_OVER_LIMIT if reader.client is with_cli else "throttled")
+        # Other limits have the same code, but would outlast the measure.
+        reader.root.protection.lift(reader.measures()[0].id)
+        assert reader.refusal("open/b") is None
 
 
 def test_a_seal_applies_to_each_client(readers):
     trigger(readers, "volume", "seal")
     for reader in readers:
-        assert "sealed" in reader.refusal("open/a")
+        assert reader.refusal("open/a") == (EXIT_CONFLICT if reader.client is with_cli else "protective-seal")
+        assert [record.reason_code for record in reader.root.audit.query(actor=reader.name, limit=1)] == ["protective-seal"]
 
 
 def test_what_each_client_has_read_is_rotated(readers):

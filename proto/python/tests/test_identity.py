@@ -11,8 +11,10 @@ def test_a_login_gets_the_policies_of_its_entity_s_groups(root):
     root.entities.put(f"{name} temporary")
     root.entities.link(f"{name} temporary", f"machine/{name}")
     group = root.groups.put(name, policies=[name], members=[f"{name} temporary"], if_version=0)
-    with pytest.raises(SecretsManagementError, match="not v"):
+    with pytest.raises(SecretsManagementError) as refused:
         root.groups.put(name, if_version=group.version + 1)
+    assert refused.value.code == "object-version"
+    assert refused.value.fields == {"object": f"group/{name}", "found": group.version, "expected": group.version + 1}
 
     entity = root.entities.merge(f"{name} a/b", [f"{name} temporary"])
     assert (entity.groups, entity.effective_policies, entity.aliases[0].principals) == ([name], [name], [f"machine/{name}"])
@@ -21,8 +23,9 @@ def test_a_login_gets_the_policies_of_its_entity_s_groups(root):
     root.entities.delete(entity.name)
     assert root.groups.get(name).members == []
     root.groups.delete(name)
-    with pytest.raises(SecretsManagementError, match="does not exist"):
+    with pytest.raises(SecretsManagementError) as refused:
         root.groups.get(name)
+    assert (refused.value.code, refused.value.fields) == ("missing", {"kind": "group", "name": name})
 
 
 def test_an_external_group_shows_its_alias(root):
@@ -32,14 +35,19 @@ def test_an_external_group_shows_its_alias(root):
     root.groups.delete(f"{root.environment}-sso")
 
 
-def test_offboarding_revokes_what_the_inventory_lists(root):
+def test_offboarding_revokes_what_the_inventory_lists(root, policy):
     name = f"{root.environment}-leaver"
     root.entities.put(name)
     [item] = root.offboarding.get(name).items
-    with pytest.raises(SecretsManagementError, match="cannot pause"):
+    assert item.actions == ["revoke"]
+    # The new owner must be able to log in, or the transfer would be invalid for that reason too.
+    owner = f"{root.environment}-owner"
+    root.request("POST", "/machines", json={"name": owner, "grants": {"policies": [policy("read")], "ttl_ms": 60_000}})
+    with pytest.raises(SecretsManagementError) as pause:
         root.offboarding.pause(name, item.id)
-    with pytest.raises(SecretsManagementError, match="cannot transfer"):
-        root.offboarding.transfer(name, item.id, to="ben")
+    with pytest.raises(SecretsManagementError) as transfer:
+        root.offboarding.transfer(name, item.id, to=f"machine/{owner}")
+    assert (pause.value.code, transfer.value.code) == ("invalid", "invalid")
     root.offboarding.revoke(name, item.id)
     assert root.entities.get(name).disabled
     assert [(item.active, item.actions) for item in root.offboarding.get(name).items] == [(False, [])]

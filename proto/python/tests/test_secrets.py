@@ -105,8 +105,9 @@ def test_listings_batches_and_audit_queries_go_beyond_one_page(root):
     assert [one.path for one in root.list("many")] == paths
     assert [secret.reveal() for secret in root.get_many(paths).values()] == paths
     assert sorted(record.subject for record in root.audit.query("many/", operation="secret.read", limit=None)) == paths
-    with pytest.raises(SecretNotFoundError, match="many/typo"):
+    with pytest.raises(SecretNotFoundError) as refused:
         root.get_many([paths[0], "many/typo"])
+    assert (refused.value.code, refused.value.fields) == ("missing", {"kind": "secret", "name": "many/typo"})
 
 
 def test_references_name_an_environment_a_field_and_a_version(root):

@@ -37,8 +37,13 @@ def test_a_store_is_checked_listed_and_deleted(connect, aws):
     check = client.stores.check("aws", prefix="app/")
     assert (check.ok, check.access[0].missing) == (False, ["secretsmanager:GetSecretValue"])
     assert "app/" in check.access[0].policy
-    with pytest.raises(holdfast.SecretsManagementError, match="kms-keys"):
-        client.stores.put("typo", kind="aws", endpoint=store.address, credential="stores/aws", region="eu-west-1", kms_keys="a")
+    settings = {"kind": "aws", "endpoint": store.address, "credential": "stores/aws", "region": "eu-west-1"}
+    with pytest.raises(holdfast.SecretsManagementError) as refused:
+        client.stores.put("typo", **settings, kms_keys="a")
+    assert (refused.value.status, refused.value.code) == (400, "invalid")
+    # Only the option's name was wrong.
+    client.stores.put("typo", **settings, kms_key="a")
+    client.stores.delete("typo")
     with pytest.raises(holdfast.SecretsManagementError, match="must not contain '/'"):
         client.stores.delete("aws/check")
     client.stores.delete("aws")

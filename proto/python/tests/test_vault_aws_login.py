@@ -87,14 +87,19 @@ def test_the_region_is_that_of_the_signature(mount, clouds, cluster, root):
         assert client.get("key").reveal() == "value"
 
 
-def test_the_same_role_name_in_another_account_is_refused_right_after_a_login(mount, clouds):
+def test_the_same_role_name_in_another_account_is_refused_right_after_a_login(mount, clouds, cluster):
+    def failures():
+        return json.loads(cluster.run("audit", "query", "--operation", "login.failed", "-o", "json"))["records"]
+
     for bound in (ROLE, f"arn:aws:iam::{ACCOUNT}:role/*"):
         mount.put_role(bound_iam_principal_arn=bound)
         clouds.caller = SESSION
         mount.log_in()
         clouds.caller = SESSION.replace(ACCOUNT, OTHER_ACCOUNT)
-        with pytest.raises(InvalidRequest, match="does not allow"):
+        earlier = failures()
+        with pytest.raises(InvalidRequest):
             mount.log_in()
+        assert [record["subject"] for record in failures() if record not in earlier] == ["claims"]
 
 
 def test_a_role_with_a_path_logs_in_and_renews(mount):
