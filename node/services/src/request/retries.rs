@@ -6,7 +6,6 @@ use node_core::status::Refused;
 use node_domain::command::Attempt;
 use node_domain::operation::FINAL_ANSWERS_LEVEL;
 use node_domain::{Command, Rejection, RejectionKind, State};
-use std::mem::discriminant;
 use storage::injected_bugs;
 
 /// Maximum attempts for a command that is built from this node's view, which may be older than the leader's.
@@ -41,8 +40,8 @@ impl Caller {
     /// The record that made this refusal final.
     fn final_record(&self, state: &State, rejection: &Rejection) -> Option<u64> {
         let answer = state.final_answer(&self.meta, self.attempt)?;
-        // Compare only the variant, because this node may have reworded the rejection.
-        (discriminant(answer.refusal.as_ref()?) == discriminant(rejection)).then_some(answer.index.0)
+        // Compare only the kind, because this node may have explained the rejection.
+        (answer.refusal.as_ref()?.kind() == rejection.kind()).then_some(answer.index.0)
     }
 }
 
