@@ -64,7 +64,7 @@ impl From<Refused> for Status {
         let fields = reason.as_ref().map(Reason::fields).filter(|fields| !fields.is_empty());
         insert(&mut metadata, FIELDS_METADATA, fields.map(fields_to_header));
         insert(&mut metadata, HINT, hint);
-        insert(&mut metadata, CASE, reason.as_ref().and_then(case::of));
+        insert(&mut metadata, CASE, case::of(refused.rejection(), reason.as_ref()));
         insert(&mut metadata, RETRY_AFTER, refused.rejection().and_then(Rejection::retry_ms).map(|ms| ms.to_string()));
         Status::with_metadata(code, refused.to_string(), metadata)
     }
@@ -115,6 +115,7 @@ fn insert(metadata: &mut MetadataMap, key: &'static str, value: Option<String>) 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use node_domain::ObjectKind;
 
     #[test]
     fn codes_have_the_numbers_that_clients_know() {
@@ -131,8 +132,8 @@ mod tests {
         let sent = [CODE_METADATA, REASON, CASE].map(|key| metadata_str(&status, key).unwrap());
         assert_eq!(sent, ["secret-version", "conflict", "secret-version"]);
 
-        let missing = Status::from(Refused::from(Rejection::not_found("change request", 7)));
-        assert_eq!(reason_of(&missing), Some(Reason::Missing { kind: "change-request".into(), name: "7".into() }));
+        let missing = Status::from(Refused::from(Rejection::missing(ObjectKind::ChangeRequest, 7)));
+        assert_eq!(reason_of(&missing), Some(Reason::Missing { kind: ObjectKind::ChangeRequest, name: "7".into() }));
         assert_eq!(metadata_str(&missing, CASE), Some("missing-change-request"));
     }
 

@@ -71,6 +71,6 @@ pub use command::Command;
 pub use decide::{CommandReply, Context, decide};
 pub use event::Event;
 pub use head::{Head, RequestMeta};
-pub use rejection::{Reason, Rejection, RejectionKind};
+pub use rejection::{ObjectKind, Reason, Rejection, RejectionKind};
 pub use secret::sealed;
 pub use state::State;

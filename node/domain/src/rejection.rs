@@ -8,13 +8,13 @@ mod legacy_text;
 mod message;
 mod recording;
 
-pub use proto_reason::{Access, Kind as RejectionKind, NO_RULE, Reason, SYSTEM};
+pub use proto_reason::{Access, Kind as RejectionKind, NO_RULE, ObjectKind, Reason, SYSTEM};
 pub use recording::{REASONS_LEVEL, RecordedRejection};
 
 pub(crate) use legacy_text::{audit_text, mask_second_permission};
 
 use crate::ids::{BadName, Revision, SecretPath};
-use legacy_text::recognize;
+use legacy_text::{recognize, released_noun};
 use serde::{Deserialize, Serialize};
 
 /// Why a request was refused. Its `Display` is the message for the caller.
@@ -149,7 +149,19 @@ impl Rejection {
         Rejection::Invalid(why.into())
     }
 
-    /// Creates a [`Rejection::NotFound`] for an object of the kind `what`.
+    /// Refuses a request for an object that does not exist. Its reason is [`Reason::Missing`].
+    #[must_use]
+    pub fn missing(kind: ObjectKind, name: impl ToString) -> Rejection {
+        Rejection::not_found(&released_noun(kind), name)
+    }
+
+    /// Refuses to create an object whose name is taken. Its reason is [`Reason::Existing`].
+    #[must_use]
+    pub fn existing(kind: ObjectKind, name: impl ToString) -> Rejection {
+        Rejection::Exists { what: released_noun(kind), name: name.to_string() }
+    }
+
+    /// Like [`missing`](Rejection::missing), for something that is no [`ObjectKind`], such as "active token of".
     #[must_use]
     pub fn not_found(what: &str, name: impl ToString) -> Rejection {
         Rejection::NotFound { what: what.into(), name: name.to_string() }
@@ -172,6 +184,15 @@ impl Rejection {
     #[must_use]
     pub fn conflict(path: &SecretPath, found: u64, expected: u64) -> Rejection {
         Reason::SecretVersion { path: path.to_string(), found, expected }.into()
+    }
+
+    /// A conflict between two versions of an object, where 0 is not "absent" but a version like any other.
+    #[must_use]
+    pub(crate) fn outdated(object: String, found: u64, expected: u64) -> Rejection {
+        if found == 0 || expected == 0 {
+            return Rejection::Conflict { path: object, found: format!("v{found}"), expected: format!("v{expected}") };
+        }
+        Reason::ObjectVersion { object, found, expected }.into()
     }
 
     /// The class of failures that it belongs to.
@@ -204,11 +225,8 @@ impl Rejection {
     /// Its entry in the table of reasons, if it has one. That is also found for old records and for replies of older members.
     #[must_use]
     pub fn reason(&self) -> Option<Reason> {
-        let slug = |what: &str| what.to_ascii_lowercase().replace(' ', "-");
         match self.unrecorded() {
             Rejection::Reason(reason) => Some(Reason::clone(reason)),
-            Rejection::NotFound { what, name } => Some(Reason::Missing { kind: slug(what), name: name.clone() }),
-            Rejection::Exists { what, name } => Some(Reason::Existing { kind: slug(what), name: name.clone() }),
             other => recognize(other),
         }
     }

@@ -15,7 +15,7 @@ use crate::compact_tree::{CompactTree, Keyed};
 use crate::ids::{SecretId, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::LIFECYCLE_LEVEL;
-use crate::rejection::{Reason, Rejection};
+use crate::rejection::{ObjectKind, Reason, Rejection};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -346,7 +346,8 @@ impl Secret {
     /// When there is no such version, or it is deleted or destroyed.
     pub fn readable(&self, number: Option<u64>) -> Result<&Version, Rejection> {
         let number = number.unwrap_or(self.newest);
-        let found = self.version(number).ok_or_else(|| Rejection::not_found("version", format!("{} v{number}", self.path)))?;
+        let found =
+            self.version(number).ok_or_else(|| Rejection::missing(ObjectKind::Version, format!("{} v{number}", self.path)))?;
         match found.state {
             VersionState::Live => Ok(found),
             VersionState::Deleted => Err(Reason::VersionDeleted { path: self.path.to_string(), version: number }.into()),

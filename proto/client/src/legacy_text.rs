@@ -3,7 +3,7 @@
 //! Those releases no longer change, so neither do these texts. A field that cannot be recovered is empty or 0.
 
 use proto::v1;
-use proto_reason::{Access, Reason};
+use proto_reason::{Access, ObjectKind, Reason};
 use tonic::{Code, Status};
 
 use crate::details::metadata_text;
@@ -44,7 +44,7 @@ pub(crate) fn from_refusal(refusal: &v1::Refusal) -> Option<Reason> {
     let code = Code::from(refusal.code);
     let secret = refusal.message.strip_prefix("secret ").and_then(|rest| rest.strip_suffix(" does not exist"));
     match secret {
-        Some(name) if code == Code::NotFound => Some(Reason::Missing { kind: "secret".to_owned(), name: name.to_owned() }),
+        Some(name) if code == Code::NotFound => Some(Reason::Missing { kind: ObjectKind::Secret, name: name.to_owned() }),
         _ => from_message(code, &refusal.message),
     }
 }
@@ -61,7 +61,7 @@ fn from_case(case: &str, code: Code, message: &str) -> Option<Reason> {
         "missing-environment" if code == Code::PermissionDenied => {
             Reason::UnknownEnvironment { access: Access { environment: name.to_owned(), ..access }, detail }
         }
-        "missing-environment" => Reason::Missing { kind: "environment".to_owned(), name: name.to_owned() },
+        "missing-environment" => Reason::Missing { kind: ObjectKind::Environment, name: name.to_owned() },
         "sealed-environment" => Reason::SealedEnvironment { environment: name.to_owned() },
         "protective-seal" => {
             let environment = before(after(message, "environment "), " is sealed").to_owned();
@@ -86,12 +86,23 @@ fn from_case(case: &str, code: Code, message: &str) -> Option<Reason> {
             // The message begins with the kind, which the case repeats in lowercase and with hyphens.
             let rest = message.get(kind.len() + 1..).unwrap_or_default();
             match state {
-                "missing" => Reason::Missing { kind: kind.to_owned(), name: before(rest, " does not exist").to_owned() },
-                "existing" => Reason::Existing { kind: kind.to_owned(), name: before(rest, " exists already").to_owned() },
+                "missing" => Reason::Missing { kind: object_kind(kind)?, name: before(rest, " does not exist").to_owned() },
+                "existing" => Reason::Existing { kind: object_kind(kind)?, name: before(rest, " exists already").to_owned() },
                 _ => return None,
             }
         }
     })
+}
+
+fn object_kind(slug: &str) -> Option<ObjectKind> {
+    match slug {
+        "certificate-with-serial" => Some(ObjectKind::Certificate),
+        "role-for-credentials" => Some(ObjectKind::CredentialRole),
+        "role-for-certificates" => Some(ObjectKind::PkiRole),
+        "rotation-schedule-for" => Some(ObjectKind::RotationSchedule),
+        "rule-for-values" => Some(ObjectKind::ValueRule),
+        _ => ObjectKind::parse(slug),
+    }
 }
 
 fn from_message(code: Code, message: &str) -> Option<Reason> {
@@ -104,7 +115,7 @@ fn from_message(code: Code, message: &str) -> Option<Reason> {
         }
         Code::NotFound => {
             let name = message.strip_prefix("rotation schedule for ")?.split(' ').next()?.to_owned();
-            Some(Reason::Missing { kind: "rotation-schedule-for".to_owned(), name })
+            Some(Reason::Missing { kind: ObjectKind::RotationSchedule, name })
         }
         Code::Unauthenticated if is_unauthenticated_too_large(message) => {
             let bytes_max = number(after(message, "at most ")) << 10;

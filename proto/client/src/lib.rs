@@ -49,7 +49,7 @@ mod timelines;
 
 pub use proto::{Timeline, v1};
 pub use proto_cloud::{Cloud, IdentityError};
-pub use proto_reason::{Access, CODE_METADATA, Fields, Kind, Reason};
+pub use proto_reason::{Access, CODE_METADATA, Fields, Kind, ObjectKind, Reason};
 pub use proxy::has_fallback_proxy;
 
 pub use crate::{

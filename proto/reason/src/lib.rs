@@ -11,11 +11,13 @@ mod access;
 mod declare;
 mod fields;
 mod kind;
+mod object_kind;
 mod table;
 
 pub use access::{Access, SYSTEM};
 pub use fields::{Fields, fields_from_header, fields_to_header};
 pub use kind::Kind;
+pub use object_kind::ObjectKind;
 pub use table::{NO_RULE, Reason, format_time};
 
 /// The gRPC metadata key, and HTTP header, with the code of an error.

@@ -6,7 +6,7 @@
 
 use crate::declare::reasons;
 use crate::fields::{Field, Fields};
-use crate::{Access, Kind};
+use crate::{Access, Kind, ObjectKind};
 
 /// The explanation of a denial if no rule of the caller's policies matches.
 pub const NO_RULE: &str = "no rule allows it";
@@ -15,18 +15,18 @@ reasons! {
     /// The object does not exist.
     Missing "missing" NotFound {
         /// The kind of object, such as `secret` or `change-request`.
-        kind: String,
-        /// Its name.
+        kind: ObjectKind,
+        /// Its name or id. For a version, the path and the number: `db/password v3`.
         name: String,
-    } => ("{} {name} does not exist", kind.replace('-', " "));
+    } => ("{} {name} does not exist", kind.noun());
 
     /// An object with this name already exists.
     Existing "existing" Exists {
         /// The kind of object.
-        kind: String,
+        kind: ObjectKind,
         /// Its name.
         name: String,
-    } => ("{} {name} exists already", kind.replace('-', " "));
+    } => ("{} {name} exists already", kind.noun());
 
     /// No rule of the caller's policies allows the request.
     NoRule "no-rule" Denied {
@@ -44,7 +44,7 @@ reasons! {
         detail: String,
     } => ("{access}: environment {} does not exist{detail}", access.environment);
 
-    /// A protective measure has suspended the caller.
+    /// A protective measure has suspended the caller. All its requests are denied, so of the access only `principal` is meaningful.
     Suspended "suspended" Denied {
         /// What was denied.
         access: Access,

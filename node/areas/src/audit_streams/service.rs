@@ -7,7 +7,7 @@ use node_domain::areas::audit_streams::{AuditStreamsCommand, Stream, stream_path
 use node_domain::ids::{IdentityName, Revision, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
-use node_domain::{Command, Rejection, State};
+use node_domain::{Command, ObjectKind, Rejection, State};
 use node_services::request::{Call, Caller, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ impl StreamsService {
         let committed = self.0.submit(&caller, &message, command).await?;
         let state = &committed.view.state;
         let stream = state.areas().audit_streams.get(&message.name);
-        Ok(self.to_proto(state, stream.ok_or_else(|| Rejection::not_found("audit stream", &message.name))?).await)
+        Ok(self.to_proto(state, stream.ok_or_else(|| Rejection::missing(ObjectKind::AuditStream, &message.name))?).await)
     }
 
     async fn list(&self, call: Call<v1::ListAuditStreamsRequest>) -> Reply<v1::ListAuditStreamsResponse> {

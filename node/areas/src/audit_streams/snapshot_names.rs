@@ -5,7 +5,7 @@ use node_core::status::Refused;
 use node_domain::areas::audit_streams::AuditStreamsCommand;
 use node_domain::operation::Operation;
 use node_domain::recovery::RecoveryCommand;
-use node_domain::{Command, Rejection, limits};
+use node_domain::{Command, ObjectKind, Rejection, limits};
 use node_services::request::{Call, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ impl NamesService {
         let (store, mut names) = self.names().await?;
         names.retain(|known| known.name == message.name);
         if names.is_empty() {
-            return Err(Rejection::not_found("snapshot", &message.name).into());
+            return Err(Rejection::missing(ObjectKind::Snapshot, &message.name).into());
         }
         for name in &names {
             store.delete_name(name).await.map_err(unavailable)?;

@@ -8,7 +8,7 @@ use node_domain::identity::Issuer;
 use node_domain::ids::{IdentityName, PrincipalName};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
-use node_domain::{Rejection, State, limits};
+use node_domain::{ObjectKind, Rejection, State, limits};
 use node_services::api::{convert, people};
 use node_services::request::{Call, Committed, Reply};
 use proto::v1;
@@ -130,7 +130,7 @@ fn parse_approver(state: &State, approver: &v1::BreakGlassApprover) -> Result<Ve
 fn profile_response(committed: &Committed, name: &str) -> Result<v1::BreakGlassProfile, Rejection> {
     let state = &committed.view.state;
     let profile = state.areas().break_glass.profile(&parse_name(name)?);
-    profile.map(|profile| to_proto(state, profile)).ok_or_else(|| Rejection::not_found("break-glass profile", name))
+    profile.map(|profile| to_proto(state, profile)).ok_or_else(|| Rejection::missing(ObjectKind::BreakGlassProfile, name))
 }
 
 pub(crate) fn to_proto(state: &State, profile: &Profile) -> v1::BreakGlassProfile {

@@ -9,7 +9,7 @@ use node_core::status::Refused;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Signature, Status};
 use node_domain::ids::Accessor;
 use node_domain::operation::Operation;
-use node_domain::{CommandReply, Rejection, State};
+use node_domain::{CommandReply, ObjectKind, Rejection, State};
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
 use proto_time::duration;
@@ -50,7 +50,7 @@ impl BreakGlassService {
         let requested = area.incidents().filter(|incident| state.may_see_incident(&access, incident));
         let mut names = profiles.chain(requested.map(|incident| &incident.request.profile)).map(|profile| profile.name.as_str());
         if !message.profile.is_empty() && !names.any(|name| name == message.profile) {
-            return Err(Rejection::not_found("break-glass profile", &message.profile).into());
+            return Err(Rejection::missing(ObjectKind::BreakGlassProfile, &message.profile).into());
         }
         let mut wanted = area.incidents().rev().filter(|incident| {
             let matches_profile = message.profile.is_empty() || incident.request.profile.name.as_str() == message.profile;
@@ -154,7 +154,7 @@ impl BreakGlassService {
         let access = caller.access(&view, caller.token(&view)?);
         let incident =
             state.areas().break_glass.incident(message.id).filter(|incident| state.may_see_incident(&access, incident));
-        let incident = incident.ok_or_else(|| Rejection::not_found("break-glass request", message.id))?;
+        let incident = incident.ok_or_else(|| Rejection::missing(ObjectKind::BreakGlassRequest, message.id))?;
         let text = signatures::text_to_sign(state.cluster(), &incident.request, &access.token.principal);
         signatures::verify(&message.signature, text).map(Some).map_err(Rejection::invalid)
     }

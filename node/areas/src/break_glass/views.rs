@@ -5,7 +5,7 @@ use crate::access::rules;
 use node_domain::areas::break_glass::{Approval, Incident};
 use node_domain::ids::Stamp;
 use node_domain::policy::AccessContext;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use node_services::api::people;
 use node_services::request::{Caller, Committed};
 use proto::v1;
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 /// Looks up the incident (a break-glass request with its history) in the state after the command.
 pub(super) fn incident(committed: &Committed, id: u64) -> Result<&Incident, Rejection> {
     let found = committed.view.state.areas().break_glass.incident(id);
-    found.map(|found| &**found).ok_or_else(|| Rejection::not_found("break-glass request", id))
+    found.map(|found| &**found).ok_or_else(|| Rejection::missing(ObjectKind::BreakGlassRequest, id))
 }
 
 /// Builds the response to a committed command. The caller's token may no longer exist, because a grant's token can be used to end

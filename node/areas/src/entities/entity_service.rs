@@ -9,7 +9,7 @@ use node_domain::areas::people::PeopleCommand;
 use node_domain::ids::PrincipalName;
 use node_domain::operation::Operation;
 use node_domain::state::Duplicate;
-use node_domain::{Command, Rejection, State, limits};
+use node_domain::{Command, ObjectKind, Rejection, State, limits};
 use node_services::api::{convert, identity, leavers, people};
 use node_services::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use proto::v1;
@@ -167,7 +167,7 @@ fn people_command(command: PeopleCommand) -> Command {
 fn entity_response(committed: &Committed, name: &str) -> Reply<v1::Entity> {
     let state = &committed.view.state;
     let entity = state.areas().entities.find(false, name).and_then(|entry| Views::new(state).entity(entry));
-    Ok(entity.ok_or_else(|| Rejection::not_found("entity", name))?)
+    Ok(entity.ok_or_else(|| Rejection::missing(ObjectKind::Entity, name))?)
 }
 
 /// Warns about logins that this change has re-enabled. If a person still exists at their identity provider, only their disabled

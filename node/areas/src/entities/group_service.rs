@@ -6,7 +6,7 @@ use super::views::Views;
 use node_domain::areas::entities::{Action, Entry, GroupSettings, Provider};
 use node_domain::ids::IdentityName;
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use node_services::api::convert;
 use node_services::request::{Call, Committed, Reply, ServiceContext, served};
 use proto::v1;
@@ -73,7 +73,7 @@ fn parse_alias(alias: &v1::GroupAlias) -> Result<(Provider, String), Rejection> 
 fn group_response(committed: &Committed, name: &str) -> Reply<v1::Group> {
     let state = &committed.view.state;
     let group = state.areas().entities.find(true, name).and_then(|entry| Views::new(state).group(entry));
-    Ok(group.ok_or_else(|| Rejection::not_found("group", name))?)
+    Ok(group.ok_or_else(|| Rejection::missing(ObjectKind::Group, name))?)
 }
 
 /// Names the policies of an external group whose rules need a second factor that its provider's logins cannot prove.

@@ -4,7 +4,7 @@ use node_domain::areas::entities::{ENTITIES_FOLDER, GROUPS_FOLDER};
 use node_domain::ids::PrincipalName;
 use node_domain::policy::Capability;
 use node_domain::state::NameMatch;
-use node_domain::{Rejection, State, limits};
+use node_domain::{ObjectKind, Rejection, State, limits};
 use node_services::api::people;
 use node_services::request::{Caller, ServiceContext};
 
@@ -134,7 +134,7 @@ impl NameResolver<'_> {
 }
 
 fn entity_name(state: &State, name: &str, effect: Effect) -> Result<String, Rejection> {
-    let missing = || Rejection::not_found("entity", name);
+    let missing = || Rejection::missing(ObjectKind::Entity, name);
     let found = state.find_entity(name)?.ok_or_else(missing)?;
     let entity = found.entity.and_then(|id| state.areas().entities.entry(id)).ok_or_else(missing)?.name();
     if effect == Effect::Gain && found.matched == NameMatch::SelfAsserted {

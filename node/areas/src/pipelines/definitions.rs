@@ -7,7 +7,7 @@ use node_domain::folder::Folder;
 use node_domain::identity::IssuerKeys;
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State, limits};
+use node_domain::{ObjectKind, Rejection, State, limits};
 use node_services::api::convert;
 use node_services::authn::claims::{alternatives, any_of};
 use node_services::authn::jwks;
@@ -24,7 +24,8 @@ impl PipelinesService {
         let committed = self.0.submit(&caller, &message, command).await?;
         let name = parse_name(&message.name)?;
         let state = &committed.view.state;
-        let put = to_proto(state, state.areas().pipelines.get(&name).ok_or_else(|| Rejection::not_found("pipeline", &name))?);
+        let put =
+            to_proto(state, state.areas().pipelines.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Pipeline, &name))?);
         if put.issuer == "circleci" && !put.allow_pull_requests && !put.bound_claims.contains_key("oidc.circleci.com/vcs-origin")
         {
             caller.warn("CircleCI can issue tokens to forks: bind the claim oidc.circleci.com/vcs-origin=HOST/OWNER/REPOSITORY");

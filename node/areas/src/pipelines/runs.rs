@@ -4,7 +4,7 @@ use super::service::{PipelinesService, pipelines};
 use node_domain::areas::pipelines::{Deployment, DeploymentResult, Outcome, PipelinesCommand, Run};
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use node_services::api::convert;
 use node_services::request::{Call, Reply};
 use proto::v1;
@@ -51,7 +51,7 @@ impl PipelinesService {
         let name = message.pipeline.as_str();
         let mut names = stored.all().map(|pipeline| &pipeline.name).chain(stored.runs().map(|run| &run.pipeline));
         if !name.is_empty() && !names.any(|stored| stored.as_str() == name) {
-            return Err(Rejection::not_found("pipeline", name).into());
+            return Err(Rejection::missing(ObjectKind::Pipeline, name).into());
         }
         let mut wanted = stored.runs().rev().filter(|run| {
             (name.is_empty() || run.pipeline.as_str() == name)
@@ -64,7 +64,7 @@ impl PipelinesService {
 }
 
 fn find(state: &State, id: u64) -> Reply<v1::PipelineRun> {
-    Ok(to_proto(state.areas().pipelines.run(id).ok_or_else(|| Rejection::not_found("pipeline run", id))?))
+    Ok(to_proto(state.areas().pipelines.run(id).ok_or_else(|| Rejection::missing(ObjectKind::PipelineRun, id))?))
 }
 
 pub(super) fn to_proto(run: &Run) -> v1::PipelineRun {

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use node_domain::areas::posture::PostureCommand;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use node_services::api::convert::maintenance_to_proto;
 use node_services::request::{Call, Reply};
 use proto::v1;
@@ -46,7 +46,9 @@ impl MaintenanceService {
 }
 
 fn find(state: &State, id: u64) -> Reply<v1::PlannedMaintenance> {
-    Ok(maintenance_to_proto(state.areas().posture.window(id).ok_or_else(|| Rejection::not_found("planned maintenance", id))?))
+    Ok(maintenance_to_proto(
+        state.areas().posture.window(id).ok_or_else(|| Rejection::missing(ObjectKind::PlannedMaintenance, id))?,
+    ))
 }
 
 /// Formats a time to the minute. Returns an empty string for an out-of-range time, which the domain then rejects.

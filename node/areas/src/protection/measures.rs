@@ -3,7 +3,7 @@
 use super::service::{ProtectionService, protection};
 use node_domain::areas::protection::{Measure, ProtectionCommand};
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use node_services::api::audit::coverage::SearchDepth;
 use node_services::api::people;
 use node_services::request::{Call, Reply};
@@ -40,7 +40,7 @@ impl ProtectionService {
         let command = protection(ProtectionCommand::Lift { id: message.id, reason: message.reason.clone() });
         let committed = self.0.submit(&caller, &message, Ok(command)).await?;
         let measure = committed.view.state.areas().protection.measure(message.id);
-        Ok(to_proto(measure.ok_or_else(|| Rejection::not_found("measure", message.id))?, &committed.view.state))
+        Ok(to_proto(measure.ok_or_else(|| Rejection::missing(ObjectKind::Measure, message.id))?, &committed.view.state))
     }
 }
 

@@ -6,7 +6,7 @@ use node_domain::areas::protection::{
 };
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath};
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use node_services::api::audit::coverage::SearchDepth;
 use node_services::api::{convert, people};
 use node_services::request::{Call, Caller, Reply};
@@ -68,7 +68,7 @@ impl DetectionService {
             let target = (silence.rule.word(), &silence.principal, &silence.secrets);
             silence.id <= committed.index && target == (message.rule.as_str(), &principal, &message.secrets)
         });
-        Ok(silence_to_proto(same.last().ok_or_else(|| Rejection::not_found("silence", committed.index))?))
+        Ok(silence_to_proto(same.last().ok_or_else(|| Rejection::missing(ObjectKind::Silence, committed.index))?))
     }
 
     /// Resolves `name` to the principal pattern of a silence. A person's name becomes their login.
@@ -102,7 +102,7 @@ impl DetectionService {
         let state = &committed.view.state;
         let (environment, path) = parse_location(&message)?;
         let canary = state.areas().protection.canary(state.environment(&environment)?.secret(&path)?.id);
-        Ok(canary_to_proto(state, canary.ok_or_else(|| Rejection::not_found("canary", &path))?))
+        Ok(canary_to_proto(state, canary.ok_or_else(|| Rejection::missing(ObjectKind::Canary, &path))?))
     }
 
     pub(super) async fn remove_canary(&self, call: Call<v1::CanaryRequest>) -> Reply<v1::RemoveCanaryResponse> {

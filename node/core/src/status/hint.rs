@@ -4,16 +4,16 @@ use node_domain::ids::EnvironmentName;
 use node_domain::policy::vault_settings::VAULT_ENV;
 use node_domain::rejection::{Access, SYSTEM};
 use node_domain::state::State;
-use node_domain::{Reason, Rejection};
+use node_domain::{ObjectKind, Reason, Rejection};
 
 /// The kinds of objects that requests refer to, each with the CLI command that lists them.
-const LIST_COMMANDS: [(&str, &str); 6] = [
-    ("environment", "env"),
-    ("policy", "policy"),
-    ("role", "role"),
-    ("user", "user"),
-    ("machine", "machine"),
-    ("connection", "connection"),
+const LIST_COMMANDS: [(ObjectKind, &str); 6] = [
+    (ObjectKind::Environment, "env"),
+    (ObjectKind::Policy, "policy"),
+    (ObjectKind::Role, "role"),
+    (ObjectKind::User, "user"),
+    (ObjectKind::Machine, "machine"),
+    (ObjectKind::Connection, "connection"),
 ];
 
 /// Suggests how to fix a failure, if a fix is known.

@@ -6,7 +6,7 @@ use crate::ids::{EnvironmentId, EnvironmentName};
 use crate::limits;
 use crate::policy::vault_settings::RESERVED_PATHS;
 use crate::policy::{Capability, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use bytes::Bytes;
 
 impl RequestContext<'_> {
@@ -20,7 +20,7 @@ impl RequestContext<'_> {
     ) -> DecideResult {
         self.permit_system(Capability::Environments, name.as_str())?;
         if self.state.environments.contains_key(&name) {
-            return Err(Rejection::Exists { what: "environment".into(), name: name.to_string() });
+            return Err(Rejection::existing(ObjectKind::Environment, name));
         }
         // In the Vault API, an environment occupies the mount path with its name, and the namespace `root` means the whole
         // cluster.

@@ -115,8 +115,7 @@ fn check_next_version(what: &str, name: &str, newest: u32, version: u32) -> Resu
     if version.checked_sub(1) == Some(newest) {
         return Ok(());
     }
-    let expected = format!("v{}", i64::from(version) - 1);
-    Err(Rejection::Conflict { path: format!("{what} {name}"), found: format!("v{newest}"), expected })
+    Err(Rejection::outdated(format!("{what} {name}"), newest.into(), u64::from(version).saturating_sub(1)))
 }
 
 fn check_wrapped(wrapped: &Bytes) -> Result<(), Rejection> {
@@ -163,11 +162,7 @@ fn rotate_root(state: &State, version: u32, wrapped: &WrappedKeys) -> DecideResu
     let current = state.keys.root();
     // Repeating the current version covers keys that an older root key wrapped during the rotation.
     if version != current && version != current.saturating_add(1) {
-        return Err(Rejection::Conflict {
-            path: "the root key".into(),
-            found: format!("v{current}"),
-            expected: format!("v{}", i64::from(version) - 1),
-        });
+        return Err(Rejection::outdated("the root key".into(), current.into(), u64::from(version).saturating_sub(1)));
     }
     let stored = state.environments().map(|environment| (&environment.metadata.name, &environment.metadata.keys));
     let same_environments = stored.eq_by_versions(wrapped.environments.iter().map(|(name, keys)| (name, keys)));

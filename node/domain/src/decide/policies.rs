@@ -16,7 +16,7 @@ use crate::operation::Operation;
 use crate::policy::acl::{DEFAULT_POLICY, Scope};
 use crate::policy::{AccessRequest, Capability, ROOT, Rule, TestedCaller};
 use crate::redaction::{mask_tokens, path_or_placeholder};
-use crate::rejection::{Reason, Rejection};
+use crate::rejection::{ObjectKind, Reason, Rejection};
 use crate::state::acl::Delegation;
 use crate::token::Token;
 use std::cell::RefCell;
@@ -58,7 +58,7 @@ impl RequestContext<'_> {
         if !self.holds_policy(name) {
             self.permit_system(Capability::Policies, name.as_str())?;
         }
-        self.state.policies.get(name).ok_or_else(|| Rejection::not_found("policy", name))?;
+        self.state.policies.get(name).ok_or_else(|| Rejection::missing(ObjectKind::Policy, name))?;
         Ok(observed(Operation::PolicyRead, name.to_string()))
     }
 
@@ -70,7 +70,7 @@ impl RequestContext<'_> {
 
     /// As `write_policy`, for a deletion.
     pub(super) fn remove_policy(&self, name: PolicyName) -> DecideResult {
-        self.state.policies.get(&name).ok_or_else(|| Rejection::not_found("policy", &name))?;
+        self.state.policies.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Policy, &name))?;
         Ok((vec![Event::PolicyDeleted { name }], CommandReply::Done))
     }
 
@@ -89,7 +89,7 @@ impl RequestContext<'_> {
             return Err(self.write_denied("role", name.as_str(), "only a holder of the policy root may put it into a role"));
         }
         if let Some(unknown) = policies.iter().find(|policy| !self.state.policies.contains_key(*policy)) {
-            return Err(Rejection::not_found("policy", unknown));
+            return Err(Rejection::missing(ObjectKind::Policy, unknown));
         }
         let old = self.state.roles.get(&name);
         if old.is_none() && self.state.roles.len() >= limits::ROLES_MAX {
@@ -103,7 +103,7 @@ impl RequestContext<'_> {
         if !self.token.roles.contains(name) {
             self.permit_system(Capability::Policies, name.as_str())?;
         }
-        self.state.roles.get(name).ok_or_else(|| Rejection::not_found("role", name))?;
+        self.state.roles.get(name).ok_or_else(|| Rejection::missing(ObjectKind::Role, name))?;
         Ok(observed(Operation::RoleRead, name.to_string()))
     }
 
@@ -111,7 +111,7 @@ impl RequestContext<'_> {
         self.permit_system(Capability::Policies, name.as_str())?;
         self.check_not_held("role", name.as_str(), |token| token.roles.contains(&name))?;
         self.check_not_in_logins("role", name.as_str(), |grants| grants.roles.contains(&name), None)?;
-        self.state.roles.get(&name).ok_or_else(|| Rejection::not_found("role", &name))?;
+        self.state.roles.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Role, &name))?;
         Ok((vec![Event::RoleDeleted { name }], CommandReply::Done))
     }
 
@@ -158,7 +158,7 @@ impl RequestContext<'_> {
     ) -> Result<(), Rejection> {
         self.check_grantable(to, policies, flags)?;
         if let Some(unknown) = policies.iter().find(|policy| !self.state.policies.contains_key(*policy)) {
-            return Err(Rejection::not_found("policy", unknown));
+            return Err(Rejection::missing(ObjectKind::Policy, unknown));
         }
         let grants_root = |name: &RoleName| {
             self.state.role(name).is_some_and(|role| role.policies.iter().any(|policy| policy.as_str() == ROOT))
@@ -172,7 +172,7 @@ impl RequestContext<'_> {
                 return Err(self.grant_denied("role", role.as_str()));
             }
             if !self.state.roles.contains_key(role) {
-                return Err(Rejection::not_found("role", role));
+                return Err(Rejection::missing(ObjectKind::Role, role));
             }
         }
         check_counts(policies, roles)?;

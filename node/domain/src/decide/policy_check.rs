@@ -5,7 +5,7 @@ use crate::ids::{ClockTime, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::acl::AclRequest;
 use crate::policy::{AccessContext, AccessRequest, Explanation, TestedCaller};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::{Token, synthetic_token};
 use std::sync::Arc;
@@ -54,9 +54,9 @@ impl AccessRequest {
     fn tokens(&self, state: &State, own: &Token, now: Stamp) -> Result<Vec<Token>, Rejection> {
         match &self.whom {
             TestedCaller::Oneself => Ok(vec![own.clone()]),
-            TestedCaller::Token(accessor) => {
-                Ok(vec![state.token_by_accessor(accessor).ok_or_else(|| Rejection::not_found("token", accessor))?.clone()])
-            }
+            TestedCaller::Token(accessor) => Ok(vec![
+                state.token_by_accessor(accessor).ok_or_else(|| Rejection::missing(ObjectKind::Token, accessor))?.clone(),
+            ]),
             TestedCaller::Principal(principal) => {
                 let live = state.tokens().filter(|token| token.principal == *principal && state.is_active_at(token, now));
                 let tokens: Vec<Token> = live.take(limits::TESTED_TOKENS_MAX).cloned().collect();
@@ -90,10 +90,10 @@ impl State {
 
 fn check_known(state: &State, policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
     if let Some(unknown) = policies.iter().find(|name| state.policy(name).is_none()) {
-        return Err(Rejection::not_found("policy", unknown));
+        return Err(Rejection::missing(ObjectKind::Policy, unknown));
     }
     match roles.iter().find(|name| state.role(name).is_none()) {
-        Some(unknown) => Err(Rejection::not_found("role", unknown)),
+        Some(unknown) => Err(Rejection::missing(ObjectKind::Role, unknown)),
         None => Ok(()),
     }
 }

@@ -10,7 +10,7 @@ use crate::ids::{EnvironmentName, SecretId, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::{Reason, Rejection, RejectionKind};
+use crate::rejection::{ObjectKind, Reason, Rejection, RejectionKind};
 use crate::rotation::RotationEvent;
 use crate::sealed::{Sealed, StoredValueCheck};
 use crate::secret::{MetadataPatch, Secret, SecretMetadata, Version, VersionState};
@@ -37,7 +37,7 @@ impl RequestContext<'_> {
         let existing = self.state.environment(&environment)?.secrets.get(&path);
         check_expectation(&path, existing, expect)?;
         let merged = if patch {
-            let secret = existing.ok_or_else(|| Rejection::not_found("secret", &path))?;
+            let secret = existing.ok_or_else(|| Rejection::missing(ObjectKind::Secret, &path))?;
             Some((secret, secret.readable(None)?.number))
         } else {
             None
@@ -309,7 +309,7 @@ impl RequestContext<'_> {
         let env = self.state.environment(&environment)?;
         let secret = env.secret(&from)?;
         if env.secrets.contains_key(&to) {
-            return Err(Rejection::Exists { what: "secret".into(), name: to.to_string() });
+            return Err(Rejection::existing(ObjectKind::Secret, to));
         }
         self.permit_target_value(&environment, &to, None)?;
         self.check_movable(&environment, secret, &to)?;
@@ -479,7 +479,7 @@ fn version_numbers(secret: &Secret, selection: &Selection) -> Result<Vec<u64>, R
     numbers.sort_unstable();
     numbers.dedup();
     match numbers.iter().find(|number| secret.version(**number).is_none()) {
-        Some(missing) => Err(Rejection::not_found("version", format!("{} v{missing}", secret.path))),
+        Some(missing) => Err(Rejection::missing(ObjectKind::Version, format!("{} v{missing}", secret.path))),
         None => Ok(numbers),
     }
 }

@@ -9,7 +9,7 @@ use crate::identity::TokenAttributes;
 use crate::ids::Accessor;
 use crate::policy::vault_settings::OWN_TOKENS;
 use crate::policy::{AccessContext, Capability, ROOT, Verdict};
-use crate::rejection::{Access, Rejection};
+use crate::rejection::{Access, ObjectKind, Rejection};
 use crate::token::{Login, Token};
 
 impl RequestContext<'_> {
@@ -105,7 +105,7 @@ impl RequestContext<'_> {
                 environment: "the system".into(),
             }));
         }
-        let token = found.ok_or_else(|| Rejection::not_found("token", accessor))?;
+        let token = found.ok_or_else(|| Rejection::missing(ObjectKind::Token, accessor))?;
         Ok((vec![Event::TokenRevoked { accessor, principal: token.principal.clone() }], CommandReply::Done))
     }
 }

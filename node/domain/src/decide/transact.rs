@@ -8,7 +8,7 @@ use crate::ids::{EnvironmentName, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::{Reason, Rejection};
+use crate::rejection::{ObjectKind, Reason, Rejection};
 use std::collections::BTreeSet;
 
 impl RequestContext<'_> {
@@ -79,7 +79,7 @@ impl RequestContext<'_> {
                 event_index,
             }),
             TransactChange::Delete => {
-                let secret = existing.ok_or_else(|| Rejection::not_found("secret", &path))?;
+                let secret = existing.ok_or_else(|| Rejection::missing(ObjectKind::Secret, &path))?;
                 let versions = vec![secret.readable(None)?.number];
                 let event = Event::SecretVersionsDeleted {
                     environment: environment.clone(),

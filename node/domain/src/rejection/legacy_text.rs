@@ -6,7 +6,7 @@
 
 use super::Rejection;
 use crate::limits::TOKEN_POLICIES_MAX;
-use proto_reason::{Access, Kind, Reason};
+use proto_reason::{Access, Kind, ObjectKind, Reason};
 
 const NO_RULE: &str = "no rule allows it";
 const SUSPENDED: &str = "the principal is suspended";
@@ -16,6 +16,18 @@ const ABSENT: &str = "absent";
 const PROTECTIVE_SEAL: &str = ": it was sealed";
 const PASSWORD_OVERLOAD: &str = "this node is checking too many passwords at once";
 const TOO_LARGE: (&str, &str) = ("the requested values exceed ", " bytes in total: request fewer at once");
+const IRREGULAR_NOUNS: [(ObjectKind, &str); 10] = [
+    (ObjectKind::BreakGlassProfile, "break-glass profile"),
+    (ObjectKind::BreakGlassRequest, "break-glass request"),
+    (ObjectKind::Certificate, "certificate with serial"),
+    (ObjectKind::CredentialRole, "role for credentials"),
+    (ObjectKind::PdcaCycle, "PDCA cycle"),
+    (ObjectKind::PkiRole, "role for certificates"),
+    (ObjectKind::RotationSchedule, "rotation schedule for"),
+    (ObjectKind::SshAuthority, "SSH authority"),
+    (ObjectKind::SshRole, "SSH role"),
+    (ObjectKind::ValueRule, "rule for values"),
+];
 const ONLY_SECRETS: [&str; 2] = ["secrets", "deleted secrets that are not destroyed"];
 
 /// The `reason` of a refusal's audit record. Every node computes it and must get the same bytes.
@@ -93,8 +105,8 @@ pub(crate) fn to_released(reason: &Reason) -> Rejection {
         Reason::PasswordOverload { retry_ms } => Rejection::Throttled { what: PASSWORD_OVERLOAD.to_owned(), retry_ms: *retry_ms },
         Reason::NoPolicy { policies_max } => Rejection::Invalid(format!("a token needs 1 to {policies_max} policies, or a role")),
         Reason::ResponseTooLarge { bytes_max } => Rejection::Limit(format!("{}{bytes_max}{}", TOO_LARGE.0, TOO_LARGE.1)),
-        Reason::Missing { kind, name } => Rejection::not_found(&kind.replace('-', " "), name),
-        Reason::Existing { kind, name } => Rejection::Exists { what: kind.replace('-', " "), name: name.clone() },
+        Reason::Missing { kind, name } => Rejection::missing(*kind, name),
+        Reason::Existing { kind, name } => Rejection::existing(*kind, name),
         _ => released_denial(reason).or_else(|| released_conflict(reason)).unwrap_or_else(|| match reason.kind() {
             Kind::Throttled | Kind::Limit => Rejection::Limit(reason.to_string()),
             Kind::Unavailable | Kind::Fault => Rejection::NodeFault(reason.to_string()),
@@ -150,6 +162,8 @@ fn released_conflict(reason: &Reason) -> Option<Rejection> {
 /// The inverse of [`to_released`].
 pub(crate) fn recognize(rejection: &Rejection) -> Option<Reason> {
     match rejection {
+        Rejection::NotFound { what, name } => Some(Reason::Missing { kind: object_kind(what)?, name: name.clone() }),
+        Rejection::Exists { what, name } => Some(Reason::Existing { kind: object_kind(what)?, name: name.clone() }),
         Rejection::Denied { why, .. } => recognize_denial(rejection.denied_access()?, why),
         Rejection::Conflict { path, found, expected } => recognize_conflict(path, found, expected),
         Rejection::NotReadable { path, version, state, hint } => recognize_unreadable(path, *version, state, hint),
@@ -180,6 +194,23 @@ pub(crate) fn recognize(rejection: &Rejection) -> Option<Reason> {
         }
         _ => None,
     }
+}
+
+/// What identifies a kind of object in [`Rejection::NotFound`] and [`Rejection::Exists`].
+pub(super) fn released_noun(kind: ObjectKind) -> String {
+    let irregular = IRREGULAR_NOUNS.iter().find(|(known, _)| *known == kind);
+    irregular.map_or_else(|| kind.word().replace('-', " "), |(_, noun)| (*noun).to_owned())
+}
+
+fn object_kind(noun: &str) -> Option<ObjectKind> {
+    let irregular = IRREGULAR_NOUNS.iter().find(|(_, known)| *known == noun).map(|(kind, _)| *kind);
+    irregular.or_else(|| ObjectKind::parse(&noun.replace(' ', "-")).filter(|kind| released_noun(*kind) == noun))
+}
+
+/// Rewrites the duration in an older leader's refusal of a TTL, which is in milliseconds.
+pub(super) fn with_readable_ttl(why: &str) -> String {
+    let ms = between(why, "a version may be valid for ", " ms at most").and_then(|(ms, _)| ms.parse().ok());
+    ms.map_or_else(|| why.to_owned(), |ms| format!("a version may be valid for {} at most", proto_time::duration::exact(ms)))
 }
 
 fn recognize_denial(access: Access, why: &str) -> Option<Reason> {

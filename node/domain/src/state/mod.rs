@@ -79,7 +79,7 @@ use crate::policy::acl::AclPolicy;
 use crate::policy::{GrantsCache, Policy, Role};
 use crate::record::{Digest, Rehashed, Table};
 use crate::recovery::RecoveryState;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::RotationState;
 use crate::schemas;
 use crate::secret::{Secret, Secrets, Version, VersionState};
@@ -344,7 +344,7 @@ impl State {
     /// # Errors
     /// When there is none.
     pub fn environment(&self, name: &EnvironmentName) -> Result<&Environment, Rejection> {
-        self.environments.get(name).ok_or_else(|| Rejection::not_found("environment", name))
+        self.environments.get(name).ok_or_else(|| Rejection::missing(ObjectKind::Environment, name))
     }
 
     /// Returns the version if it is retained and not destroyed, in which case its payload must be stored.
@@ -469,7 +469,7 @@ impl Environment {
     /// # Errors
     /// If there never was one, or it was moved away.
     pub fn secret(&self, path: &SecretPath) -> Result<&Arc<Secret>, Rejection> {
-        self.secrets.get(path).ok_or_else(|| Rejection::not_found("secret", path))
+        self.secrets.get(path).ok_or_else(|| Rejection::missing(ObjectKind::Secret, path))
     }
 
     /// Secrets below a folder whose path comes after `cursor`, in order.

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use node_core::status::{CODE_METADATA, Refused, code_of, http_status, reason_of};
 use node_domain::ids::{EnvironmentName, SecretId, Stamp};
 use node_domain::redaction::vault_path_or_placeholder;
-use node_domain::{Reason, Rejection};
+use node_domain::{ObjectKind, Reason, Rejection};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tonic::{Code, Status};
@@ -311,7 +311,7 @@ impl From<Status> for Refusal {
         let message = status.message();
         let message = if code == StatusCode::FORBIDDEN { format!("permission denied: {message}") } else { message.to_owned() };
         // The request names a policy that does not exist. Clients would take a 404 to mean that the path does not.
-        let lacks_policy = matches!(reason_of(&status), Some(Reason::Missing { kind, .. }) if kind == "policy");
+        let lacks_policy = matches!(reason_of(&status), Some(Reason::Missing { kind: ObjectKind::Policy, .. }));
         let code = if lacks_policy { StatusCode::BAD_REQUEST } else { code };
         let reason_code = HeaderValue::from_str(code_of(&status)).ok().map(Box::new);
         let retry_ms =

@@ -6,7 +6,7 @@ use node_domain::areas::administration::{AdminRequest, Grantee, PolicyEdit, Poli
 use node_domain::command::Expectation;
 use node_domain::ids::{IdentityName, PolicyName};
 use node_domain::operation::APPROVALS_LEVEL;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use proto::v1::{self, admin_request::Kind};
 
 /// Parses a grant.
@@ -45,7 +45,7 @@ fn grantee_of_person(state: &State, name: &str) -> Result<String, Rejection> {
     }
     let entity = person.entity.and_then(|id| entities.entry(id)).map(|entry| format!("entity/{}", entry.name()));
     let user = person.principals.iter().find(|login| !login.as_str().contains('/')).map(|login| format!("user/{login}"));
-    entity.or(user).ok_or_else(|| Rejection::not_found("entity", name))
+    entity.or(user).ok_or_else(|| Rejection::missing(ObjectKind::Entity, name))
 }
 
 /// Resolves the grantee of a proposal, and refuses the kinds that an older leader could not decode.

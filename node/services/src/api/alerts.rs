@@ -7,7 +7,7 @@ use node_core::status::Refused;
 use node_domain::guard::{Alert, AlertKind, GuardCommand, Outbox, Severity, Sink, SinkSpec};
 use node_domain::ids::SinkName;
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
-use node_domain::{Command, Rejection, limits};
+use node_domain::{Command, ObjectKind, Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ impl AlertsService {
             outbox.alerts().rev().filter(wanted).take(limit).map(|alert| alert_to_proto(alert, outbox)).collect();
         alerts.reverse();
         if message.id > 0 && alerts.is_empty() {
-            return Err(Rejection::not_found("alert", message.id).into());
+            return Err(Rejection::missing(ObjectKind::Alert, message.id).into());
         }
         let counts = outbox.counts();
         Ok(v1::ListAlertsResponse { alerts, dropped: counts.dropped, lost: counts.lost, index: committed.index })

@@ -16,7 +16,7 @@ use node_domain::areas::leases::{CredsRole, LeaseSelector, LeasesCommand, creds_
 use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::redaction::prefix_or_placeholder;
-use node_domain::{Command, CommandReply, Rejection};
+use node_domain::{Command, CommandReply, ObjectKind, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ impl CredentialsService {
         let done = self.0.submit(&caller, &message, command).await?;
         let (environment, role) = parsed?;
         let found = done.view.state.areas().leases.role(&environment, &role.name);
-        let found = found.ok_or_else(|| Rejection::not_found("role for credentials", &role.name))?;
+        let found = found.ok_or_else(|| Rejection::missing(ObjectKind::CredentialRole, &role.name))?;
         Ok(to_proto::role(&environment, found))
     }
 
@@ -137,7 +137,7 @@ impl LeasesService {
         let done = self.0.submit(&caller, &message, command).await?;
         let (environment, name) = parsed?;
         let found = done.view.state.areas().leases.lease(&environment, &name);
-        let found = found.ok_or_else(|| Rejection::not_found("lease", &name))?;
+        let found = found.ok_or_else(|| Rejection::missing(ObjectKind::Lease, &name))?;
         let mut lease = v1::Lease { index: done.index, ..to_proto::lease(found) };
         let now_ms = done.view.state.stamp().as_ms();
         lease.warnings.extend(super::warnings::shorter_lifetime(

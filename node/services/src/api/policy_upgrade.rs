@@ -13,7 +13,7 @@ use node_domain::policy::Capability;
 use node_domain::policy::acl::AclPolicy;
 use node_domain::policy::vault_settings::VAULT_ENV;
 use node_domain::state::acl::{Difference, TranslatedPolicy};
-use node_domain::{Command, Rejection};
+use node_domain::{Command, ObjectKind, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ impl PoliciesService {
         let view = self.0.submit(&caller, &message, names.clone().map(|_| Command::ListPolicies)).await?.view;
         let names = names?;
         if let Some(unknown) = names.iter().find(|name| view.state.policy(name).is_none()) {
-            return Err(Rejection::not_found("policy", unknown).into());
+            return Err(Rejection::missing(ObjectKind::Policy, unknown).into());
         }
         let mut confirmed = Vec::new();
         for stored in view.state.translated_policies().filter(|stored| names.contains(&stored.policy.name)) {

@@ -17,7 +17,7 @@ use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::secret::Version;
 use node_domain::state::Environment;
-use node_domain::{Command, CommandReply, Rejection, limits};
+use node_domain::{Command, CommandReply, ObjectKind, Rejection, limits};
 use proto::v1;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -124,7 +124,7 @@ fn may_apply(view: &View, caller: &Caller, plan: &Promotion) -> bool {
 
 fn build_response(caller: &Caller, done: &Committed, id: u64) -> Reply<v1::Promotion> {
     let state = &done.view.state;
-    let plan = state.guard().promotions.plan(id).ok_or_else(|| Rejection::not_found("promotion", id))?;
+    let plan = state.guard().promotions.plan(id).ok_or_else(|| Rejection::missing(ObjectKind::Promotion, id))?;
     // The call has succeeded, even if its token has been revoked since.
     let access = caller.token_for_reply(&done.view).ok().map(|token| caller.access(&done.view, token));
     Ok(to_proto::promotion(state, access.as_ref(), plan, done.index))
@@ -184,7 +184,7 @@ impl ServiceContext {
         let access = caller.access(&view, token);
         let found = view.state.guard().promotions.plan(id);
         let plan = found.filter(|plan| view.state.may_see_promotion(&access, plan));
-        let plan = plan.ok_or_else(|| Rejection::not_found("promotion", id))?;
+        let plan = plan.ok_or_else(|| Rejection::missing(ObjectKind::Promotion, id))?;
         // Nothing is decrypted for a promotion that cannot be applied. The leader reports why.
         let sealed = if may_apply(&view, caller, plan) { self.reseal(&view, plan).await? } else { Vec::new() };
         Ok(guard_command(GuardCommand::ApplyPromotion { id, sealed }))

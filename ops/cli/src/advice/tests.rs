@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::error::ErrorKind;
-use proto_client::{Access, Reason};
+use proto_client::{Access, ObjectKind, Reason};
 
 use super::*;
 use crate::{
@@ -11,8 +11,8 @@ use crate::{
     exit::{Exit, cause::LIST_COMMANDS},
 };
 
-fn missing(kind: &str) -> Reason {
-    Reason::Missing { kind: kind.to_owned(), name: "dev".to_owned() }
+fn missing(kind: ObjectKind) -> Reason {
+    Reason::Missing { kind, name: "dev".to_owned() }
 }
 
 #[test]
@@ -20,16 +20,16 @@ fn an_exit_code_alone_gives_no_advice() {
     for exit in [Exit::Unexpected, Exit::Usage, Exit::NotFound, Exit::Denied, Exit::Conflict, Exit::Unavailable, Exit::Partial] {
         assert_eq!(Failure::new(exit, "cannot do it", "a reason").to_string(), "error: cannot do it\n  why: a reason");
     }
-    assert_eq!(Cause::from_reason(missing("later-kind")).unwrap().advice(), None);
+    assert_eq!(Cause::from_reason(missing(ObjectKind::Checkpoint)).unwrap().advice(), None);
 }
 
 #[test]
 fn a_commands_advice_does_not_hide_a_cause_that_it_cannot_fix() {
     let said = |cause| Failure::new(Exit::NotFound, "a", "b").caused_by(cause).hint("add -r").to_string();
-    assert!(said(Cause::from_reason(missing("secret")).unwrap()).ends_with("add -r"));
+    assert!(said(Cause::from_reason(missing(ObjectKind::Secret)).unwrap()).ends_with("add -r"));
     for reason in [
-        missing("environment"),
-        missing("person"),
+        missing(ObjectKind::Environment),
+        missing(ObjectKind::Person),
         Reason::SealedEnvironment { environment: "qa".to_owned() },
         Reason::ProtectiveSeal { environment: "qa".to_owned(), detail: String::new() },
         Reason::Suspended { access: Access::default(), detail: String::new() },
@@ -41,10 +41,10 @@ fn a_commands_advice_does_not_hide_a_cause_that_it_cannot_fix() {
 
 #[test]
 fn every_list_command_runs_as_printed_and_is_for_a_kind_that_the_server_names() {
-    let server = sources("../../node/domain/src").to_ascii_lowercase().replace(' ', "-");
+    let server = sources("../../node/domain/src");
     for (kind, line) in LIST_COMMANDS {
         let parsed = cli::parse(std::iter::once("holdfast").chain(line.split(' ')).map(Into::into));
-        assert!(parsed.is_ok() && server.contains(&format!("\"{kind}\"")), "{kind}: {line}");
+        assert!(parsed.is_ok() && server.contains(&format!("ObjectKind::{kind:?}")), "{kind:?}: {line}");
     }
 }
 

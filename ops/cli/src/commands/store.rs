@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::{
     commands::offboard,
     commands::resolve_in,
-    exit::{Cause, ErrorContext, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::{mask, table, time},
     resolver::Purpose,
@@ -192,9 +192,9 @@ impl Put {
         let endpoint = String::new();
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
         let store = client.stores().put(request).await.context(|| format!("write store {name}"));
-        // Match any missing object, not only a missing `secret`: the server reports another kind when the path looks like a
+        // Match any missing object, not only a missing `secret`: the server names no kind when the path looks like a
         // pasted credential.
-        let is_missing = |failure: &Failure| matches!(failure.cause(), Cause::Missing(_));
+        let is_missing = |failure: &Failure| failure.exit == Exit::NotFound;
         let store = store.map_err(|failure| if is_missing(&failure) { failure.hint(NO_CREDENTIAL) } else { failure })?;
         let hint = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
         session.out.done(&to_json(&store), &format!("wrote store {name} at {}; {hint}", store.address))

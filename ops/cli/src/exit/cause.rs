@@ -1,6 +1,6 @@
 //! The causes of failures, each with its advice. Advice never follows from the exit code or the command's name.
 
-use proto_client::{ClientError, Kind, Reason, TransportFailure};
+use proto_client::{ClientError, Kind, ObjectKind, Reason, TransportFailure};
 use tonic::Code;
 
 /// Why a command failed, as far as that decides what to do next.
@@ -9,9 +9,9 @@ pub(crate) enum Cause {
     /// No specific cause is known.
     Other,
     /// No object of this kind, such as `secret`, has the name.
-    Missing(String),
+    Missing(ObjectKind),
     /// An object of this kind already has the name.
-    Existing(String),
+    Existing(ObjectKind),
     /// No environment has this name.
     MissingEnvironment(String),
     MissingPerson,
@@ -48,35 +48,35 @@ pub(crate) enum Cause {
 
 pub(crate) const LIST_ENVIRONMENTS: &str = "run `holdfast env list` to see what exists";
 
-/// Kinds of objects as the server names them, each with the command that lists them. For others, the server's hint applies.
-pub(crate) const LIST_COMMANDS: [(&str, &str); 27] = [
-    ("secret", "ls"),
-    ("environment", "env list"),
-    ("token", "token list"),
-    ("entity", "entity list"),
-    ("group", "group list"),
-    ("certificate-role", "cert-role list"),
-    ("change-request", "change list"),
-    ("promotion", "promote list"),
-    ("break-glass-request", "break-glass list"),
-    ("break-glass-profile", "break-glass profile list"),
-    ("pipeline", "pipeline list"),
-    ("pipeline-run", "pipeline history list"),
-    ("store", "store list"),
-    ("route", "route list"),
-    ("lease", "lease list"),
-    ("role-for-credentials", "creds role list"),
-    ("ssh-role", "ssh role list"),
-    ("rotation-schedule-for", "rotate schedule list"),
-    ("alert", "alert list"),
-    ("sink", "alert sink list"),
-    ("silence", "detect silence list"),
-    ("canary", "detect canary list"),
-    ("measure", "protect list"),
-    ("rule-for-values", "rule list"),
-    ("audit-stream", "audit stream list"),
-    ("pdca-cycle", "remediation list"),
-    ("planned-maintenance", "maintenance list"),
+/// Kinds of objects, each with the command that lists them. For others, the server's hint applies.
+pub(crate) const LIST_COMMANDS: [(ObjectKind, &str); 27] = [
+    (ObjectKind::Secret, "ls"),
+    (ObjectKind::Environment, "env list"),
+    (ObjectKind::Token, "token list"),
+    (ObjectKind::Entity, "entity list"),
+    (ObjectKind::Group, "group list"),
+    (ObjectKind::CertificateRole, "cert-role list"),
+    (ObjectKind::ChangeRequest, "change list"),
+    (ObjectKind::Promotion, "promote list"),
+    (ObjectKind::BreakGlassRequest, "break-glass list"),
+    (ObjectKind::BreakGlassProfile, "break-glass profile list"),
+    (ObjectKind::Pipeline, "pipeline list"),
+    (ObjectKind::PipelineRun, "pipeline history list"),
+    (ObjectKind::Store, "store list"),
+    (ObjectKind::Route, "route list"),
+    (ObjectKind::Lease, "lease list"),
+    (ObjectKind::CredentialRole, "creds role list"),
+    (ObjectKind::SshRole, "ssh role list"),
+    (ObjectKind::RotationSchedule, "rotate schedule list"),
+    (ObjectKind::Alert, "alert list"),
+    (ObjectKind::Sink, "alert sink list"),
+    (ObjectKind::Silence, "detect silence list"),
+    (ObjectKind::Canary, "detect canary list"),
+    (ObjectKind::Measure, "protect list"),
+    (ObjectKind::ValueRule, "rule list"),
+    (ObjectKind::AuditStream, "audit stream list"),
+    (ObjectKind::PdcaCycle, "remediation list"),
+    (ObjectKind::PlannedMaintenance, "maintenance list"),
 ];
 
 impl Cause {
@@ -103,8 +103,8 @@ impl Cause {
     /// Returns `None` if the reason says no more about what to do than the status code does.
     pub(crate) fn from_reason(reason: Reason) -> Option<Cause> {
         Some(match reason {
-            Reason::Missing { kind, name } if kind == "environment" => Cause::MissingEnvironment(name),
-            Reason::Missing { kind, .. } if kind == "person" => Cause::MissingPerson,
+            Reason::Missing { kind: ObjectKind::Environment, name } => Cause::MissingEnvironment(name),
+            Reason::Missing { kind: ObjectKind::Person, .. } => Cause::MissingPerson,
             Reason::Missing { kind, .. } => Cause::Missing(kind),
             Reason::Existing { kind, .. } => Cause::Existing(kind),
             Reason::UnknownEnvironment { access, .. } => Cause::MissingEnvironment(access.environment),
@@ -142,7 +142,7 @@ impl Cause {
     pub(crate) fn advice(&self) -> Option<String> {
         Some(match self {
             Cause::Other | Cause::LoginRefused | Cause::AlreadyUnwrapped | Cause::EmptyPipe => return None,
-            Cause::Missing(kind) if kind == "version" => return Cause::SecretVersion.advice(),
+            Cause::Missing(ObjectKind::Version) => return Cause::SecretVersion.advice(),
             Cause::Missing(kind) | Cause::Existing(kind) => {
                 format!("run `holdfast {}` to see what exists", LIST_COMMANDS.iter().find(|(listed, _)| listed == kind)?.1)
             }

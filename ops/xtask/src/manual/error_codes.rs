@@ -15,6 +15,7 @@ use crate::{finding::Finding, workspace::Workspace};
 const PAGE: &str = "ops/docs/reference/api.md";
 const TABLE: &str = "proto/reason/src/table.rs";
 const KINDS: &str = "proto/reason/src/kind.rs";
+const OBJECT_KINDS: &str = "proto/reason/src/object_kind.rs";
 const ACCESS: &str = "proto/reason/src/access.rs";
 
 /// The generated section reaches from this heading to the next one of the same level.
@@ -66,9 +67,17 @@ pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
     let read = |path: &str| workspace.text_of(path).ok_or_else(|| wrong(path, "cannot be read".to_owned()));
     let parsed = |path: &str| syn::parse_file(&read(path)?).map_err(|error| wrong(path, error.to_string()));
     let section = section(&parsed(TABLE)?, &parsed(KINDS)?, &parsed(ACCESS)?).map_err(|what| wrong(TABLE, what))?;
+    let section = section + &object_kinds(&read(OBJECT_KINDS)?);
     let text =
         with_section(&read(PAGE)?, &section).ok_or_else(|| wrong(PAGE, format!("needs the heading {}", HEADING.trim())))?;
     Ok(Page { path: PAGE, text })
+}
+
+/// The values of the field `kind`: the first string of each line in the table `object_kinds!`.
+fn object_kinds(source: &str) -> String {
+    let lines = source.lines().skip_while(|line| *line != "object_kinds! {").take_while(|line| *line != "}");
+    let words: Vec<String> = lines.filter_map(|line| Some(format!("`{}`", line.split('"').nth(1)?))).collect();
+    format!("\n### Kinds of objects\n\nThe field `kind` is one of {}. Later releases add kinds.\n", words.join(", "))
 }
 
 /// The page, with `section` below [`HEADING`].
@@ -131,7 +140,7 @@ fn field_text(field: &syn::Field) -> String {
     if has_type("Access") {
         return "The [access fields](#access-fields).".to_owned();
     }
-    let json_type = if has_type("String") {
+    let json_type = if has_type("String") || has_type("ObjectKind") {
         ""
     } else if has_type("bool") {
         " (boolean)"

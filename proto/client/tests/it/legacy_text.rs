@@ -90,7 +90,7 @@ fn an_error_without_a_reason_has_its_kind_as_code() {
 
 #[test]
 fn the_message_of_a_batch_item_is_read_only_without_a_code() {
-    let missing = |name: &str| Some(Reason::Missing { kind: "secret".to_owned(), name: name.to_owned() });
+    let missing = |name: &str| Some(Reason::Missing { kind: proto_client::ObjectKind::Secret, name: name.to_owned() });
     let old = v1::Refusal { code: Code::NotFound as i32, message: "secret a does not exist".to_owned(), ..Default::default() };
     assert_eq!(ErrorDetails::from_refusal(&old).reason(), missing("a"));
     let new = v1::Refusal { reason_code: "missing".to_owned(), fields: r#"{"kind":"secret","name":"b"}"#.to_owned(), ..old };

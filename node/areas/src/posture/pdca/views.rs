@@ -7,14 +7,14 @@ use node_domain::areas::posture::{Action, Cycle, Measurement, Target, Task, Task
 use node_domain::decide::SYSTEM_PRINCIPAL;
 use node_domain::ids::Stamp;
 use node_domain::policy::Capability;
-use node_domain::{Rejection, State};
+use node_domain::{ObjectKind, Rejection, State};
 use node_services::request::{Caller, Committed, Reply};
 use proto::v1;
 use std::collections::BTreeSet;
 
 /// A cycle with its tasks, as far as the caller may see their targets.
 pub(super) fn response(shared: &PostureContext, caller: &Caller, committed: &Committed, id: u64) -> Reply<v1::PdcaCycle> {
-    let cycle = committed.view.state.areas().posture.cycle(id).ok_or_else(|| Rejection::not_found("PDCA cycle", id))?;
+    let cycle = committed.view.state.areas().posture.cycle(id).ok_or_else(|| Rejection::missing(ObjectKind::PdcaCycle, id))?;
     let viewer = Viewer::caller(shared, caller, &committed.view)?;
     Ok(v1::PdcaCycle { tasks: cycle.tasks.iter().map(|task| task_to_proto(&viewer, task)).collect(), ..summary(cycle) })
 }

@@ -2,12 +2,12 @@
 
 use super::{SshService, parse_names, ssh};
 use node_core::status::Refused;
-use node_domain::Rejection;
 use node_domain::areas::ssh::{Authority, PathKind, SshCommand, SshTarget};
 use node_domain::areas::transit::{KeyKind, KeySettings};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
+use node_domain::{ObjectKind, Rejection};
 use node_services::api::convert;
 use node_services::api::write::crypto_rejection;
 use node_services::request::{Call, Caller, Committed, Reply};
@@ -68,7 +68,7 @@ impl SshService {
 
 fn authority_response(environment: &EnvironmentName, name: &SecretPath, committed: &Committed) -> Reply<v1::SshAuthority> {
     let found = committed.view.state.areas().ssh.authority(environment, name);
-    let found = found.ok_or_else(|| Rejection::not_found("SSH authority", format!("{name} in {environment}")))?;
+    let found = found.ok_or_else(|| Rejection::missing(ObjectKind::SshAuthority, format!("{name} in {environment}")))?;
     let public_key = authority_line(found.kind, &found.key.public).map_err(|why| Refused::fault("read a key", &why))?;
     Ok(v1::SshAuthority {
         environment: environment.to_string(),

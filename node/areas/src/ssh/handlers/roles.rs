@@ -1,13 +1,13 @@
 //! Roles: what may be signed, and for whom.
 
 use super::{SshService, parse_names, ssh};
-use node_domain::Rejection;
 use node_domain::areas::ssh::{
     CertificateSettings, KeySize, OptionRules, OtpSettings, PathKind, SshCommand, SshRole, SshRoleKind,
 };
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::redaction::prefix_or_placeholder;
+use node_domain::{ObjectKind, Rejection};
 use node_services::api::convert;
 use node_services::request::{Call, Committed, Reply};
 use proto::v1;
@@ -63,7 +63,7 @@ impl SshService {
 
 fn role_response(environment: &EnvironmentName, name: &SecretPath, committed: &Committed) -> Reply<v1::SshRole> {
     let found = committed.view.state.areas().ssh.role(environment, name);
-    let found = found.ok_or_else(|| Rejection::not_found("SSH role", format!("{name} in {environment}")))?;
+    let found = found.ok_or_else(|| Rejection::missing(ObjectKind::SshRole, format!("{name} in {environment}")))?;
     Ok(v1::SshRole { index: committed.index, ..to_proto(environment, name, found) })
 }
 

@@ -8,7 +8,7 @@ use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, IdentityName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::secret::SecretType;
-use node_domain::{Rejection, limits};
+use node_domain::{ObjectKind, Rejection, limits};
 use node_services::api::convert;
 use node_services::request::{Call, Committed, Reply};
 use proto::v1;
@@ -79,7 +79,7 @@ impl RoutesService {
         let routes: Vec<_> =
             committed.view.state.areas().stores.of(&environment).routes.values().filter(is_shown).cloned().collect();
         if let Some(name) = name.filter(|_| routes.is_empty()) {
-            return Err(Rejection::not_found("route", name).into());
+            return Err(Rejection::missing(ObjectKind::Route, name).into());
         }
         let Committed { index, view, .. } = committed;
         let counted = raft::offload(move || {
@@ -100,7 +100,7 @@ fn route_response(committed: &Committed, environment: &str, name: &str) -> Reply
         .of(&environment)
         .routes
         .get(&name)
-        .ok_or_else(|| Rejection::not_found("route", &name))?;
+        .ok_or_else(|| Rejection::missing(ObjectKind::Route, &name))?;
     Ok(views::route(&committed.view.state, &environment, route, committed.index))
 }
 

@@ -6,11 +6,11 @@ use crate::stores::names::remote_prefix;
 use futures::future::try_join_all;
 use node_adapters::stores::{self, Access};
 use node_core::engine::View;
-use node_domain::Rejection;
 use node_domain::areas::stores::{Direction, EnvironmentStores, OnDelete, Store, StoreKind, StoresCommand, store_path};
 use node_domain::ids::{EnvironmentName, Stamp};
 use node_domain::limits;
 use node_domain::operation::{CONTROLS_LEVEL, Operation};
+use node_domain::{ObjectKind, Rejection};
 use node_services::api::convert;
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
@@ -26,7 +26,7 @@ impl StoresService {
         let committed = self.0.services.submit(&caller, &message, put).await?;
         let (environment, name) = parse_names(&message.environment, &message.name)?;
         let env = committed.view.state.areas().stores.of(&environment);
-        let store = env.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
+        let store = env.stores.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Store, &name))?;
         if let Some(old) = before.state.areas().stores.of(&environment).stores.get(&name) {
             warn_of_dropped_options(&caller, old, store);
         }
@@ -85,7 +85,7 @@ impl StoresService {
         let committed = self.0.services.submit(&caller, &message, check(None)).await?;
         let (environment, name) = parse_names(&message.environment, &message.name)?;
         let env = committed.view.state.areas().stores.of(&environment);
-        let store = env.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
+        let store = env.stores.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Store, &name))?;
         let needs = required_access(env, store, &message.prefix);
         let settings = client::settings(store).map_err(Rejection::invalid)?;
         let describe = |(route, prefix, access): &(String, String, Access)| v1::StoreAccess {

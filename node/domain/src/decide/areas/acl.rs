@@ -16,7 +16,7 @@ use crate::policy::vault_settings::VAULT_ENV;
 use crate::policy::{AccessContext, Capability, Rule};
 use crate::record::Digest;
 use crate::redaction::vault_path_or_placeholder;
-use crate::rejection::{Rejection, SYSTEM};
+use crate::rejection::{Access, ObjectKind, Rejection, SYSTEM};
 use crate::state::State;
 use crate::state::acl::AclDecision;
 use std::sync::Arc;
@@ -26,11 +26,9 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &AclCommand) -> DecideRe
         AclCommand::Put { policy, summary } => put(ctx, policy, summary.clone()),
         AclCommand::Confirm { policy, version } => {
             ctx.permit_system(Capability::Policies, policy.name.as_str())?;
-            let stored = ctx.state.policy(&policy.name).ok_or_else(|| Rejection::not_found("policy", &policy.name))?;
+            let stored = ctx.state.policy(&policy.name).ok_or_else(|| Rejection::missing(ObjectKind::Policy, &policy.name))?;
             if stored.version() != *version {
-                let found = format!("v{}", stored.version());
-                let expected = format!("v{version}");
-                return Err(Rejection::Conflict { path: format!("policy {}", policy.name), found, expected });
+                return Err(Rejection::outdated(format!("policy {}", policy.name), stored.version(), *version));
             }
             put(ctx, policy, stored.for_display().rules.clone())
         }
@@ -77,7 +75,12 @@ pub(in crate::decide) fn check_command(ctx: &RequestContext<'_>, command: &Comma
     };
     let (_, environment, subject) = describe_briefly(command);
     let path = vault_path_or_placeholder(request.path());
-    let rejection = denial(ctx, operation, &environment, &subject, format!("{why} (Vault API: {operation} {path})"));
+    let access = denied_access(ctx, operation, &environment, &subject);
+    let rejection = match why {
+        Some(why) => Rejection::denied(access, why),
+        None => Rejection::no_rule(access),
+    };
+    let rejection = rejection.with_detail(&format!(" (Vault API: {operation} {path})"));
     // A request to a mistyped mount is recorded in the environment `vault`, and must not raise the alert for accessing another
     // environment.
     match EnvironmentName::parse(&environment) {
@@ -194,11 +197,14 @@ fn affects_native_login(ctx: &RequestContext<'_>, request: &AclRequest, changes:
 }
 
 fn denial(ctx: &RequestContext<'_>, capability: &str, environment: &str, subject: &str, why: String) -> Rejection {
-    Rejection::Denied {
+    Rejection::denied(denied_access(ctx, capability, environment, subject), why)
+}
+
+fn denied_access(ctx: &RequestContext<'_>, capability: &str, environment: &str, subject: &str) -> Access {
+    Access {
         principal: ctx.token.principal.to_string(),
         capability: capability.to_owned(),
         subject: subject.to_owned(),
         environment: if environment.is_empty() { SYSTEM } else { environment }.to_owned(),
-        why,
     }
 }

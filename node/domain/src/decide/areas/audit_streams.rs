@@ -12,7 +12,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::redaction::contains_token;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &AuditStreamsCommand) -> DecideResult {
@@ -164,7 +164,7 @@ fn check_snapshot_name(name: &str) -> Result<(), Rejection> {
 }
 
 fn find_stream<'a>(state: &'a State, name: &IdentityName) -> Result<&'a Stream, Rejection> {
-    state.areas().audit_streams.get(name.as_str()).ok_or_else(|| Rejection::not_found("audit stream", name))
+    state.areas().audit_streams.get(name.as_str()).ok_or_else(|| Rejection::missing(ObjectKind::AuditStream, name))
 }
 
 fn to_event(event: AuditStreamsEvent) -> Event {

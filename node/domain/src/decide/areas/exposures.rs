@@ -12,7 +12,7 @@ use crate::event::Event;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
 use crate::operation::{CREDENTIALS_LEVEL, Operation};
 use crate::policy::{Capability, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::secret::Secret;
 use crate::secret::fingerprints::ValueKind;
 use crate::state::{ExposedCredential, ExposureView, State};
@@ -125,7 +125,7 @@ fn sign_off(
     let number = replaced.map_or(secret.newest, |version| version.number);
     let causes = Vec::from_iter(open.iter().map(|exposed| exposed.cause.clone()).collect::<BTreeSet<_>>());
     if causes.is_empty() || wanted.iter().any(|cause| !causes.contains(cause)) {
-        return Err(Rejection::not_found("exposure", format!("of the current value of {path}")));
+        return Err(Rejection::missing(ObjectKind::Exposure, format!("of the current value of {path}")));
     }
     for cause in &causes {
         let involved = match cause {

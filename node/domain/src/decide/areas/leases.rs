@@ -12,7 +12,7 @@ use crate::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, Stam
 use crate::limits;
 use crate::operation::{ACL_LEVEL, ENTITIES_LEVEL, Operation};
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::Connection;
 use crate::state::State;
 use std::sync::Arc;
@@ -169,7 +169,7 @@ impl RequestContext<'_> {
         if !existing.map_or_else(may_have_held, |lease| self.may_act_as_holder(lease, capability)) {
             self.permit_leases(capability, environment, name.role())?;
         }
-        existing.ok_or_else(|| Rejection::not_found("lease", name))
+        existing.ok_or_else(|| Rejection::missing(ObjectKind::Lease, name))
     }
 
     /// Holding a lease never replaces `governance`, which allows forgetting the lease and leaving its database user behind.
@@ -259,7 +259,7 @@ pub(super) fn system_command(state: &State, context: &Context, command: &LeasesS
     state.check_level(Operation::CredsCreate)?;
     let now = context.stamp;
     let find = |environment, name: &LeaseName| {
-        state.areas.leases.lease(environment, name).ok_or_else(|| Rejection::not_found("lease", name))
+        state.areas.leases.lease(environment, name).ok_or_else(|| Rejection::missing(ObjectKind::Lease, name))
     };
     match command.clone() {
         LeasesSystemCommand::Made { environment, lease: name } => {
@@ -332,12 +332,12 @@ impl State {
 
     fn creds_role(&self, environment: &EnvironmentName, name: &CredsRoleName) -> Result<&Arc<CredsRole>, Rejection> {
         let role = self.areas.leases.role(environment, name);
-        role.ok_or_else(|| Rejection::not_found("role for credentials", name))
+        role.ok_or_else(|| Rejection::missing(ObjectKind::CredentialRole, name))
     }
 
     fn connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<&Arc<Connection>, Rejection> {
         let connection = self.rotation.environment(environment).connections.get(name);
-        connection.ok_or_else(|| Rejection::not_found("connection", name))
+        connection.ok_or_else(|| Rejection::missing(ObjectKind::Connection, name))
     }
 }
 

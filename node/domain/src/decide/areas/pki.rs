@@ -15,7 +15,7 @@ use crate::ids::{ClockTime, EnvironmentName, PkiName, SerialNumber, Stamp};
 use crate::limits;
 use crate::operation::{ACL_LEVEL, Operation};
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
 
@@ -152,7 +152,7 @@ fn check_ca_limit(state: &State, target: &PkiTarget) -> Result<(), Rejection> {
 
 fn find_issuer<'a>(ca: &'a Authority, reference: &str) -> Result<&'a Arc<Issuer>, Rejection> {
     let name = if reference.is_empty() { "default" } else { reference };
-    ca.issuer(reference).ok_or_else(|| Rejection::not_found("issuer", name))
+    ca.issuer(reference).ok_or_else(|| Rejection::missing(ObjectKind::Issuer, name))
 }
 
 /// Adds keys and issuer certificates. Those that already exist are left unchanged.
@@ -317,7 +317,7 @@ fn change_issuer(
 
 fn rename_key(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, reference: &str, name: &str) -> DecideResult {
     ctx.state.check_feature(ACL_LEVEL, "renaming a key")?;
-    let key = ca.key(reference).ok_or_else(|| Rejection::not_found("key", reference))?;
+    let key = ca.key(reference).ok_or_else(|| Rejection::missing(ObjectKind::Key, reference))?;
     if key.name == name {
         return done(PkiEvent::Looked { on: target });
     }
@@ -380,7 +380,7 @@ fn put_role(target: PkiTarget, ca: &Authority, role: &PkiRole, now: Stamp) -> De
 }
 
 fn revoke(target: PkiTarget, ca: &Authority, serial: &SerialNumber, now: ClockTime) -> DecideResult {
-    let found = ca.certificates.get(serial).ok_or_else(|| Rejection::not_found("certificate with serial", serial))?;
+    let found = ca.certificates.get(serial).ok_or_else(|| Rejection::missing(ObjectKind::Certificate, serial))?;
     if ca.issuers.values().any(|issuer| issuer.serial == *serial) {
         return Err(Rejection::invalid("adding an issuer to its own CRL is not allowed: revoke the issuer instead"));
     }
@@ -412,7 +412,7 @@ fn tidy(target: PkiTarget, ca: &Authority, older_than_ms: u64, context: &Context
 
 fn next_crl(target: PkiTarget, ca: &Authority, now: ClockTime) -> DecideResult {
     if ca.issuers.is_empty() {
-        return Err(Rejection::not_found("issuer", "default"));
+        return Err(Rejection::missing(ObjectKind::Issuer, "default"));
     }
     record_changes(target, vec![PkiItem::Terms(Arc::new(ca.settings().with_next_crl(now)))], Vec::new())
 }

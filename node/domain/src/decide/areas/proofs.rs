@@ -11,7 +11,7 @@ use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::Stamp;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub(super) fn system_command(state: &State, context: &Context, system_command: &
         }
         ProofsSystemCommand::Publish { round, destination } => {
             if state.areas().proofs.latest().is_none_or(|latest| latest.round < *round) {
-                return Err(Rejection::not_found("checkpoint", round));
+                return Err(Rejection::missing(ObjectKind::Checkpoint, round));
             }
             vec![ProofsEvent::Published { round: *round, destination: *destination }]
         }

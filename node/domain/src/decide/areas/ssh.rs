@@ -12,7 +12,7 @@ use crate::ids::{Accessor, EnvironmentName, SecretPath, TokenHash};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::vault_settings::SSH;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -229,12 +229,12 @@ fn authorize(
 
 fn find_authority<'a>(state: &'a State, target: &SshTarget) -> Result<&'a Arc<Authority>, Rejection> {
     let found = state.areas.ssh.authority(&target.environment, &target.name);
-    found.ok_or_else(|| Rejection::not_found("SSH authority", format!("{} in {}", target.name, target.environment)))
+    found.ok_or_else(|| Rejection::missing(ObjectKind::SshAuthority, format!("{} in {}", target.name, target.environment)))
 }
 
 fn find_role<'a>(state: &'a State, target: &SshTarget) -> Result<&'a Arc<SshRole>, Rejection> {
     let found = state.areas.ssh.role(&target.environment, &target.name);
-    found.ok_or_else(|| Rejection::not_found("SSH role", format!("{} in {}", target.name, target.environment)))
+    found.ok_or_else(|| Rejection::missing(ObjectKind::SshRole, format!("{} in {}", target.name, target.environment)))
 }
 
 fn put_authority(state: &State, target: SshTarget, authority: &Authority) -> DecideResult {
@@ -244,7 +244,7 @@ fn put_authority(state: &State, target: SshTarget, authority: &Authority) -> Dec
     if find_authority(state, &target).is_ok() {
         // Hosts trust the existing CA, so it must not be overwritten by accident.
         let name = format!("{} in {}", target.name, target.environment);
-        return Err(Rejection::Exists { what: "SSH authority".into(), name });
+        return Err(Rejection::existing(ObjectKind::SshAuthority, name));
     }
     if state.areas.ssh.authorities(&target.environment).count() >= limits::SSH_AUTHORITIES_MAX {
         let max = limits::SSH_AUTHORITIES_MAX;
@@ -272,5 +272,5 @@ fn base_name(name: &SecretPath) -> &str {
 }
 
 fn conflict(role: &SecretPath, found: u64, expected: u64) -> Rejection {
-    Rejection::Conflict { path: format!("SSH role {role}"), found: format!("v{found}"), expected: format!("v{expected}") }
+    Rejection::outdated(format!("SSH role {role}"), found, expected)
 }

@@ -13,7 +13,7 @@ use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::Operation;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
 
@@ -136,14 +136,14 @@ fn permit_external_key(ctx: &RequestContext<'_>, target: &Target, origin: Creati
 
 fn find_key<'a>(state: &'a State, target: &Target) -> Result<&'a Arc<TransitKey>, Rejection> {
     let found = state.areas.transit.key(&target.environment, &target.key);
-    found.ok_or_else(|| Rejection::not_found("key", format!("{} in {}", target.key, target.environment)))
+    found.ok_or_else(|| Rejection::missing(ObjectKind::Key, format!("{} in {}", target.key, target.environment)))
 }
 
 fn create(state: &State, target: Target, origin: CreationMode, settings: &KeySettings, versions: &[KeyVersion]) -> DecideResult {
     target.check_new()?;
     let exists = find_key(state, &target).is_ok();
     if exists && origin != CreationMode::Replaced {
-        return Err(Rejection::Exists { what: "key".into(), name: format!("{} in {}", target.key, target.environment) });
+        return Err(Rejection::existing(ObjectKind::Key, format!("{} in {}", target.key, target.environment)));
     }
     if !exists && state.areas.transit.count(&target.environment) >= limits::TRANSIT_KEYS_MAX {
         return Err(Rejection::Limit(format!(
@@ -190,11 +190,7 @@ fn rotate(state: &State, target: Target, version: &KeyVersion) -> DecideResult {
 fn check_next_version(target: &Target, key: &TransitKey, number: u32) -> Result<(), Rejection> {
     let newest = key.newest();
     if number != key.next_version() {
-        return Err(Rejection::Conflict {
-            path: format!("key {}", target.key),
-            found: format!("v{newest}"),
-            expected: format!("v{}", i64::from(number) - 1),
-        });
+        return Err(Rejection::outdated(format!("key {}", target.key), newest.into(), u64::from(number).saturating_sub(1)));
     }
     if key.versions.len() >= limits::TRANSIT_VERSIONS_MAX {
         return Err(too_many_versions());

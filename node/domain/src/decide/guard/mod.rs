@@ -21,7 +21,7 @@ use crate::ids::{EnvironmentName, SinkName};
 use crate::limits;
 use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation, SINK_ROUTING_LEVEL};
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 
 impl RequestContext<'_> {
@@ -52,7 +52,7 @@ impl RequestContext<'_> {
     fn acknowledge(&self, alert: u64) -> DecideResult {
         self.permit_system(Capability::Alerts, &format!("alert-{alert}"))?;
         let outbox = &self.state.guard.outbox;
-        let found = outbox.alert(alert).ok_or_else(|| Rejection::not_found("alert", alert))?;
+        let found = outbox.alert(alert).ok_or_else(|| Rejection::missing(ObjectKind::Alert, alert))?;
         if let Some((by, _)) = &found.acknowledged {
             return Err(Rejection::Exists { what: "acknowledgement of alert".into(), name: format!("{alert} by {by}") });
         }
@@ -103,7 +103,7 @@ impl RequestContext<'_> {
 
     fn delete_sink(&self, name: SinkName) -> DecideResult {
         self.permit_system(Capability::Alerts, name.as_str())?;
-        self.state.guard.outbox.sink(&name).ok_or_else(|| Rejection::not_found("sink", &name))?;
+        self.state.guard.outbox.sink(&name).ok_or_else(|| Rejection::missing(ObjectKind::Sink, &name))?;
         Ok((vec![Event::Guard(GuardEvent::SinkDeleted { name })], CommandReply::Done))
     }
 }
@@ -152,5 +152,5 @@ pub(crate) fn system_command(state: &State, _context: &Context, command: &GuardS
 
 fn check_pending(state: &State, alert: u64, sink: &SinkName) -> Result<(), Rejection> {
     let is_pending = state.guard.outbox.alert(alert).is_some_and(|alert| alert.owed.contains(sink));
-    if is_pending { Ok(()) } else { Err(Rejection::not_found("alert", format!("{alert} pending for {sink}"))) }
+    if is_pending { Ok(()) } else { Err(Rejection::missing(ObjectKind::Alert, format!("{alert} pending for {sink}"))) }
 }

@@ -11,7 +11,7 @@ use crate::limits;
 use crate::operation::{FOLDERS_LEVEL, Operation};
 use crate::policy::Capability;
 use crate::quantity;
-use crate::rejection::{Access, Reason, Rejection};
+use crate::rejection::{Access, ObjectKind, Reason, Rejection};
 use crate::sealed::Sealed;
 use crate::secret::MetadataPatch;
 use proto_record::codec;
@@ -244,7 +244,7 @@ impl RequestContext<'_> {
     pub(in crate::decide) fn promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
         let found = self.state.guard.promotions.plan(id);
         let visible = found.filter(|plan| self.state.is_promotion_party(&self.access(), plan));
-        visible.ok_or_else(|| Rejection::not_found("promotion", id))
+        visible.ok_or_else(|| Rejection::missing(ObjectKind::Promotion, id))
     }
 
     fn open_promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {

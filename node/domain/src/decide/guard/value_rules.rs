@@ -9,7 +9,7 @@ use crate::ids::{EnvironmentName, RuleName, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::sealed::{RuleCheck, StoredValueCheck};
 use crate::secret::{Secret, SecretType, VersionState};
 use crate::state::State;
@@ -45,7 +45,7 @@ impl RequestContext<'_> {
 
     pub(super) fn delete_rule(&self, name: RuleName) -> DecideResult {
         self.permit_system(Capability::Governance, name.as_str())?;
-        self.state.guard.rules.rule(&name).ok_or_else(|| Rejection::not_found("rule for values", &name))?;
+        self.state.guard.rules.rule(&name).ok_or_else(|| Rejection::missing(ObjectKind::ValueRule, &name))?;
         Ok((vec![Event::Guard(GuardEvent::RuleDeleted { name })], CommandReply::Done))
     }
 

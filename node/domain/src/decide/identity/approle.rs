@@ -13,7 +13,7 @@ use crate::limits;
 use crate::operation::{CUBBYHOLE_LEVEL, Operation};
 use crate::policy::Capability;
 use crate::policy::vault_settings::{LOGIN_NETWORKS, MACHINES};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::{Login, is_within};
 use ipnet::IpNet;
@@ -86,7 +86,7 @@ impl RequestContext<'_> {
 
     fn machine_to_change(&self, name: &IdentityName) -> Result<&Machine, Rejection> {
         self.permit_system(Capability::Identities, name.as_str())?;
-        self.state.identity.machine(name).ok_or_else(|| Rejection::not_found("machine", name))
+        self.state.identity.machine(name).ok_or_else(|| Rejection::missing(ObjectKind::Machine, name))
     }
 
     pub(super) fn set_machine_grants(&self, name: IdentityName, grants: Grants) -> DecideResult {
@@ -121,7 +121,7 @@ impl RequestContext<'_> {
             )));
         }
         if identity.secret_id(&hash).is_some() {
-            return Err(Rejection::Exists { what: "secret id".into(), name: Accessor::from_hash(&hash).to_string() });
+            return Err(Rejection::existing(ObjectKind::SecretId, Accessor::from_hash(&hash)));
         }
         let ttl_ms = tighter_limit(ttl_ms, machine.secret_ttl_ms);
         let uses = tighter_limit(u64::from(uses), u64::from(machine.secret_uses));
@@ -179,7 +179,7 @@ impl RequestContext<'_> {
     pub(super) fn revoke_secret_id(&self, machine: IdentityName, accessor: Accessor) -> DecideResult {
         self.machine_to_change(&machine)?;
         let found = self.state.identity.secret_id_by_accessor(&machine, accessor);
-        found.ok_or_else(|| Rejection::not_found("secret id", accessor))?;
+        found.ok_or_else(|| Rejection::missing(ObjectKind::SecretId, accessor))?;
         done(IdentityEvent::SecretIdRevoked { machine, accessor })
     }
 }

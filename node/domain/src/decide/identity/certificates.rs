@@ -8,7 +8,7 @@ use crate::identity::{CertRole, CertificateLogin, Grants, IdentityEvent, LoginFa
 use crate::ids::IdentityName;
 use crate::limits;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::{Login, is_within};
 
@@ -65,7 +65,7 @@ impl RequestContext<'_> {
 
     pub(super) fn delete_cert_role(&self, name: IdentityName) -> DecideResult {
         self.permit_system(Capability::Identities, name.as_str())?;
-        self.state.identity.cert_role(&name).ok_or_else(|| Rejection::not_found("certificate role", &name))?;
+        self.state.identity.cert_role(&name).ok_or_else(|| Rejection::missing(ObjectKind::CertificateRole, &name))?;
         done(IdentityEvent::CertRoleDeleted { name })
     }
 }

@@ -10,7 +10,7 @@ use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use crate::policy::acl::AclRequest;
 use crate::policy::{PolicyView, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::{Login, Token, TokenLimits};
 use ipnet::IpNet;
@@ -77,7 +77,7 @@ pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Ve
         return Err(Rejection::Limit(format!("{who} has reached the limit of {max} login tokens: {advice}")));
     }
     if state.tokens.contains_key(&token.hash) {
-        return Err(Rejection::Exists { what: "token".into(), name: token.accessor.to_string() });
+        return Err(Rejection::existing(ObjectKind::Token, token.accessor));
     }
     events.push(Event::TokenCreated { token: Box::new(token) });
     Ok(events)

@@ -10,7 +10,7 @@ use crate::identity::{
 use crate::ids::TokenHash;
 use crate::limits;
 use crate::operation::{Operation, RECOVERY_LEVEL};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::is_within;
 use bytes::Bytes;
@@ -40,7 +40,7 @@ impl RequestContext<'_> {
         // The password comes last, because its entry in the reset history supersedes that of the second factor.
         let mut events = if reset_totp { self.remove_totp(name.clone())?.0 } else { Vec::new() };
         events.extend(self.set_password(change)?.0);
-        let user = self.state.identity.user(&name).ok_or_else(|| Rejection::not_found("user", &name))?;
+        let user = self.state.identity.user(&name).ok_or_else(|| Rejection::missing(ObjectKind::User, &name))?;
         if user.disabled {
             return Err(Rejection::invalid(format!(
                 "{name} is disabled and could not accept an invitation: enable the user first"

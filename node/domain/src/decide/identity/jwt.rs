@@ -9,7 +9,7 @@ use crate::ids::{IdentityName, PolicyName};
 use crate::limits;
 use crate::policy::Capability;
 use crate::redaction::contains_token;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::{AuthMount, State};
 use crate::token::{Login, is_within};
 
@@ -20,11 +20,7 @@ fn issuer_at_version<'a>(state: &'a State, name: &IdentityName, version: u64) ->
     if issuer.version == version {
         return Ok(issuer);
     }
-    Err(LoginError::Rejected(Rejection::Conflict {
-        path: format!("issuer {}", issuer.name),
-        found: format!("v{}", issuer.version),
-        expected: format!("v{version}"),
-    }))
+    Err(LoginError::Rejected(Rejection::outdated(format!("issuer {}", issuer.name), issuer.version, version)))
 }
 
 /// Confirms a failure that the API layer found, unless the issuer has changed since.
@@ -100,7 +96,7 @@ impl RequestContext<'_> {
 
     pub(super) fn delete_issuer(&self, name: IdentityName) -> DecideResult {
         self.permit_system(Capability::Identities, name.as_str())?;
-        self.state.identity.issuer(&name).ok_or_else(|| Rejection::not_found("issuer", &name))?;
+        self.state.identity.issuer(&name).ok_or_else(|| Rejection::missing(ObjectKind::Issuer, &name))?;
         self.check_ldap_denials(&name, None)?;
         done(IdentityEvent::IssuerDeleted { name })
     }

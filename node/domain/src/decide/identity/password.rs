@@ -12,11 +12,11 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &PasswordLog
         return Err(FailedLogin { user: None, cause: LoginFailure::Unknown }.into());
     };
     if login.credential != user.credential {
-        return Err(LoginError::Rejected(Rejection::Conflict {
-            path: format!("the credential of {}", user.name),
-            found: format!("v{}", user.credential),
-            expected: format!("v{}", login.credential),
-        }));
+        return Err(LoginError::Rejected(Rejection::outdated(
+            format!("the credential of {}", user.name),
+            user.credential,
+            login.credential,
+        )));
     }
     let failed = |cause| FailedLogin { user: Some(user.name.clone()), cause };
     if user.failures.is_locked_at(context.stamp) {

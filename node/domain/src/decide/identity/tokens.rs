@@ -8,7 +8,7 @@ use crate::ids::Accessor;
 use crate::limits::LOGIN_TTL_MS_MAX;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::{Access, Rejection};
+use crate::rejection::{Access, ObjectKind, Rejection};
 use crate::token::Token;
 
 impl RequestContext<'_> {
@@ -29,7 +29,7 @@ impl RequestContext<'_> {
                 environment: "the system".into(),
             })
         })?;
-        found.ok_or_else(|| Rejection::not_found("token", accessor))
+        found.ok_or_else(|| Rejection::missing(ObjectKind::Token, accessor))
     }
 
     pub(super) fn lookup_token(&self, accessor: Accessor) -> DecideResult {
@@ -56,7 +56,7 @@ impl RequestContext<'_> {
             return Err(Rejection::invalid(format!("token {} cannot be renewed: create a new one", token.accessor)));
         }
         if !token.is_valid_at(now) {
-            return Err(Rejection::not_found("token", token.accessor));
+            return Err(Rejection::missing(ObjectKind::Token, token.accessor));
         }
         self.check_policies_unchanged(token, allow_added_policies)?;
         let increment = if increment_ms == 0 { token.terms.renewal_ms } else { increment_ms };

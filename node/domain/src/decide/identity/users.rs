@@ -8,7 +8,7 @@ use crate::ids::IdentityName;
 use crate::limits;
 use crate::operation::{Operation, PEOPLE_LEVEL};
 use crate::policy::{Capability, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::token::Login;
 
 impl RequestContext<'_> {
@@ -57,7 +57,7 @@ impl RequestContext<'_> {
     /// Returns the user, if the caller has `identities` on that name.
     fn user_to_change(&self, name: &IdentityName) -> Result<&User, Rejection> {
         self.permit_system(Capability::Identities, name.as_str())?;
-        self.state.identity.user(name).ok_or_else(|| Rejection::not_found("user", name))
+        self.state.identity.user(name).ok_or_else(|| Rejection::missing(ObjectKind::User, name))
     }
 
     /// Returns the user if the caller logged in with that user's password. A token that merely has the user's name does not

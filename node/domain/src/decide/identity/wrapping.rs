@@ -10,7 +10,7 @@ use crate::ids::{Accessor, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::secret::VersionState;
 use crate::state::State;
 
@@ -89,7 +89,7 @@ impl RequestContext<'_> {
     pub(super) fn revoke_wrapped(&self, accessor: Accessor) -> DecideResult {
         self.permit_system(Capability::Tokens, "")?;
         let wrapped = self.state.identity.wrapped_by_accessor(&accessor, self.context.stamp);
-        let wrapped = wrapped.ok_or_else(|| Rejection::not_found("token", accessor))?;
+        let wrapped = wrapped.ok_or_else(|| Rejection::missing(ObjectKind::Token, accessor))?;
         Ok((vec![removal_event(wrapped)], CommandReply::Done))
     }
 }

@@ -11,7 +11,7 @@ use crate::limits;
 use crate::operation::EMERGENCIES_LEVEL;
 use crate::policy::{AccessContext, Capability};
 use crate::quantity;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::{Emergency, RotationEvent};
 use crate::state::State;
 use std::sync::Arc;
@@ -179,7 +179,7 @@ impl RequestContext<'_> {
     pub(super) fn check_emergency_visible(&self, environment: &EnvironmentName, id: u64) -> Result<(), Rejection> {
         let pending = self.state.rotation.environment(environment).emergencies.get(&id);
         let is_visible = pending.is_none_or(|pending| self.state.may_see_emergency(&self.access(), environment, pending));
-        if is_visible { Ok(()) } else { Err(Rejection::not_found("emergency", id)) }
+        if is_visible { Ok(()) } else { Err(Rejection::missing(ObjectKind::Emergency, id)) }
     }
 
     /// Looks up a request to approve or reject. One that the caller may not see is reported as not found.
@@ -190,7 +190,7 @@ impl RequestContext<'_> {
         self.state.keys.check_unsealed(environment)?;
         let pending = self.state.rotation.environment(environment).emergencies.get(&id);
         let pending = pending.filter(|pending| self.state.may_see_emergency(&self.access(), environment, pending));
-        pending.ok_or_else(|| Rejection::not_found("emergency", id))
+        pending.ok_or_else(|| Rejection::missing(ObjectKind::Emergency, id))
     }
 }
 

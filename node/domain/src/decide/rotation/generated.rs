@@ -27,11 +27,7 @@ impl RequestContext<'_> {
         let secret = self.state.environment(&environment)?.secret(&path)?;
         let newest = secret.readable(None)?;
         if newest.number != version {
-            return Err(Rejection::Conflict {
-                path: path.to_string(),
-                found: format!("v{}", newest.number),
-                expected: format!("v{version}"),
-            });
+            return Err(Rejection::conflict(&path, newest.number, version));
         }
         if newest.created_by != self.token.principal {
             return Err(Rejection::invalid(format!("only the writer of {path} v{version} can say how it was generated")));

@@ -21,7 +21,7 @@ use crate::limits;
 use crate::operation::{Operation, ROTATION_CANCEL_LEVEL};
 use crate::policy::Capability;
 use crate::redaction::contains_token;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::{Connection, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target, TargetBinding};
 use crate::secret::{Secret, SecretMetadata};
 use crate::state::State;
@@ -44,7 +44,7 @@ impl RequestContext<'_> {
             RotationCommand::DeleteSchedule { environment, target } => {
                 self.permit_governance(&environment, target.prefix())?;
                 let existing = self.state.rotation.environment(&environment).schedules.get(&target);
-                existing.ok_or_else(|| Rejection::not_found("rotation schedule for", &target))?;
+                existing.ok_or_else(|| Rejection::missing(ObjectKind::RotationSchedule, &target))?;
                 done(RotationEvent::ScheduleDeleted { environment, target })
             }
             RotationCommand::ListSchedules { environment } => self.list_governed(environment, Operation::ScheduleList),
@@ -104,7 +104,7 @@ impl RequestContext<'_> {
     fn find_connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<&Arc<Connection>, Rejection> {
         self.permit_connection(environment, name)?;
         let existing = self.state.rotation.environment(environment).connections.get(name);
-        existing.ok_or_else(|| Rejection::not_found("connection", name))
+        existing.ok_or_else(|| Rejection::missing(ObjectKind::Connection, name))
     }
 
     /// Returns the administrator's secret, with which the node tests the login. It is recorded as the caller's read.
@@ -429,7 +429,7 @@ impl State {
         secret.readable(None)?;
         super::areas::stores::check_not_pulled(self, environment, path)?;
         let rotation = self.rotation.environment(environment);
-        rotation.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("rotation schedule for", path))?;
+        rotation.schedule_on_request(secret).ok_or_else(|| Rejection::missing(ObjectKind::RotationSchedule, path))?;
         super::areas::changes::check_rotation(self, environment, secret)?;
         if rotation.custody(secret) == Custody::External(Origin::Disconnected) {
             return Err(Rejection::invalid(format!(

@@ -8,7 +8,7 @@ use crate::decide::{CommandReply, Context, DecideResult, SYSTEM_PRINCIPAL};
 use crate::event::{Cause, Event};
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use crate::limits;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::{RotationEvent, RotationSystemCommand, Run, RunStart, RunStep, Target};
 use crate::sealed::Sealed;
 use crate::secret::{MetadataPatch, Secret, VersionState};
@@ -75,7 +75,7 @@ impl<'a> RunContext<'a> {
     fn new(state: &'a State, environment: &'a EnvironmentName, id: SecretId, now: Stamp) -> Result<RunContext<'a>, Rejection> {
         state.keys.check_unsealed(environment)?;
         let found = state.environment(environment)?.secret_by_id(id);
-        let secret = found.ok_or_else(|| Rejection::not_found("secret", id.0))?;
+        let secret = found.ok_or_else(|| Rejection::missing(ObjectKind::Secret, id.0))?;
         Ok(RunContext { state, environment, secret, now })
     }
 
@@ -141,7 +141,7 @@ impl<'a> RunContext<'a> {
         }
         if let Some(account) = &start.account {
             let connection = rotation.connections.get(&account.connection);
-            let connection = connection.ok_or_else(|| Rejection::not_found("connection", &account.connection))?;
+            let connection = connection.ok_or_else(|| Rejection::missing(ObjectKind::Connection, &account.connection))?;
             if connection.is_paused {
                 return Err(self.conflict(format!("on connection {}, which is paused", connection.name), "on a checked one"));
             }

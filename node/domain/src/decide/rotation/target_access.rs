@@ -3,7 +3,7 @@
 use crate::decide::RequestContext;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::{Connection, Phase, Target};
 use crate::secret::Secret;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ impl RequestContext<'_> {
             }
             None => govern()?,
         }
-        connection.ok_or_else(|| Rejection::not_found("connection", name))
+        connection.ok_or_else(|| Rejection::missing(ObjectKind::Connection, name))
     }
 
     /// Requires `read` to write a value that may be sent to a rotation target, because the writer could log in with it.

@@ -56,8 +56,8 @@ pub enum AclDecision {
     Default,
     /// The Vault policies neither allow nor deny the request. The token's native policies decide.
     NativeRules,
-    /// It is refused, for this reason.
-    Refused(String),
+    /// It is refused, for this reason. `None` means that no rule matches.
+    Refused(Option<String>),
 }
 
 impl State {
@@ -106,13 +106,15 @@ impl Acl<'_> {
     #[must_use]
     pub fn evaluate(&self, request: &AclRequest) -> AclDecision {
         if let Some(MatchedRule { policy, pattern, .. }) = &self.poisoned {
-            return AclDecision::Refused(format!("an identity value for {pattern} in policy {policy} contains *, + or /"));
+            return AclDecision::Refused(Some(format!("an identity value for {pattern} in policy {policy} contains *, + or /")));
         }
         let has_capability = |rule: &MatchedRule| rule.allows(request.operation, request.needs_sudo);
         let passes =
             |rule: &MatchedRule| has_capability(rule) && (rule.constraints.is_empty() || rule.constraints == request.satisfied);
         let why = match self.decide(&request.paths, request.operation.is_listing(), passes) {
-            Outcome::Denied(rule) => return AclDecision::Refused(format!("policy {} denies {}", rule.policy, rule.pattern)),
+            Outcome::Denied(rule) => {
+                return AclDecision::Refused(Some(format!("policy {} denies {}", rule.policy, rule.pattern)));
+            }
             // Used as a namespace, `VAULT_ENV` would expose the settings and the contents of all mounts.
             _ if request.namespace.as_ref().is_some_and(|name| name.as_str() == VAULT_ENV) => {
                 format!("Vault policies do not apply in the namespace {VAULT_ENV}")
@@ -125,7 +127,8 @@ impl Acl<'_> {
                 let has_sudo = rule.capabilities.has(AclCapability::Sudo);
                 return AclDecision::Delegated { rule: rule.to_rule_ref(Capability::Read), has_sudo };
             }
-            Outcome::NotAllowed(None) => crate::rejection::NO_RULE.to_owned(),
+            Outcome::NotAllowed(None) if self.has_native_rules => return AclDecision::NativeRules,
+            Outcome::NotAllowed(None) => return AclDecision::Refused(None),
             Outcome::NotAllowed(Some(rule)) if has_capability(&rule) => {
                 format!("the parameters or the wrapping TTL are not allowed by {} in policy {}", rule.pattern, rule.policy)
             }
@@ -138,7 +141,7 @@ impl Acl<'_> {
                 format!("the most specific rule, {} in policy {}, lacks {missing}", rule.pattern, rule.policy)
             }
         };
-        if self.has_native_rules { AclDecision::NativeRules } else { AclDecision::Refused(why) }
+        if self.has_native_rules { AclDecision::NativeRules } else { AclDecision::Refused(Some(why)) }
     }
 
     /// The constraints of the rule that would allow the request if its parameters satisfy them.

@@ -6,7 +6,7 @@ use crate::areas::pipelines::PRINCIPAL_PREFIX;
 use crate::identity::{Issuer, LoginSource};
 use crate::ids::PrincipalName;
 use crate::limits;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -205,6 +205,6 @@ impl FoundPerson {
     /// The error for a name that nobody has.
     #[must_use]
     pub fn unknown(name: &str) -> Rejection {
-        Rejection::not_found("person", limits::truncate(name.trim().to_owned(), limits::ENTITY_NAME_BYTES_MAX))
+        Rejection::missing(ObjectKind::Person, limits::truncate(name.trim().to_owned(), limits::ENTITY_NAME_BYTES_MAX))
     }
 }

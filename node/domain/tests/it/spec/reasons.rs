@@ -5,7 +5,8 @@ use super::*;
 use crate::golden::{assert_golden, hex};
 use node_domain::ids::Revision;
 use node_domain::rejection::{Access, REASONS_LEVEL};
-use node_domain::{Event, Reason, Rejection, RejectionKind};
+use node_domain::testing::audit_text;
+use node_domain::{Event, ObjectKind, Reason, Rejection, RejectionKind};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 
@@ -93,6 +94,17 @@ fn a_reason_survives_the_form_that_older_members_understand() {
             assert_eq!(old.retry_ms(), Rejection::from(reason).retry_ms());
         }
     }
+}
+
+#[test]
+fn every_kind_of_object_keeps_its_word_its_position_and_its_stored_noun() {
+    let line = |kind: &ObjectKind| {
+        let missing = Rejection::missing(*kind, "a");
+        assert_eq!(missing.reason(), Some(Reason::Missing { kind: *kind, name: "a".into() }));
+        (kind.word().to_owned(), format!("{} {}", hex(&codec::encode(Kind::Event, kind)), audit_text(&missing)))
+    };
+    assert_golden("object_kinds", &ObjectKind::ALL.iter().map(line).collect::<Vec<_>>());
+    assert_eq!(Rejection::not_found("active token of", "ana").code(), "not-found");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::changes::{Change, ChangesCommand};
 use node_domain::operation::Operation;
-use node_domain::{Command, CommandReply, Rejection};
+use node_domain::{Command, CommandReply, ObjectKind, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -123,7 +123,7 @@ impl ChangesService {
     /// which require a scan of all logins.
     async fn build_response(&self, caller: &Caller, done: &Committed, id: u64) -> Reply<v1::ChangeRequest> {
         let state = &done.view.state;
-        let request = state.areas().changes.request(id).ok_or_else(|| Rejection::not_found("change request", id))?;
+        let request = state.areas().changes.request(id).ok_or_else(|| Rejection::missing(ObjectKind::ChangeRequest, id))?;
         let (mut response, after) = {
             // The call has succeeded, even if its token has been revoked since.
             let access = caller.token_for_reply(&done.view).ok().map(|token| caller.access(&done.view, token));

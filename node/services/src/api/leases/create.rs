@@ -14,7 +14,7 @@ use node_core::fault;
 use node_core::status::Refused;
 use node_domain::areas::leases::{Lease, LeasesCommand, LeasesSystemCommand, Phase};
 use node_domain::ids::{CredsRoleName, EnvironmentName};
-use node_domain::{Rejection, limits};
+use node_domain::{ObjectKind, Rejection, limits};
 use proto::v1;
 use std::time::Duration;
 use storage_crypto::Entropy;
@@ -106,7 +106,7 @@ async fn activate(
         if let Err(fault) = target.remove(&login.user).await {
             tracing::warn!(lease = %lease.name, %fault, "this node could not remove the database user of a lease that ended early");
         }
-        return Err(decided.answer.err().unwrap_or_else(|| Rejection::not_found("lease", &lease.name)).into());
+        return Err(decided.answer.err().unwrap_or_else(|| Rejection::missing(ObjectKind::Lease, &lease.name)).into());
     };
     fault::hold("creds: made", lease.name.as_str()).await;
     let message = to_proto::lease(active);

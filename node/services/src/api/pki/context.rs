@@ -4,13 +4,13 @@ use super::CaId;
 use crate::api::write::crypto_rejection;
 use crate::pki::{Key, settings_for_issuer};
 use crate::request::{Caller, ServiceContext};
-use node_domain::Rejection;
 use node_domain::areas::pki::{Authority, CaKey, CertificateSpec, FOLDER, Issuer, PkiRole, PkiSettings};
 use node_domain::decide::Purpose;
 use node_domain::ids::{PkiName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::PKI;
 use node_domain::state::{EnvironmentMetadata, MountTtls};
+use node_domain::{ObjectKind, Rejection};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -70,13 +70,13 @@ impl CaContext {
     }
 
     pub(super) fn role(&self, name: &PkiName) -> Result<&Arc<PkiRole>, Rejection> {
-        self.authority.roles.get(name).ok_or_else(|| Rejection::not_found("role for certificates", name))
+        self.authority.roles.get(name).ok_or_else(|| Rejection::missing(ObjectKind::PkiRole, name))
     }
 
     /// Resolves an issuer reference, and decrypts that issuer's private key.
     pub(super) fn signer(&self, reference: &str) -> Result<(&Arc<Issuer>, Key), Rejection> {
         let name = if reference.is_empty() { "default" } else { reference };
-        let issuer = self.authority.issuer(reference).ok_or_else(|| Rejection::not_found("issuer", name))?;
+        let issuer = self.authority.issuer(reference).ok_or_else(|| Rejection::missing(ObjectKind::Issuer, name))?;
         let key = self.authority.keys.get(&issuer.key);
         let key =
             key.ok_or_else(|| Rejection::invalid("the issuer cannot sign, because its private key is not stored in Holdfast"))?;

@@ -10,7 +10,7 @@ use crate::transit::pem;
 use node_core::status::Refused;
 use node_domain::areas::pki::{Authority, CaKey, CaSource, CertificateSpec, Issuer, PkiAction, PkiKeyKind, PkiRole};
 use node_domain::ids::PkiName;
-use node_domain::{CommandReply, Rejection, limits};
+use node_domain::{CommandReply, ObjectKind, Rejection, limits};
 use proto::v1;
 
 /// The default lifetime of a root certificate: ten years.
@@ -152,7 +152,7 @@ fn renew(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<CaMaterial, 
             "a renewal keeps the key, subject and constraints: set only the lifetime and the issuer name",
         ));
     }
-    let old = ctx.authority.issuer(&message.renews).ok_or_else(|| Rejection::not_found("issuer", &message.renews))?;
+    let old = ctx.authority.issuer(&message.renews).ok_or_else(|| Rejection::missing(ObjectKind::Issuer, &message.renews))?;
     let stored = ctx.authority.keys.get(&old.key).ok_or_else(|| Rejection::not_found("key of the issuer", &message.renews))?;
     if old.revoked.is_some() {
         return Err(Rejection::invalid("a revoked issuer cannot be renewed: create one with a new key"));
@@ -197,7 +197,7 @@ fn select_key(ctx: &CaContext, message: &v1::CreatePkiRequest) -> Result<(Key, C
         None => ca.keys.values().next().filter(|_| ca.keys.len() == 1),
     };
     let found = if message.key == "default" { default_key() } else { ca.key(&message.key) };
-    let found = found.ok_or_else(|| Rejection::not_found("key", &message.key))?;
+    let found = found.ok_or_else(|| Rejection::missing(ObjectKind::Key, &message.key))?;
     Ok((ctx.decrypt_key(found)?, CaKey::clone(found)))
 }
 

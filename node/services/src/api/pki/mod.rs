@@ -19,7 +19,7 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::pki::{Authority, FOLDER, PkiAction, PkiCommand, PkiDeletion, PkiSettingsChange};
 use node_domain::ids::{EnvironmentName, PkiName, SecretPath, SerialNumber};
 use node_domain::operation::Operation;
-use node_domain::{Command, Rejection};
+use node_domain::{Command, ObjectKind, Rejection};
 use proto::v1;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
@@ -151,7 +151,7 @@ impl PkiService {
         let (caller, message) = self.0.receive(call, Operation::PkiRead);
         let (done, ca) = self.submit(&caller, &message, parse_read(&message.part)).await?;
         if *ca == Authority::default() {
-            return Err(Rejection::not_found("certificate authority", &message.authority).into());
+            return Err(Rejection::missing(ObjectKind::CertificateAuthority, &message.authority).into());
         }
         let ca_id = message.ca_id()?;
         Ok(to_proto::authority(&ca_id, &ca, done.index))
@@ -287,12 +287,12 @@ impl PkiService {
     ) -> Reply<v1::Certificate> {
         let (done, ca) = self.submit(caller, message, action).await?;
         let found = ca.certificates.get(message.serial.as_str());
-        let missing = || Rejection::not_found("certificate with serial", &message.serial);
+        let missing = || Rejection::missing(ObjectKind::Certificate, &message.serial);
         Ok(to_proto::certificate(found.ok_or_else(missing)?, done.index))
     }
 
     fn role_response<T: CaRequest>(&self, message: &T, name: &str, ca: &Authority, index: u64) -> Reply<v1::PkiRole> {
-        let found = ca.roles.get(name).ok_or_else(|| Rejection::not_found("role for certificates", name))?;
+        let found = ca.roles.get(name).ok_or_else(|| Rejection::missing(ObjectKind::PkiRole, name))?;
         Ok(roles::to_proto(&message.ca_id()?, found, index))
     }
 }

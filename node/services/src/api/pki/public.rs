@@ -8,10 +8,10 @@ use crate::pki::{certificate_pem, chain, sign_crl};
 use crate::request::{Call, Reply, ServiceContext};
 use crate::transit::pem;
 use bytes::Bytes;
-use node_domain::Rejection;
 use node_domain::areas::pki::{Authority, Issuer};
 use node_domain::ids::PkiName;
 use node_domain::state::EnvironmentMetadata;
+use node_domain::{ObjectKind, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -75,7 +75,7 @@ pub(super) async fn respond(services: &Arc<ServiceContext>, call: Call<v1::Publi
     let chain: Vec<String> = found.iter().flat_map(PublicCa::chain).map(|der| certificate_pem(&der)).collect();
     let (Some(found), Some(certificate)) = (found, chain.first().cloned()) else {
         // Unauthenticated clients must not learn which CAs exist.
-        let missing = Rejection::not_found("certificate authority", &message.authority);
+        let missing = Rejection::missing(ObjectKind::CertificateAuthority, &message.authority);
         let why = if services.is_authenticated(&call) { missing } else { Rejection::NotAuthenticated };
         return Err(why.into());
     };

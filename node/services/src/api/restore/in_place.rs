@@ -22,7 +22,7 @@ use node_domain::policy::Capability;
 use node_domain::policy::vault_settings::{add_writer, is_author_bound, is_mount};
 use node_domain::sealed::Payload;
 use node_domain::secret::{MetadataPatch, Secret, SecretMetadata, Version};
-use node_domain::{Command, Rejection, State, limits};
+use node_domain::{Command, ObjectKind, Rejection, State, limits};
 use proto::v1;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -133,7 +133,7 @@ pub(crate) fn diff(
     let past = past.environment(&spec.environment)?;
     let current = current.environment(&spec.environment)?;
     if past.metadata.id != current.metadata.id {
-        return Err(Rejection::not_found("environment", format!("{} at that time", spec.environment)));
+        return Err(Rejection::missing(ObjectKind::Environment, format!("{} at that time", spec.environment)));
     }
     let mut found = Vec::new();
     for old in past.secrets.values().filter(|old| spec.covers(&old.path)) {

@@ -13,7 +13,7 @@ use node_domain::operation::Operation;
 use node_domain::rotation::{
     Connection, EnvironmentRotations, RotationCommand, Schedule, Strategy, SystemKind, SystemTls, Target,
 };
-use node_domain::{Command, Rejection, State};
+use node_domain::{Command, ObjectKind, Rejection, State};
 use proto::v1;
 use std::sync::Arc;
 
@@ -187,7 +187,7 @@ impl ConnectionsService {
             Some(found) => Some(found),
             None => lookup(&*self.0.catch_up(caller).await),
         };
-        let found = found.ok_or_else(|| Rejection::not_found("connection", &name))?;
+        let found = found.ok_or_else(|| Rejection::missing(ObjectKind::Connection, &name))?;
         Ok((environment, Connection::clone(&found)))
     }
 }

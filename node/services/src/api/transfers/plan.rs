@@ -10,7 +10,7 @@ use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::secret::Secret;
-use node_domain::{Command, CommandReply, Rejection, RejectionKind, limits};
+use node_domain::{Command, CommandReply, ObjectKind, Rejection, RejectionKind, limits};
 use prost::Message;
 use proto::v1;
 use proto_record::codec;
@@ -90,7 +90,7 @@ impl Transfer<'_> {
         }
         if let Some(first) = conflicts.first().filter(|_| !message.overwrite) {
             let others = if conflicts.len() > 1 { format!(" (and {} more)", conflicts.len() - 1) } else { String::new() };
-            return Err(Rejection::Exists { what: "secret".into(), name: format!("{}{others}", first.to) }.into());
+            return Err(Rejection::existing(ObjectKind::Secret, format!("{}{others}", first.to)).into());
         }
         plan.unchanged -= conflicts.len();
         plan.items.extend(conflicts);
@@ -154,8 +154,8 @@ impl Transfer<'_> {
         let is_included = |secret: &Secret| message.is_move || secret.live().is_some();
         sources.retain(|secret| is_included(secret) && source_filter.allows(secret.path.as_str()));
         if sources.is_empty() {
-            return Err(Rejection::not_found(
-                "secret",
+            return Err(Rejection::missing(
+                ObjectKind::Secret,
                 format!("{}{}", message.from, if message.is_of_folder() { "*" } else { "" }),
             ));
         }

@@ -6,11 +6,11 @@ use crate::api::convert;
 use crate::api::write::crypto_rejection;
 use crate::request::{Call, Caller, Reply, ServiceContext};
 use crate::transit::{DecryptedKey, KeyMaterial, import_material, seal_version};
-use node_domain::Rejection;
 use node_domain::areas::transit::{ImportState, KeyKind, KeyOperation, KeySettings, KeyVersion, TransitCommand, TransitKey};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::state::EnvironmentMetadata;
+use node_domain::{ObjectKind, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -86,7 +86,7 @@ impl TransitService {
         let env = self.authorize(caller, &environment, &key, KeyOperation::ImportVersion).await?;
         let view = self.0.catch_up(caller).await;
         let existing = view.state.areas().transit.key(&environment, &key);
-        let existing = existing.ok_or_else(|| Rejection::not_found("key", format!("{key} in {environment}")))?;
+        let existing = existing.ok_or_else(|| Rejection::missing(ObjectKind::Key, format!("{key} in {environment}")))?;
         let is_public = is_public(&import);
         let lacks_private = existing.import.as_ref().is_some_and(|imported| imported.public_only.contains(&existing.newest()));
         let newest = existing.versions.get(&existing.newest()).map(Arc::as_ref);

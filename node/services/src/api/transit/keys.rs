@@ -7,13 +7,13 @@ use crate::request::{Caller, Committed};
 use crate::transit::{Backup, from_base64, generate_key, seal_version};
 use bytes::Bytes;
 use node_core::status::Refused;
-use node_domain::Rejection;
 use node_domain::areas::transit::{
     CreationMode, KeyKind, KeyOperation, KeySettings, KeySettingsChange, KeyVersion, TransitCommand,
 };
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::limits;
 use node_domain::state::EnvironmentMetadata;
+use node_domain::{ObjectKind, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ impl TransitService {
             view = self.0.catch_up(caller).await;
         }
         let existing = view.state.areas().transit.key(&environment, &key);
-        let existing = existing.ok_or_else(|| Rejection::not_found("key", format!("{key} in {environment}")))?;
+        let existing = existing.ok_or_else(|| Rejection::missing(ObjectKind::Key, format!("{key} in {environment}")))?;
         let version = Box::new(self.generate_version(env, &existing.settings, existing.next_version()).await?);
         Ok(TransitCommand::Rotate { environment, key, version })
     }

@@ -1,7 +1,7 @@
 //! `holdfast break-glass profile`: defines who may request emergency access, and who approves it.
 
 use clap::{Args, Subcommand};
-use proto_client::{Client, v1};
+use proto_client::{Client, ObjectKind, v1};
 use serde_json::{Value, json};
 
 use super::status;
@@ -174,7 +174,7 @@ pub(super) async fn fetch_all(client: &Client) -> Result<v1::ListBreakGlassProfi
 
 pub(super) fn with_hint(failure: Failure) -> Failure {
     failure.hint_for(
-        &Cause::Missing("break-glass-profile".to_owned()),
+        &Cause::Missing(ObjectKind::BreakGlassProfile),
         "`holdfast break-glass profile list` shows the profiles that you can use",
     )
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{Args, builder::NonEmptyStringValueParser};
-use proto_client::{Client, Reason, v1};
+use proto_client::{Client, ObjectKind, Reason, v1};
 use serde_json::json;
 
 use super::{
@@ -202,7 +202,7 @@ fn print_result(
 /// Replaces the hint of a missing-schedule error: the secret exists, so the usual advice to look for it would not help.
 fn with_schedule_hint(failure: Failure) -> Failure {
     let path = match failure.reason() {
-        Some(Reason::Missing { kind, name }) if kind == "rotation-schedule-for" => name.clone(),
+        Some(Reason::Missing { kind: ObjectKind::RotationSchedule, name }) => name.clone(),
         _ => return failure,
     };
     failure.hint(format!(

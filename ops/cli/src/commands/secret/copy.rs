@@ -6,7 +6,7 @@ mod paths;
 use std::sync::Arc;
 
 use clap::Args;
-use proto_client::{Client, EditObserver, Reason, v1};
+use proto_client::{Client, EditObserver, ObjectKind, Reason, v1};
 use serde_json::json;
 use tonic::Code;
 
@@ -101,7 +101,7 @@ pub(crate) async fn copy_environment(session: &Session, client: &Client, from: &
     let to_environment = to.to_owned();
     let request = v1::TransferRequest { environment, to_environment, skip_existing: true, ..Default::default() };
     let response = match send(session, client, &EditLog::new(Mode::RisksOnly, true, is_confirmed), request).await {
-        Err(failure) if *failure.cause() == Cause::Missing("secret".to_owned()) => return Ok(0),
+        Err(failure) if *failure.cause() == Cause::Missing(ObjectKind::Secret) => return Ok(0),
         response => response?,
     };
     check_approved(session, to, &response).map(|()| response.items.len())
@@ -262,7 +262,7 @@ fn check_approved(session: &Session, environment: &str, response: &v1::TransferR
 }
 
 async fn with_hint(failure: Failure, client: &Client, request: &v1::TransferRequest, from: &Location) -> Failure {
-    if !request.is_direct() && *failure.cause() == Cause::Existing("secret".to_owned()) {
+    if !request.is_direct() && *failure.cause() == Cause::Existing(ObjectKind::Secret) {
         return failure.hint(if request.is_move {
             "move what is there elsewhere first; `holdfast ls -r --deleted` also shows deleted secrets"
         } else {

@@ -8,6 +8,8 @@ use proto_client::{
 use serde_json::json;
 
 use super::bulk_delete::{self, DeleteMode};
+use proto_client::ObjectKind;
+
 use crate::{
     commands::{
         change::{Proposal, item},
@@ -148,7 +150,7 @@ impl Delete {
         let response = client.secrets().delete(self.versions.request(&environment, &path)).await;
         let deleted = self.versions.report(session, "delete", "deleted", &path, response);
         let next = "run `holdfast ls` to see what exists; to delete a folder, add -r";
-        deleted.map_err(|failure| failure.hint_for(&Cause::Missing("secret".into()), next))
+        deleted.map_err(|failure| failure.hint_for(&Cause::Missing(ObjectKind::Secret), next))
     }
 }
 

@@ -9,7 +9,7 @@ use crate::event::Event;
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::{IdentityName, PrincipalName, Stamp};
 use crate::policy::{Capability, ROOT};
-use crate::rejection::{Rejection, SYSTEM};
+use crate::rejection::{ObjectKind, Rejection, SYSTEM};
 use crate::state::State;
 use crate::token::Token;
 use std::collections::BTreeSet;
@@ -87,7 +87,7 @@ pub(super) fn confirm(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<V
     let state = ctx.state;
     let now = ctx.context.stamp;
     let name = user_principal(user);
-    state.identity.user(user).ok_or_else(|| Rejection::not_found("user", user))?;
+    state.identity.user(user).ok_or_else(|| Rejection::missing(ObjectKind::User, user))?;
     if !state.areas.credentials.history(&name).is_some_and(|history| history.is_password_own) {
         return Err(Rejection::invalid(format!(
             "{user} has not chosen their own password: they must first accept the invitation, or run `holdfast user password {user} --current`"

@@ -12,7 +12,7 @@ use crate::event::Event;
 use crate::ids::{PolicyName, PrincipalName, Stamp};
 use crate::limits;
 use crate::policy::{Capability, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use proto_time::duration;
 use std::collections::BTreeSet;
@@ -63,7 +63,7 @@ pub(super) fn delegate(
     let expires = ctx.context.stamp.plus_ms(DELEGATION_TTL_MS);
     let mut records = role_records(state, grant, requester);
     for name in &grant.policies {
-        let written = state.policy(name).ok_or_else(|| Rejection::not_found("policy", name))?.updated();
+        let written = state.policy(name).ok_or_else(|| Rejection::missing(ObjectKind::Policy, name))?.updated();
         records.push(record(state, grant, name, requester, GrantTerms::Delegated { expires, written }));
     }
     Ok(vec![granted_event(state, grant, records)?])
@@ -121,7 +121,7 @@ fn add(
     let mut policies = holder.policies().to_vec();
     let mut events = Vec::new();
     for policy in &grant.policies {
-        state.policy(policy).ok_or_else(|| Rejection::not_found("policy", policy))?;
+        state.policy(policy).ok_or_else(|| Rejection::missing(ObjectKind::Policy, policy))?;
         let earlier = state.areas.administration.temporary().filter(is_of_holder).find(|old| old.policy == *policy);
         events.extend(earlier.map(ended_event));
         if !policies.contains(policy) {

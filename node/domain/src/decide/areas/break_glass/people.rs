@@ -4,7 +4,7 @@ use super::{approvals, grants, readiness, requests};
 use crate::areas::break_glass::{Incident, NextStep, Profile, Requester, profile_path};
 use crate::decide::{Context, RequestContext};
 use crate::policy::{AccessContext, Capability};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::{Login, Token};
 use std::sync::Arc;
@@ -61,7 +61,7 @@ impl State {
 pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a Incident, Rejection> {
     let incident =
         ctx.state.areas.break_glass.incident(id).filter(|incident| ctx.state.may_see_incident(&ctx.access(), incident));
-    incident.map(|incident| &**incident).ok_or_else(|| Rejection::not_found("break-glass request", id))
+    incident.map(|incident| &**incident).ok_or_else(|| Rejection::missing(ObjectKind::BreakGlassRequest, id))
 }
 
 /// Whether the token is a login of the requester, or derives from the grant.

@@ -7,7 +7,7 @@ use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::guard::{AlertKind, Severity};
 use crate::ids::IdentityName;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use std::sync::Arc;
 
 pub(super) fn put(ctx: &RequestContext<'_>, profile: &Profile) -> DecideResult {
@@ -55,7 +55,7 @@ pub(super) fn check_visible(ctx: &RequestContext<'_>, name: &IdentityName) -> Re
 }
 
 pub(super) fn not_found(name: &IdentityName) -> Rejection {
-    Rejection::not_found("break-glass profile", name)
+    Rejection::missing(ObjectKind::BreakGlassProfile, name)
 }
 
 /// Refuses a profile that names someone who cannot take part, or with which a request could not succeed.
@@ -70,7 +70,7 @@ fn check_people(ctx: &RequestContext<'_>, profile: &Profile) -> Result<(), Rejec
     readiness::check_threshold(state, profile, None)?;
     for requester in &profile.requesters {
         match requester {
-            Requester::Role(role) => state.role(role).map(drop).ok_or_else(|| Rejection::not_found("role", role))?,
+            Requester::Role(role) => state.role(role).map(drop).ok_or_else(|| Rejection::missing(ObjectKind::Role, role))?,
             Requester::Person(name) if !readiness::can_request(state, profile, name) => {
                 return Err(Rejection::invalid(format!(
                     "{name} cannot request emergency access: that needs an enabled user, or a login through a directory or an issuer"

@@ -10,7 +10,7 @@ use crate::ids::{IdentityName, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::{PolicyView, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::Token;
 use proto_record::codec::{self, Kind};
@@ -156,7 +156,7 @@ fn terms_digest(state: &State, profile: &Profile) -> Result<[u8; 32], Rejection>
     let mut hasher = blake3::Hasher::new();
     hasher.update(&codec::encode(Kind::Event, profile));
     for name in &profile.policies {
-        let policy = state.policy(name).ok_or_else(|| Rejection::not_found("policy", name))?;
+        let policy = state.policy(name).ok_or_else(|| Rejection::missing(ObjectKind::Policy, name))?;
         hasher.update(&match policy {
             PolicyView::Native(policy) => codec::encode(Kind::Event, &policy.rules),
             PolicyView::Vault(policy, _) => codec::encode(Kind::Event, policy),

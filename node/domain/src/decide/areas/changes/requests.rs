@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::limits;
 use crate::policy::Capability;
-use crate::rejection::{Rejection, RejectionKind, SYSTEM};
+use crate::rejection::{ObjectKind, Rejection, RejectionKind, SYSTEM};
 use crate::sealed::Sealed;
 
 pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, prepared: &[PreparedItem]) -> DecideResult {
@@ -117,7 +117,7 @@ pub(super) fn check_applicable(ctx: &RequestContext<'_>, request: &ChangeRequest
 
 /// Looks up a request. It is visible only to its requester, to auditors, and to those who may approve or apply it.
 pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
-    let missing = || Rejection::not_found("change request", id);
+    let missing = || Rejection::missing(ObjectKind::ChangeRequest, id);
     let request = ctx.state.areas.changes.request(id).ok_or_else(missing)?;
     let environment = request.change.environment();
     let is_auditor = ctx.permit_system(Capability::Audit, "").is_ok();

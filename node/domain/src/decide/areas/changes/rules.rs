@@ -11,7 +11,7 @@ use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::policy::Capability;
 use crate::redaction::contains_token;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ pub(super) fn prepare_change(
 ) -> Result<Change, Rejection> {
     permit_setting(ctx, named)?;
     let before = ctx.state.areas.changes.rule(&named.environment, &named.folder);
-    let before = before.ok_or_else(|| Rejection::not_found("approval rule", named.location()))?.clone();
+    let before = before.ok_or_else(|| Rejection::missing(ObjectKind::ApprovalRule, named.location()))?.clone();
     let after = after.map(|after| with_exceptions(ctx.state, after)).transpose()?;
     if after.as_ref().is_some_and(|after| *after == before || after.location() != before.location()) {
         return Err(Rejection::invalid(format!("the request would not change the rule of {}", before.location())));

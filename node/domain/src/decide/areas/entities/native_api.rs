@@ -10,7 +10,7 @@ use crate::identity::Issuer;
 use crate::ids::PrincipalName;
 use crate::limits;
 use crate::policy::Capability;
-use crate::rejection::{Reason, Rejection};
+use crate::rejection::{ObjectKind, Reason, Rejection};
 use crate::state::{State, has_groups};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &NamedCommand) -> Decide
     state.check_groups_level("the native API for entities and groups")?;
     let entities = &state.areas.entities;
     let found = entities.find(command.is_about_group(), name);
-    let missing = || Rejection::not_found(if command.is_about_group() { "group" } else { "entity" }, name);
+    let missing = || Rejection::missing(if command.is_about_group() { ObjectKind::Group } else { ObjectKind::Entity }, name);
     if matches!(command.action, Action::ReadEntity | Action::ReadGroup) {
         let decided = read(ctx, command.operation(), &subject, found.map(|entry| entry.id))?;
         return found.map(|_| decided).ok_or_else(missing);
@@ -159,7 +159,7 @@ fn set_alias(
         Provider::Issuer(issuer) => Provider::key_of_issuer(issuer),
         Provider::Mount(path) => {
             let found = state.auth_mounts().into_iter().find(|mount| mount.path == path.trim_matches('/'));
-            let found = found.ok_or_else(|| Rejection::not_found("auth mount", path))?;
+            let found = found.ok_or_else(|| Rejection::missing(ObjectKind::AuthMount, path))?;
             if !has_groups(&found.kind) {
                 return Err(Rejection::invalid(format!("a {} mount has no groups: name a jwt, oidc or ldap mount", found.kind)));
             }
@@ -170,7 +170,7 @@ fn set_alias(
         return Ok(None);
     }
     if let Provider::Issuer(issuer) = provider {
-        state.identity.issuer(issuer).ok_or_else(|| Rejection::not_found("issuer", issuer))?;
+        state.identity.issuer(issuer).ok_or_else(|| Rejection::missing(ObjectKind::Issuer, issuer))?;
         if state.identity.groups_claim(issuer).is_none() {
             return Err(Rejection::invalid(format!("issuer {issuer} has no groups claim: write it again with --groups-claim")));
         }

@@ -14,7 +14,7 @@ use crate::identity::{IdentityCommand, machine_principal};
 use crate::ids::{Accessor, IdentityName, PrincipalName};
 use crate::operation::Operation;
 use crate::policy::{Capability, ROOT};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 
 type Events = Result<Vec<Event>, Rejection>;
@@ -96,7 +96,7 @@ fn revoke(ctx: &RequestContext<'_>, person: &Leaver, item: &Item) -> Events {
 
 fn disable_entity(ctx: &RequestContext<'_>, person: &Leaver, item: &Item) -> Events {
     let found = person.entity.and_then(|id| ctx.state.areas.entities.entity(id));
-    let (entry, entity) = found.ok_or_else(|| Rejection::not_found("entity", &item.id.name))?;
+    let (entry, entity) = found.ok_or_else(|| Rejection::missing(ObjectKind::Entity, &item.id.name))?;
     let changes = vec![Change::update(entry, EntryBody::Entity(Entity { disabled: true, ..entity.clone() }))];
     let command = EntitiesCommand::Change { operation: Operation::EntityPut, subject: item.subject.clone(), changes };
     Ok(entities::decide(ctx, &command)?.0)

@@ -20,9 +20,7 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, request: &Begin
     let now = context.stamp;
     let pipeline = pipelines.get(name).ok_or_else(|| Rejection::NotLoggedIn(format!("pipeline {name} does not exist")))?;
     if pipeline.version != request.version {
-        let found = format!("v{}", pipeline.version);
-        let expected = format!("v{}", request.version);
-        return Err(Rejection::Conflict { path: format!("pipeline {name}"), found, expected });
+        return Err(Rejection::outdated(format!("pipeline {name}"), pipeline.version, request.version));
     }
     let (identity, job) = request.verdict.clone().map_err(Rejection::NotLoggedIn)?;
     if state.areas.offboarding.is_pipeline_paused(name.as_str()) {

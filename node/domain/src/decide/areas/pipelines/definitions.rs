@@ -9,7 +9,7 @@ use crate::event::Event;
 use crate::ids::IdentityName;
 use crate::limits;
 use crate::policy::{Capability, Rule};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ pub(super) fn put(ctx: &RequestContext<'_>, pipeline: &Pipeline) -> Result<Vec<E
 
 pub(super) fn delete(ctx: &RequestContext<'_>, name: &IdentityName) -> Result<Vec<Event>, Rejection> {
     let pipelines = &ctx.state.areas.pipelines;
-    let pipeline = pipelines.get(name).ok_or_else(|| Rejection::not_found("pipeline", name))?;
+    let pipeline = pipelines.get(name).ok_or_else(|| Rejection::missing(ObjectKind::Pipeline, name))?;
     let deleted = to_event(PipelinesEvent::Deleted { subject: pipeline_path(name.as_str()), name: name.clone() });
     let mut events = vec![deleted, Event::PolicyDeleted { name: pipeline.policy_name() }];
     events.extend(cancel_runs(ctx.state, name));

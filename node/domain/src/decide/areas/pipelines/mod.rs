@@ -23,13 +23,13 @@ use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &PipelinesCommand) -> DecideResult {
     use PipelinesCommand as C;
     ctx.state.check_level(Operation::PipelineBegin)?;
     permit(ctx, command)?;
-    let run = |id: &u64| ctx.state.areas.pipelines.run(*id).ok_or_else(|| Rejection::not_found("pipeline run", id));
+    let run = |id: &u64| ctx.state.areas.pipelines.run(*id).ok_or_else(|| Rejection::missing(ObjectKind::PipelineRun, id));
     let mut events = match command {
         C::Put { pipeline } => definitions::put(ctx, pipeline)?,
         C::Delete { name } => definitions::delete(ctx, name)?,

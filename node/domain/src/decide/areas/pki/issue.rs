@@ -7,7 +7,7 @@ use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::Revision;
 use crate::limits;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use std::sync::Arc;
 
 /// Replies with the record number of a creation. A retry with the same request id gets a different reply, which lets the node
@@ -43,7 +43,7 @@ pub(super) fn issue(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority,
         }
     }
     if ca.certificates.contains_key(&issuance.serial) {
-        return Err(Rejection::Exists { what: "certificate with serial".into(), name: issuance.serial.to_string() });
+        return Err(Rejection::existing(ObjectKind::Certificate, &issuance.serial));
     }
     let certificate = issuance.certificate(&draft, &issuer.id, ctx.context.request);
     reply_with_record(PkiEvent::Issued { on: target, certificate: Arc::new(certificate), is_kept: is_stored }, ctx.seq(0))
@@ -56,13 +56,9 @@ fn role_of(ca: &Authority, issuance: &Issuance) -> Result<PkiRole, Rejection> {
         }
         return Ok(PkiRole::unrestricted(None));
     };
-    let role = ca.roles.get(name).ok_or_else(|| Rejection::not_found("role for certificates", name))?;
+    let role = ca.roles.get(name).ok_or_else(|| Rejection::missing(ObjectKind::PkiRole, name))?;
     if role.version != *version {
-        return Err(Rejection::Conflict {
-            path: format!("role {name}"),
-            found: format!("v{}", role.version),
-            expected: format!("v{version}"),
-        });
+        return Err(Rejection::outdated(format!("role {name}"), role.version, *version));
     }
     Ok(if issuance.signing.is_role_bound() { PkiRole::clone(role) } else { PkiRole::unrestricted(Some(role)) })
 }

@@ -7,7 +7,7 @@ use crate::decide::{CommandReply, Context, DecideResult, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::{Accessor, PrincipalName, Revision, Stamp};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -80,7 +80,7 @@ fn oldest_if_full(state: &State) -> Option<u64> {
 
 /// The cycle, if `phase` is its next one. The check phase can be repeated.
 fn ready_for(state: &State, id: u64, phase: Phase) -> Result<Cycle, Rejection> {
-    let cycle = state.areas.posture.cycle(id).ok_or_else(|| Rejection::not_found("PDCA cycle", id))?;
+    let cycle = state.areas.posture.cycle(id).ok_or_else(|| Rejection::missing(ObjectKind::PdcaCycle, id))?;
     match (cycle.phase(), phase) {
         (Phase::Plan, Phase::Do) | (Phase::Do | Phase::Check, Phase::Check) | (Phase::Check, Phase::Act) => {
             Ok(Cycle::clone(cycle))

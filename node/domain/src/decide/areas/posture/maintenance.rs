@@ -7,7 +7,7 @@ use crate::decide::{CommandReply, DecideResult, RequestContext, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::Stamp;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 
 pub(super) fn announce(ctx: &RequestContext<'_>, text: &str, starts: Stamp, duration_ms: u64, when: &str) -> DecideResult {
     let posture = &ctx.state.areas.posture;
@@ -37,7 +37,7 @@ pub(super) fn announce(ctx: &RequestContext<'_>, text: &str, starts: Stamp, dura
 pub(super) fn cancel(ctx: &RequestContext<'_>, id: u64) -> DecideResult {
     let window =
         ctx.state.areas.posture.window(id).filter(|window| !window.is_cancelled && window.ends > ctx.context.clock.as_stamp());
-    let window = window.ok_or_else(|| Rejection::not_found("planned maintenance", id))?;
+    let window = window.ok_or_else(|| Rejection::missing(ObjectKind::PlannedMaintenance, id))?;
     Ok((
         records(ctx, "cancelled", &id.to_string(), MaintenanceWindow { is_cancelled: true, ..window.clone() }, Vec::new()),
         CommandReply::Done,

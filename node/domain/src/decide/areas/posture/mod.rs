@@ -24,7 +24,7 @@ use crate::event::Event;
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
 
@@ -46,9 +46,11 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PostureCommand) -> Deci
         C::Report { environment } | C::ExpiryStatus { environment } => environment.clone(),
         C::Inspect { environment } => Some(environment.clone()),
         C::ReviewAccess { policy: Some(name) } if state.policy(name).is_none() => {
-            return Err(Rejection::not_found("policy", name));
+            return Err(Rejection::missing(ObjectKind::Policy, name));
         }
-        C::ReadCycle { id } if *id != 0 && posture.cycle(*id).is_none() => return Err(Rejection::not_found("PDCA cycle", id)),
+        C::ReadCycle { id } if *id != 0 && posture.cycle(*id).is_none() => {
+            return Err(Rejection::missing(ObjectKind::PdcaCycle, id));
+        }
         C::ReviewAccess { .. } | C::ReadCycle { .. } | C::ListCycles | C::ReadPdcaSettings | C::ListMaintenance => None,
     };
     environment.iter().try_for_each(|name| state.environment(name).map(drop))?;

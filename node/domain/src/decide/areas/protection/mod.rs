@@ -24,7 +24,7 @@ use crate::decide::{CommandReply, DecideResult, RequestContext, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::limits;
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ProtectionCommand) -> DecideResult {
     use ProtectionCommand as C;
@@ -69,7 +69,7 @@ fn changes_profile(command: &BreakGlassCommand) -> bool {
 fn lift(ctx: &RequestContext<'_>, id: u64, reason: &str) -> Result<Vec<Event>, Rejection> {
     let who = &ctx.token.principal;
     let now = ctx.context.stamp;
-    let measure = ctx.state.areas.protection.measure(id).ok_or_else(|| Rejection::not_found("measure", id))?;
+    let measure = ctx.state.areas.protection.measure(id).ok_or_else(|| Rejection::missing(ObjectKind::Measure, id))?;
     if !measure.is_active(now) {
         return Err(Rejection::Conflict { path: format!("measure {id}"), found: "over".into(), expected: "active".into() });
     }

@@ -9,7 +9,7 @@ use crate::decide::{RequestContext, alert, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use std::sync::Arc;
 
 type Events = Result<Vec<Event>, Rejection>;
@@ -96,14 +96,14 @@ fn check_secrets_pattern(ctx: &RequestContext<'_>, rule: RuleKind, pattern: &str
 
 pub(super) fn unsilence(ctx: &RequestContext<'_>, id: u64) -> Events {
     let exists = ctx.state.areas.protection.silences(ctx.context.stamp).any(|silence| silence.id == id);
-    if exists { Ok(vec![to_event(ProtectionEvent::Unsilenced { id })]) } else { Err(Rejection::not_found("silence", id)) }
+    if exists { Ok(vec![to_event(ProtectionEvent::Unsilenced { id })]) } else { Err(Rejection::missing(ObjectKind::Silence, id)) }
 }
 
 pub(super) fn add_canary(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
     let protection = &ctx.state.areas.protection;
     let secret = ctx.state.environment(environment)?.secret(path)?.id;
     if protection.is_canary(secret) {
-        return Err(Rejection::Exists { what: "canary".into(), name: path.to_string() });
+        return Err(Rejection::existing(ObjectKind::Canary, path));
     }
     let who = &ctx.token.principal;
     let logins = ctx.state.areas.entities.all_logins_of(who);
@@ -117,6 +117,6 @@ pub(super) fn add_canary(ctx: &RequestContext<'_>, environment: &EnvironmentName
 pub(super) fn remove_canary(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
     let secret = ctx.state.environment(environment)?.secrets.get(path).map(|secret| secret.id);
     let secret = secret.filter(|secret| ctx.state.areas.protection.is_canary(*secret));
-    let secret = secret.ok_or_else(|| Rejection::not_found("canary", path))?;
+    let secret = secret.ok_or_else(|| Rejection::missing(ObjectKind::Canary, path))?;
     Ok(vec![to_event(ProtectionEvent::CanaryRemoved { environment: environment.clone(), path: path.clone(), secret })])
 }

@@ -12,7 +12,7 @@ use crate::event::Event;
 use crate::ids::{EnvironmentName, IdentityName, SecretPath};
 use crate::limits;
 use crate::policy::Capability;
-use crate::rejection::{Reason, Rejection};
+use crate::rejection::{ObjectKind, Reason, Rejection};
 use std::sync::Arc;
 
 pub(super) fn put_store(ctx: &RequestContext<'_>, environment: &EnvironmentName, store: &Store) -> Result<Vec<Event>, Rejection> {
@@ -27,7 +27,7 @@ pub(super) fn put_store(ctx: &RequestContext<'_>, environment: &EnvironmentName,
     let read = read.map_err(|rejection| match rejection.reason() {
         // Do not echo the name: the caller may have passed the credential itself by mistake, and rejections are recorded
         // permanently.
-        Some(Reason::Missing { kind, name }) if kind == "secret" && !name.starts_with(STORES_FOLDER) => {
+        Some(Reason::Missing { kind: ObjectKind::Secret, name }) if !name.starts_with(STORES_FOLDER) => {
             Rejection::not_found("the secret with the credential of store", &store.name)
         }
         _ => rejection,
@@ -151,7 +151,7 @@ pub(super) fn change_route(
     action: RouteAction,
 ) -> Result<Event, Rejection> {
     let existing = ctx.state.areas.stores.of(environment).routes.get(name);
-    let mut route = Route::clone(existing.ok_or_else(|| Rejection::not_found("route", name))?);
+    let mut route = Route::clone(existing.ok_or_else(|| Rejection::missing(ObjectKind::Route, name))?);
     let step = match action {
         RouteAction::Delete => RouteStep::Deleted,
         RouteAction::Pause => {
@@ -227,7 +227,7 @@ fn find_store<'a>(
     environment: &EnvironmentName,
     name: &IdentityName,
 ) -> Result<&'a Arc<Store>, Rejection> {
-    ctx.state.areas.stores.of(environment).stores.get(name).ok_or_else(|| Rejection::not_found("store", name))
+    ctx.state.areas.stores.of(environment).stores.get(name).ok_or_else(|| Rejection::missing(ObjectKind::Store, name))
 }
 
 fn check_not_removing(route: &Route) -> Result<(), Rejection> {

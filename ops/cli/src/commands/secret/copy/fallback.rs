@@ -1,7 +1,7 @@
 //! Moves and copies through a node of release 0.4.0, which has no `Transfers.Apply`. Only targets and permissions are checked first.
 
 use futures::{StreamExt, stream};
-use proto_client::{Client, v1};
+use proto_client::{Client, ObjectKind, v1};
 
 use crate::{
     commands::{bulk, expectation, location::Location, permissions::test_permissions, secret::batch_result},
@@ -63,7 +63,7 @@ async fn select(session: &Session, client: &Client, request: &v1::TransferReques
     let refusal = |exit: Exit, why: String| Failure::new(exit, "nothing was changed", why);
     if sources.is_empty() {
         return Err(
-            refusal(Exit::NotFound, format!("there is no secret at {from}")).caused_by(Cause::Missing("secret".to_owned()))
+            refusal(Exit::NotFound, format!("there is no secret at {from}")).caused_by(Cause::Missing(ObjectKind::Secret))
         );
     }
     let mut items = Vec::<Item>::new();
@@ -89,7 +89,7 @@ async fn select(session: &Session, client: &Client, request: &v1::TransferReques
     }
     if let Some((_, item)) = conflicts.first().filter(|_| !request.overwrite) {
         let failure = refusal(Exit::Conflict, format!("the target already has {}", item.to));
-        return Err(failure.caused_by(Cause::Existing("secret".to_owned())));
+        return Err(failure.caused_by(Cause::Existing(ObjectKind::Secret)));
     }
     items.extend(conflicts);
     items.sort_by(|left, right| left.1.to.cmp(&right.1.to));
