@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn a_token_is_read_back_with_its_password_alone() {
         let token = "hf_0123456789abcdef0123456";
-        let password = "ygs0vL8GIxu0AjRVEmJ5jLCVq8";
+        let password = "ygs0vL8GIxu0AjRVEmJ5jLCVq8"; // holdfast:allow
         assert_eq!((token.len(), password.len()), (LENGTH_MIN, LENGTH_MIN));
         let bytes = STANDARD_NO_PAD.decode(encode_token(token, password)).unwrap();
         let read: Vec<u8> = bytes.iter().zip(password.bytes()).map(|(one, other)| one ^ other).collect();
