@@ -14,7 +14,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::{
     Instant, LinearizerOption, RaftNetworkFactory, ReadPolicy,
-    alias::InstantOf,
     async_runtime::watch::WatchReceiver,
     errors::{ForwardToLeader, LinearizableReadError, RaftError},
     network::NetSnapshot,
@@ -40,7 +39,7 @@ use crate::{
     snapshot_file::SnapshotFile,
     state_machine::{StateMachine, encode_position},
     status::{self, ReplicaStatus},
-    transport::{Inbox, LostLog, grpc::GrpcTransport},
+    transport::{Inbox, LastAppend, LostLog, grpc::GrpcTransport},
     types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, Vote},
 };
 
@@ -67,8 +66,7 @@ struct Inner {
     lost_log: Arc<watch::Sender<Option<LostLog>>>,
     stalled: watch::Receiver<bool>,
     held: Arc<AtomicU64>,
-    /// When Raft loaded the stored vote. It dates that like a message from the leader.
-    vote_loaded: Option<InstantOf<TypeConfig>>,
+    last_append: Arc<LastAppend>,
     tasks: Mutex<JoinSet<()>>,
 }
 
@@ -145,8 +143,7 @@ impl Replica {
         let raft = Raft::new(id, settings, transport, log, state_machine).await;
         let raft = raft.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
         // Wait for Raft's initial metrics, which it publishes before it answers any request.
-        let vote_loaded = raft.with_raft_state(|state| state.vote_last_modified()).await;
-        let vote_loaded = vote_loaded.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
+        raft.with_raft_state(|_| ()).await.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
 
         let (role_sender, role) = watch::channel(role::from_metrics(&raft.server_metrics().borrow_watched()));
         let (snapshots, requests) = mpsc::channel(1);
@@ -175,7 +172,7 @@ impl Replica {
             lost_log,
             stalled,
             held,
-            vote_loaded,
+            last_append: Arc::default(),
             tasks,
         };
         Ok(Replica { inner: Arc::new(inner) })
@@ -336,16 +333,17 @@ impl Replica {
         status::from_metrics(&self.raft().metrics().borrow_watched())
     }
 
-    /// The time since a quorum last acknowledged this leader, or since this follower last heard from its leader. `None` if no
-    /// leader is known, none was heard since the start, or the node has stopped.
+    /// The time since a quorum last acknowledged this leader, or since this follower was last reached by its leader. `None` if no
+    /// leader is known, it has not reached this node since its start, or the node has stopped.
     pub async fn since_last_contact(&self) -> Option<Duration> {
         let status = self.status();
         if status.leader == Some(self.id()) {
             return if self.voters().len() == 1 { Some(Duration::ZERO) } else { status.quorum_acknowledged };
         }
-        status.leader?;
-        let last_contact = self.raft().with_raft_state(|state| state.vote_last_modified()).await;
-        last_contact.ok()?.filter(|instant| Some(*instant) != self.inner.vote_loaded).map(|instant| instant.elapsed())
+        // Raft also dates loading its vote, and a commit notice on this node's own connection, like a message from the leader.
+        let reached = self.inner.last_append.elapsed_from(status.leader?)?;
+        let accepted = self.raft().with_raft_state(|state| state.vote_last_modified()).await.ok()??;
+        Some(reached.max(accepted.elapsed()))
     }
 
     /// Waits until the status satisfies `predicate`, and returns it.
@@ -360,8 +358,16 @@ impl Replica {
     /// The receiving half, to which a transport delivers messages.
     #[must_use]
     pub fn inbox(&self) -> Inbox {
-        let Inner { id, machine, wal, lost_log, stalled, .. } = &*self.inner;
-        Inbox::new(*id, self.raft().clone(), Arc::clone(machine), wal.clone(), Arc::clone(lost_log), stalled.clone())
+        let Inner { id, machine, wal, lost_log, stalled, last_append, .. } = &*self.inner;
+        Inbox::new(
+            *id,
+            self.raft().clone(),
+            Arc::clone(machine),
+            wal.clone(),
+            Arc::clone(lost_log),
+            stalled.clone(),
+            Arc::clone(last_append),
+        )
     }
 
     /// Watches for the discovery that this node has lost log entries that it had acknowledged. It then rejects Raft requests, and

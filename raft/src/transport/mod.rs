@@ -6,9 +6,11 @@ mod ack_tracker;
 pub mod channel;
 mod coalesce;
 pub mod grpc;
+mod last_append;
 
 pub use ack_tracker::{AckTracker, LostLog};
 pub use coalesce::{AwaitedCommit, AwaitedCommits, Interest};
+pub(crate) use last_append::LastAppend;
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -45,6 +47,7 @@ pub struct Inbox {
     wal: Wal,
     lost_log: Arc<watch::Sender<Option<LostLog>>>,
     stalled: watch::Receiver<bool>,
+    last_append: Arc<LastAppend>,
 }
 
 impl Inbox {
@@ -55,8 +58,9 @@ impl Inbox {
         wal: Wal,
         lost_log: Arc<watch::Sender<Option<LostLog>>>,
         stalled: watch::Receiver<bool>,
+        last_append: Arc<LastAppend>,
     ) -> Inbox {
-        Inbox { id, raft, machine, wal, lost_log, stalled }
+        Inbox { id, raft, machine, wal, lost_log, stalled, last_append }
     }
 
     /// Keeps a node that has lost acknowledged entries from voting or acknowledging again.
@@ -89,6 +93,7 @@ impl Inbox {
     }
 
     pub(crate) async fn append(&self, request: AppendEntriesRequest<TypeConfig>) -> io::Result<AppendResult<TypeConfig>> {
+        self.last_append.record(&request.vote);
         let result = self.raft.append_entries(request).await.map_err(io::Error::other)?;
         // Raft answers a heartbeat without the disk, but health checks and membership guards take an answer to mean that the node can write.
         if result.is_ok() && *self.stalled.borrow() {
@@ -101,7 +106,8 @@ impl Inbox {
         &self,
         requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + 'static,
     ) -> BoxStream<'static, Result<AppendResult<TypeConfig>, Fatal<TypeConfig>>> {
-        self.raft.stream_append(requests).boxed()
+        let last_append = Arc::clone(&self.last_append);
+        self.raft.stream_append(requests.inspect(move |request| last_append.record(&request.vote))).boxed()
     }
 
     pub(crate) async fn current_vote(&self) -> io::Result<Vote> {

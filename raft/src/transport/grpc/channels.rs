@@ -1,6 +1,12 @@
 //! Connections to other nodes.
 
-use std::{collections::HashMap, io, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    io,
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -176,45 +182,49 @@ async fn connect_with_timeout(trust: &PeerTrust, dial: &dyn Dial, target: u64, a
     connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
+/// Connects to `address`. If that fails or is slow, also tries where the node has last connected from, or connects from meanwhile.
+/// Either may lead to another program, so only an authenticated connection ends the other attempt.
 async fn connect(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerConnection> {
-    let stream = dial_name_or_origin(trust, dial, target, address).await?;
-    let reached = stream.peer_addr();
-    let connected = authenticate(trust, stream, target).await;
-    // Another program may have taken over the address that DNS still returns.
-    match trust.origins().alternative(target, address).filter(|origin| connected.is_err() && Some(*origin) != reached) {
-        Some(origin) => match dial.dial(target, &origin.to_string()).await {
-            Ok(stream) => authenticate(trust, stream, target).await.or(connected),
-            Err(_) => connected,
-        },
-        None => connected,
-    }
-}
-
-/// Dials `address`. If that fails or is slow, also dials where the node has last connected from, or connects from meanwhile.
-async fn dial_name_or_origin(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerStream> {
     let origins = trust.origins();
+    let reached_by_name = OnceLock::new();
+    let by_name = async {
+        let stream = dial.dial(target, address).await?;
+        reached_by_name.get_or_init(|| stream.peer_addr());
+        authenticate(trust, stream, target).await
+    };
+    let reached_by_name = &reached_by_name;
+    let connect_to = |origin: SocketAddr| async move {
+        if reached_by_name.get() == Some(&Some(origin)) {
+            return None;
+        }
+        let stream = dial.dial(target, &origin.to_string()).await.ok()?;
+        // Behind a proxy or NAT, connections do not come from the node's own address.
+        authenticate(trust, stream, target).await.inspect_err(|_| origins.forget(target, origin.ip())).ok()
+    };
     let by_origin = async {
         time::sleep(NAME_HEAD_START).await;
         let mut origin = origins.next_alternative(target, address, None).await;
         loop {
             origin = tokio::select! {
-                Ok(stream) = dial.dial(target, &origin.to_string()) => return stream,
+                Some(connection) = connect_to(origin) => return connection,
                 next = origins.next_alternative(target, address, Some(origin)) => next,
             };
         }
     };
     let failure = tokio::select! {
         biased;
-        by_name = dial.dial(target, address) => match by_name {
-            Ok(stream) => return Ok(stream),
+        by_name = by_name => match by_name {
+            Ok(connection) => return Ok(connection),
             Err(error) => error,
         },
-        stream = by_origin => return Ok(stream),
+        connection = by_origin => return Ok(connection),
     };
     let Some(origin) = origins.alternative(target, address) else { return Err(failure) };
-    // The last origin may be as dead as the name's address, so the caller's next attempt must not wait for it long.
-    let by_origin = time::timeout(NAME_HEAD_START * 2, dial.dial(target, &origin.to_string())).await;
-    by_origin.ok().and_then(Result::ok).ok_or(failure)
+    // The last origin may be as dead as the name's address. A newer one ends the wait, so that the caller tries again.
+    tokio::select! {
+        connection = connect_to(origin) => connection.ok_or(failure),
+        _ = origins.next_alternative(target, address, Some(origin)) => Err(failure),
+    }
 }
 
 async fn authenticate(trust: &PeerTrust, stream: PeerStream, target: u64) -> io::Result<PeerConnection> {

@@ -22,6 +22,8 @@ struct Origin {
     address: IpAddr,
     /// When the member first connected from there.
     since: Instant,
+    /// Whether dialling it has failed to authenticate, since the member last connected from there.
+    is_wrong: bool,
     /// Addresses from which the member's identity was used at the same time.
     contested: Vec<IpAddr>,
 }
@@ -30,12 +32,12 @@ impl Origins {
     /// Records an authenticated connection of `member`.
     pub(super) fn record_connection(&self, member: u64, address: IpAddr, now: Instant) {
         self.0.send_if_modified(|origins| {
-            let contested = match origins.get(&member) {
-                Some(known) if known.address == address => return false,
+            let contested = match origins.get_mut(&member) {
+                Some(known) if known.address == address => return std::mem::take(&mut known.is_wrong),
                 Some(known) => known.contested.clone(),
                 None => Vec::new(),
             };
-            origins.insert(member, Origin { address, since: now, contested });
+            origins.insert(member, Origin { address, since: now, is_wrong: false, contested });
             true
         });
     }
@@ -52,12 +54,22 @@ impl Origins {
         });
     }
 
+    /// Stops using `address`, at which something else than `member` has answered.
+    pub(super) fn forget(&self, member: u64, address: IpAddr) {
+        self.0.send_if_modified(|origins| {
+            if let Some(known) = origins.get_mut(&member).filter(|known| known.address == address) {
+                known.is_wrong = true;
+            }
+            false
+        });
+    }
+
     /// Another place to look for `member`, whose address is `name` (`host:port`). An IP address has no alternative: a member that
     /// changes it announces that.
     pub(super) fn alternative(&self, member: u64, name: &str) -> Option<SocketAddr> {
         let port = name.rsplit_once(':').filter(|_| name.parse::<SocketAddr>().is_err())?.1.parse().ok()?;
         let origins = self.0.borrow();
-        let origin = origins.get(&member).filter(|origin| !origin.contested.contains(&origin.address))?;
+        let origin = origins.get(&member).filter(|origin| !origin.is_wrong && !origin.contested.contains(&origin.address))?;
         Some(SocketAddr::new(origin.address, port))
     }
 
@@ -97,6 +109,8 @@ mod tests {
         assert_eq!(origins.alternative(2, NAME), Some(SocketAddr::new(ip(9), 7200)));
         assert_eq!(origins.alternative(3, NAME), None);
         assert_eq!(origins.alternative(2, "10.0.0.1:7200"), None);
+        origins.forget(2, ip(9));
+        assert_eq!(origins.alternative(2, NAME), None);
     }
 
     #[test]

@@ -23,12 +23,12 @@ impl Engine {
     pub async fn monitor_serving(self: Arc<Self>, replica: Replica) {
         let confirmed = Notify::new();
         tokio::select! {
-            () = self.judge_regularly(&replica, &confirmed) => {}
+            () = self.evaluate_regularly(&replica, &confirmed) => {}
             () = self.confirm_regularly(&replica, &confirmed) => {}
         }
     }
 
-    async fn judge_regularly(&self, replica: &Replica, confirmed: &Notify) {
+    async fn evaluate_regularly(&self, replica: &Replica, confirmed: &Notify) {
         let serving = self.forwarder.serving();
         let silence_max = SILENCE_MIN.max(replica.config().election_max * ELECTION_TIMEOUTS);
         let started = Instant::now();
