@@ -210,7 +210,10 @@ async fn an_older_build_does_not_start_once_all_members_understood_more() {
             assert_never_stale(&cluster.client(Some(writes)).await, &cluster.client(Some(reads)).await).await;
         }
     }
-    until("level 18", async || recorded(&client, "level.raised").await == ["features 1", "features 7", "features 18"]).await;
+    let level = node_domain::operation::NEWEST_LEVEL;
+    let newest = format!("features {level}");
+    until("the newest level", async || recorded(&client, "level.raised").await == ["features 1", "features 7", newest.as_str()])
+        .await;
     until("all require proofs", async || (0..3).all(|node| requires_proofs(&cluster, node))).await;
     client.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
     let node = cluster.ready().await;
@@ -220,7 +223,7 @@ async fn an_older_build_does_not_start_once_all_members_understood_more() {
     cluster.start(node);
     assert_eq!(cluster.wait_ended(node, READY), Some(1), "the older build ends");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
-    assert!(log.contains("the cluster uses features of level 18") && log.contains("understands level 1"), "{log}");
+    assert!(log.contains(&format!("the cluster uses features of level {level}")) && log.contains("understands level 1"), "{log}");
     cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
     cluster.start(node);
     cluster.ready().await;

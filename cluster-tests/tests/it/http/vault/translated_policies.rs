@@ -286,7 +286,10 @@ async fn a_stored_policy_keeps_its_meaning_until_an_operator_confirms_the_upgrad
     desk.cluster.start_all();
     desk.cluster.ready().await;
     let recorded = |operation: &str| desk.says(&["audit", "query", "--operation", operation]);
-    until("the level has risen", async || recorded("level.raised").contains("level: 18")).await;
+    until("the level has risen", async || {
+        recorded("level.raised").contains(&format!("level: {}", node_domain::operation::NEWEST_LEVEL))
+    })
+    .await;
     let holder = Client::new(&desk.cluster, made["auth"]["client_token"].as_str().unwrap());
     let codes = async || {
         let write = holder.ask("POST", "secret/data/prod/db", json!({ "data": { "a": 1 } }), &[]).await;
