@@ -1,9 +1,10 @@
 # The agent as a sidecar (Kubernetes 1.29 or newer): the application starts once the files exist, and they follow every change.
 #
-# It needs the image of ops/deploy/container, the cluster's CA certificate in the ConfigMap holdfast-ca, and an issuer:
+# Replace both images: the agent is in the image of operate/kubernetes.md, and `orders` is your application.
+# It needs the cluster's CA certificate as ca.pem in the ConfigMap holdfast-ca, a policy `orders`, and an issuer:
 #   kubectl get --raw /openid/v1/jwks > jwks.json
 #   holdfast issuer put orders --url https://kubernetes.default.svc --audience holdfast --jwks-file jwks.json \
-#       --bound-claim sub=system:serviceaccount:shop:orders --policy orders --ttl 1h --max-ttl 1d
+#       --bound-claim sub=system:serviceaccount:shop:orders --policy orders --ttl 1h
 # --url is the `issuer` that `kubectl get --raw /.well-known/openid-configuration` shows.
 apiVersion: v1
 kind: ServiceAccount
@@ -48,7 +49,7 @@ spec:
         fsGroup: 10001
       initContainers:
         - name: holdfast-agent
-          image: holdfast
+          image: registry.example.com/holdfast:0.5.0
           command: [holdfast, agent, --config, /etc/holdfast-agent/agent.toml]
           restartPolicy: Always
           startupProbe:
