@@ -98,6 +98,8 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # A tainted or cordoned machine would count as an empty one, and keep a pod from sharing another.
+          nodeTaintsPolicy: Honor
           labelSelector: &nodes
             matchLabels:
               app.kubernetes.io/name: holdfast
