@@ -1,5 +1,11 @@
 # Settings of the chart. The manual: ops/docs/operate/kubernetes.md.
 
+# Replaces RELEASE, the release's name, in all names. It is meant for a subchart, and cannot change later.
+# fullnameOverride: holdfast
+
+# Helm refuses a change that would leave the cluster broken, and prints what to do instead. With this, it reads no pod, volume or Secret.
+# skipChecks: true
+
 # Nodes of the cluster: 3 survive the loss of one, 5 the loss of two. Each has a Secret called RELEASE-0, RELEASE-1 … with its part of the kit.
 nodes: 3
 
@@ -23,6 +29,7 @@ tls:
   publicSecretName: ""
 
 image:
+  # No image is published: name the one that you have built and pushed.
   repository: holdfast
   # The chart's appVersion, when left out.
   tag: ""

@@ -1,7 +1,12 @@
+{{/* What all names start with, RELEASE in the manual. The nodes' certificates contain it. */}}
+{{- define "holdfast.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
 {{/* What selects the pods of this release. */}}
 {{- define "holdfast.selector" -}}
 app.kubernetes.io/name: holdfast
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ include "holdfast.name" . }}
 {{- end }}
 
 {{- define "holdfast.labels" -}}
@@ -35,13 +40,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{/* What selects the read nodes. The name differs, so that the voters' Services and disruption budget leave them out. */}}
 {{- define "holdfast.readSelector" -}}
 app.kubernetes.io/name: holdfast-read
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ include "holdfast.name" . }}
 {{- end }}
 
 {{/* What selects all nodes, as the value of a label selector. */}}
 {{- define "holdfast.allNodes" -}}
 {{- if .Values.readNodes.enabled -}}
-matchLabels: { app.kubernetes.io/instance: {{ .Release.Name }} }
+matchLabels: { app.kubernetes.io/instance: {{ include "holdfast.name" . }} }
 matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [holdfast, holdfast-read] }]
 {{- else -}}
 matchLabels: {{- include "holdfast.selector" . | nindent 2 }}

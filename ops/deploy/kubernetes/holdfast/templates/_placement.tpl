@@ -2,7 +2,7 @@
 {{- define "holdfast.antiAffinity" -}}
 {{- $kept := "preferred" }}
 {{- if .Release.IsUpgrade }}
-{{- $kept = lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" "holdfast/anti-affinity" "preferred" }}
+{{- $kept = lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) | dig "metadata" "annotations" "holdfast/anti-affinity" "preferred" }}
 {{- end }}
 {{- .Values.antiAffinity | default $kept }}
 {{- end }}

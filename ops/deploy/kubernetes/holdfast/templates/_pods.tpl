@@ -1,7 +1,7 @@
 {{/* What all pods share. `helm upgrade --reuse-values` does not see the defaults of a newer chart, so every newer value may be absent. */}}
 
 {{- define "holdfast.serviceAccount" -}}
-{{ (.Values.serviceAccount).name | default (and (.Values.serviceAccount).create .Release.Name) | default "default" }}
+{{ (.Values.serviceAccount).name | default (and (.Values.serviceAccount).create (include "holdfast.name" .)) | default "default" }}
 {{- end }}
 
 {{/* The identity of the pods that open the seal. */}}
@@ -54,6 +54,6 @@ securityContext:
 
 {{/* Takes the context and the job's name. Jobs get no podAnnotations, because an injected sidecar would keep them from finishing. */}}
 {{- define "holdfast.jobLabels" -}}
-{{- $own := dict "app.kubernetes.io/name" (printf "holdfast-%s" (last .)) "app.kubernetes.io/instance" (first .).Release.Name -}}
+{{- $own := dict "app.kubernetes.io/name" (printf "holdfast-%s" (last .)) "app.kubernetes.io/instance" (include "holdfast.name" (first .)) -}}
 {{ (include "holdfast.podMetadata" (list (first .) (toYaml $own)) | fromYaml).labels | toYaml }}
 {{- end }}

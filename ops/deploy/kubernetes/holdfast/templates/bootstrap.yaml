@@ -1,6 +1,6 @@
 {{- if and (.Values.bootstrap).enabled (not .Values.maintenance) }}
 {{- if and .Values.bootstrap.kms .Values.sealKey }}{{ fail "bootstrap.kms needs sealKey=false" }}{{ end }}
-{{- $release := .Release.Name }}
+{{- $release := include "holdfast.name" . }}
 {{- $name := printf "%s-bootstrap" $release }}
 {{- $nodes := list }}
 {{- $first := list }}

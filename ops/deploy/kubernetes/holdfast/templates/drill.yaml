@@ -3,7 +3,7 @@
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-drill
+  name: {{ include "holdfast.name" . }}-drill
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   schedule: {{ .Values.drill.schedule | quote }}
@@ -27,7 +27,7 @@ spec:
               command: [holdfast, drill, --seal, /drill, --report, /scratch/drill.json, --report-to-cluster, --from]
               args: [{{ required "drill.schedule needs settings.backup.to" (index (include "holdfast.settings" . | fromJson) "backup.to") | quote }}]
               env:
-                - { name: HOLDFAST_ADDR, value: "https://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:7100" }
+                - { name: HOLDFAST_ADDR, value: "https://{{ include "holdfast.name" . }}.{{ .Release.Namespace }}.svc:7100" }
                 - { name: HOLDFAST_CA_FILE, value: /drill/ca.pem }
                 - { name: HOLDFAST_TOKEN_FILE, value: /drill/token }
                 - { name: HOME, value: /scratch }
@@ -52,7 +52,7 @@ spec:
           volumes:
             {{- with .Values.extraVolumes }}{{ toYaml . | nindent 12 }}{{ end }}
             - name: drill
-              secret: { secretName: {{ .Release.Name }}-drill, defaultMode: 0440 }
+              secret: { secretName: {{ include "holdfast.name" . }}-drill, defaultMode: 0440 }
             - name: scratch
               emptyDir: {}
 {{- end }}

@@ -2,7 +2,7 @@
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "holdfast.name" . }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
   {{- with .Values.ingress.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -19,7 +19,7 @@ spec:
     - host: {{ quote . }}
       http:
         paths:
-          - { path: /, pathType: Prefix, backend: { service: { name: {{ $.Release.Name }}, port: { name: https } } } }
+          - { path: /, pathType: Prefix, backend: { service: { name: {{ include "holdfast.name" $ }}, port: { name: https } } } }
     {{- else }}{{ fail "ingress.enabled needs ingress.hosts" }}
     {{- end }}
 {{- end }}

@@ -2,7 +2,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "holdfast.name" . }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   podSelector: {{- include "holdfast.allNodes" . | nindent 4 }}
@@ -16,14 +16,14 @@ spec:
     - ports: [{ port: clients }]
       from:
         - podSelector:
-            matchLabels: { app.kubernetes.io/name: holdfast-bootstrap, app.kubernetes.io/instance: {{ .Release.Name }} }
+            matchLabels: { app.kubernetes.io/name: holdfast-bootstrap, app.kubernetes.io/instance: {{ include "holdfast.name" . }} }
     {{- end }}
     {{- if .Values.drill.schedule }}
     # The drill reports its result to the nodes.
     - ports: [{ port: clients }]
       from:
         - podSelector:
-            matchLabels: { app.kubernetes.io/name: holdfast-drill, app.kubernetes.io/instance: {{ .Release.Name }} }
+            matchLabels: { app.kubernetes.io/name: holdfast-drill, app.kubernetes.io/instance: {{ include "holdfast.name" . }} }
     {{- end }}
     - ports: [{ port: clients }]
       {{- with .Values.reach.clients }}

@@ -2,11 +2,11 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "holdfast.name" . }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
   annotations: { holdfast/anti-affinity: {{ include "holdfast.antiAffinity" . }} }
 spec:
-  serviceName: {{ .Release.Name }}-nodes
+  serviceName: {{ include "holdfast.name" . }}-nodes
   replicas: {{ .Values.nodes }}
   # A majority has to run before the first node is ready.
   podManagementPolicy: Parallel
@@ -147,7 +147,7 @@ spec:
             defaultMode: 0440
             sources:
               {{- range $at := until (int .Values.nodes) }}
-              {{- $name := printf "%s-%d" $.Release.Name $at }}
+              {{- $name := printf "%s-%d" (include "holdfast.name" $) $at }}
               - secret:
                   name: {{ $name }}
                   items:
@@ -164,7 +164,7 @@ spec:
             defaultMode: 0440
             sources:
               {{- range $at := until (int .Values.nodes) }}
-              {{- $name := printf "%s-%d" $.Release.Name $at }}
+              {{- $name := printf "%s-%d" (include "holdfast.name" $) $at }}
               - secret:
                   name: {{ $name }}-first
                   optional: true

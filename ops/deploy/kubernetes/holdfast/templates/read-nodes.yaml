@@ -7,7 +7,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-read
+  name: {{ include "holdfast.name" . }}-read
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   {{- if not $scales }}
@@ -91,7 +91,7 @@ spec:
           emptyDir: { sizeLimit: {{ $read.storageSize }} }
         - name: settings
           secret:
-            secretName: {{ .Release.Name }}-read
+            secretName: {{ include "holdfast.name" . }}-read
             defaultMode: 0440
             items:
               - { key: holdfast.toml, path: holdfast.toml }
@@ -107,7 +107,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-read
+  name: {{ include "holdfast.name" . }}-read
   labels: {{- include "holdfast.labels" . | nindent 4 }}
   {{- with .Values.serviceAnnotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -121,10 +121,10 @@ spec:
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
-  name: {{ .Release.Name }}-read
+  name: {{ include "holdfast.name" . }}-read
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
-  scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: {{ .Release.Name }}-read }
+  scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: {{ include "holdfast.name" . }}-read }
   minReplicas: {{ $read.min }}
   maxReplicas: {{ $read.max }}
   metrics:

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "holdfast.name" . }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
   {{- with .Values.serviceAnnotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -17,7 +17,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ include "holdfast.name" . }}-nodes
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   clusterIP: None
