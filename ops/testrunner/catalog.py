@@ -102,6 +102,7 @@ OPTIONAL: list[Suite] = [
     journeys("drills", "test_installation.py::*killed_again*", "test_one_address.py", "test_total_loss.py", variables=LONG_FORM),
     Nextest("mysql", ["mysql8"], slots=2, needs=["mysql"]),
     Nextest("kubernetes", ["kube_apiserver"], needs=["kubernetes"]),
+    Pytest("kubernetes", "cluster-tests/kubelets", together=True, needs=["kubelet"], slots=PROCESSORS, exclusive=True),
     Pytest("chart", "cluster-tests/kubernetes", needs=["helm"]),
     Pytest("witness", E2E, ["test_witnesses.py"], needs=["litewitness"]),
     Script("terraform", f"{DRILLS}/terraform.sh"),

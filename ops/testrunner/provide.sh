@@ -41,9 +41,9 @@ while [ "$1" != -- ]; do
                 export "$variable=$folder/bin"
             fi
             ;;
-        helm)
-            for tool in kubernetes helm; do
-                install $tool "the Helm chart; it needs micromamba"
+        helm | kubelet)
+            for tool in "${1/helm/kubernetes}" helm; do
+                install "$tool" "the Helm chart; it needs micromamba"
                 PATH=$folder/bin:$PATH
             done
             ;;

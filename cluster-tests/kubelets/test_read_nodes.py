@@ -1,0 +1,41 @@
+"""The real autoscaler adds and removes read nodes by their CPU use."""
+
+from client_pod import start_client
+from release import Release
+from testkit import Guide, until
+
+READ_NODES = "-l app.kubernetes.io/name=holdfast-read"
+# One connection for many reads, so that the node works harder than the client.
+LOAD = """while true; do
+    curl --silent --cacert $HOLDFAST_CA_FILE --header "Authorization: Bearer $(< $HOLDFAST_TOKEN_FILE)" --parallel \\
+        "$HOLDFAST_ADDR/api/v1/environments/production/secrets/app/db#[1-200]" > /dev/null
+done"""
+# The chart waits ten minutes before it removes a pod.
+SOONER = '{"spec": {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 15}}}}'
+
+
+def test_read_nodes_follow_the_load_and_never_vote(release: Release) -> None:
+    def measured_percent() -> int | None:
+        metrics = release.get("hpa")["holdfast-read"]["status"].get("currentMetrics") or [{}]
+        return metrics[0].get("resource", {}).get("current", {}).get("averageUtilization")
+
+    def read_members() -> int:
+        return sum(member["read_node"] for member in release.members())
+
+    release.install({"readNodes": {"max": 2, "cpuPercent": 15}})
+    release.keep_the_kit()
+    release.sh(Guide("operate/read-nodes.md", {"read.secrets.example.com": "holdfast-read.holdfast.svc"}).blocks()[0])
+    release.follow("Scale read nodes by load")
+    release.await_ready(1, READ_NODES)
+    until("the autoscaler sees an idle node", lambda: measured_percent() in range(15), 180, 1)
+    assert len(release.get(f"pods {READ_NODES}")) == 1
+
+    start_client(release, "holdfast-read", LOAD)
+    release.await_ready(2, READ_NODES)
+    assert read_members() == 2
+    assert release.voters() == [1, 2, 3]
+    assert "kept" in release.sh("kubectl -n holdfast exec client -- holdfast get app/db -o raw")
+
+    release.sh(f"kubectl -n holdfast delete pod client; kubectl -n holdfast patch hpa holdfast-read -p '{SOONER}'")
+    release.await_ready(1, READ_NODES)
+    until("the stopped node has left the cluster", lambda: read_members() == 1, pause=1)
