@@ -111,6 +111,11 @@ def test_a_subchart_has_its_own_name_beside_another_release(release: Release) ->
 
 def test_two_nodes_share_a_machine_if_the_third_is_tainted_and_the_notes_say_so(release: Release) -> None:
     release.sh("kubectl taint node machine3 node-role.kubernetes.io/control-plane:NoSchedule")
-    assert "Two voters may share a machine" in release.start_install("--wait --wait-for-jobs")
+    release.start_install("--set antiAffinity=required")
+    release.await_ready(2)
+    notes = release.upgrade("--set antiAffinity=preferred")
+    assert "Two voters may share a machine" in notes
+    release.sh(commands_in(notes.partition("Delete all the pods")[2]))
+    release.await_ready(3)
     assert re.search(r"holdfast-\d and holdfast-\d shared machine[12]", release.upgrade())
     until("health shows the machines' zones", lambda: "holds 2 of 3 votes" in release.health(), pause=1)
