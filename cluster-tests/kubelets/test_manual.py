@@ -59,7 +59,7 @@ def test_the_job_sets_up_a_restricted_namespace_once_and_keeps_no_access(release
         if grep -F "$(field holdfast-admin password)" job.log; then false; fi""")
     account = "system:serviceaccount:holdfast:holdfast-bootstrap"
     assert release.kubernetes.run(f"kubectl -n holdfast auth can-i get secret/holdfast-0 --as {account}").stdout == "no\n"
-    assert "revoked tokens: 1" in (release.folder / "job.log").read_text()
+    assert re.search(r"revoked the token in use.*\n +access of token \w+ of root", (release.folder / "job.log").read_text())
     assert "root-token" not in release.sh(r"field holdfast-kit 'kit\.tgz' | tar tz")
 
     # Other values give another Job.
