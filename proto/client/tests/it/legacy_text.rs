@@ -76,7 +76,7 @@ fn other_messages_become_their_reasons() {
     let busy = "this node or the identity provider is too busy to verify the login; try again. The node's log has the cause";
     assert_eq!(recovered(Code::Unavailable, "", busy), "login-overload");
     let unscheduled = "rotation schedule for db/a does not exist";
-    assert_eq!(recovered(Code::NotFound, "", unscheduled), "missing rotation-schedule-for db/a");
+    assert_eq!(recovered(Code::NotFound, "", unscheduled), "missing rotation-schedule db/a");
 }
 
 #[test]

@@ -137,7 +137,8 @@ fn each_look_and_each_change_needs_its_own_capability() {
             .then_is_done();
         let asked = given([granted("ana", capability, "*"), granted("bob", others, "*"), added("a", 1)]).when("bob", request());
         let rejection = asked.rejection();
-        assert!(rejection.is_denial() && rejection.to_string().starts_with(&format!("bob may not {capability} ")), "{rejection}");
+        let denied = rejection.denied_access().map(|access| format!("{} {}", access.principal, access.capability));
+        assert_eq!(denied, Some(format!("bob {capability}")), "{rejection}");
     }
 }
 

@@ -6,12 +6,12 @@ use node_domain::areas::break_glass::Signature;
 
 #[test]
 fn a_request_needs_two_approvals_and_is_activated_once() {
-    let world = pending().when("ana", activate()).then_fails_with("is at pending, not approved");
-    let world = world.and(by("ben", approve())).when("ana", activate()).then_fails_with("is at pending");
+    let world = pending().when("ana", activate()).then_fails_with("is pending, but must be approved");
+    let world = world.and(by("ben", approve())).when("ana", activate()).then_fails_with("is pending, but");
     let world = world.and(by("cat", approve())).when("ben", activate()).then_fails_with("only the requester can");
     let world = world.and(by("ana", activate()));
     assert_eq!(alerts(&world), ["requested", "approved by ben", "approved by cat", "activated"]);
-    world.when("ana", activate()).then_fails_with("is at active, not approved");
+    world.when("ana", activate()).then_fails_with("is active, but must be approved");
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn an_approval_lapses_when_its_approver_leaves() {
 fn one_denial_or_a_withdrawal_is_final() {
     for (who, step, state) in [("dan", deny(), "denied"), ("ana", withdraw(), "withdrawn")] {
         let world = pending().and(by("ben", approve())).and(by("cat", approve())).and(by(who, step));
-        world.when("ana", activate()).then_fails_with(&format!("is at {state}"));
+        world.when("ana", activate()).then_fails_with(&format!("is {state}, but"));
     }
 }
 

@@ -82,13 +82,13 @@ fn a_value_that_the_requester_wrote_under_the_grant_does_not_prevent_the_rotatio
 
 #[test]
 fn another_person_signs_off_the_review_after_the_end() {
-    let world = active().when("ben", review()).then_fails_with("is at active, not ended");
+    let world = active().when("ben", review()).then_fails_with("is active, but must be ended");
     let world = world.and(by("ana", end())).when("ana", review()).then_fails_with("a person other than the requester must");
     let empty = on_newest(|id| BreakGlassCommand::Review { id, notes: " ".into() });
     let world = world.when("ben", empty).then_fails_with("a review needs notes");
     let world = world.and(granted("aud", "audit", "*")).when("aud", review()).then_fails_with("only the profile's reviewers");
     let world = world.and(by("ben", review()));
-    assert_eq!(status(&world.when("cat", review()).then_fails_with("is at reviewed")), Status::Reviewed);
+    assert_eq!(status(&world.when("cat", review()).then_fails_with("is reviewed, but")), Status::Reviewed);
 }
 
 #[test]

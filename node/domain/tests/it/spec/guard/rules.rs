@@ -118,7 +118,7 @@ fn a_longest_validity_is_held_against_what_the_type_or_the_caller_says() {
             Command::Put { environment, path, sealed, expect: None, about, patch: false }
         })
     };
-    let told = "rule short refuses the value of a in production: a version may be valid for 86400000 ms at most";
+    let told = "rule short refuses the value of a in production: a version may be valid for 1d at most";
     given([done(put_rule(short))])
         .when("root", put_checked("production", "a", 1, None))
         .then_refuses(told)
