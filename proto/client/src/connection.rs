@@ -32,6 +32,7 @@ use tower::{BoxError, Service};
 
 use crate::{
     dns::Names,
+    error_text::NOT_IN_SYSTEM_STORE,
     link_speed::LinkSpeed,
     ping_timeout::PingTimeout,
     proxy::{Proxy, with_fallback},
@@ -162,7 +163,7 @@ impl TlsDialer {
         let stream = match timeout_at(deadline, self.tls.connect(self.name.clone(), stream)).await {
             Err(_) => return Err(RouteError(timeout_error().into())),
             Ok(Err(error)) if self.uses_system_roots && is_unknown_issuer(&error) => {
-                return Err(RouteError("the server's certificate is not signed by a CA in the system's trust store".into()));
+                return Err(RouteError(NOT_IN_SYSTEM_STORE.into()));
             }
             Ok(connected) => connected.map_err(|error| RouteError(error.into()))?,
         };

@@ -22,6 +22,7 @@ impl TransportFailure {
     pub fn of(cause: &dyn Error, endpoint: &str) -> TransportFailure {
         let is_unknown_ca = match find_no_route(cause) {
             Some(no_route) => no_route.is_unknown_ca,
+            None if error_chain(cause).contains(NOT_IN_SYSTEM_STORE) => true,
             None => !endpoint.starts_with("http://") && find_cause(cause).is_some_and(|(patterns, _)| patterns == UNKNOWN_CA),
         };
         if is_unknown_ca {
@@ -33,6 +34,9 @@ impl TransportFailure {
         }
     }
 }
+
+/// What a connection reports instead of rustls's error if no CA file was given. It reaches callers inside the errors of other libraries.
+pub(crate) const NOT_IN_SYSTEM_STORE: &str = "the server's certificate is not signed by a CA in the system's trust store";
 
 /// How rustls reports an unknown CA. The CA of another kit has the same name, so its signature is what fails.
 const UNKNOWN_CA: &[&str] = &["unknownissuer", "badsignature"];
