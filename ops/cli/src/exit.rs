@@ -4,7 +4,7 @@ pub(crate) mod cause;
 
 use std::{fmt, io};
 
-use proto_client::{ClientError, CloudLoginError, ConfigError, IdentityError, Reason};
+use proto_client::{ClientError, CloudLoginError, ConfigError, ErrorDetails, IdentityError, Reason, v1};
 use tonic::Code;
 
 pub(crate) use self::cause::Cause;
@@ -253,8 +253,9 @@ impl Failure {
 }
 
 /// Converts the error of one batch item into a failure.
-pub(crate) fn item_failure(what: &str, code: i32, message: &str) -> Failure {
-    Failure::new(Exit::from_code(Code::from(code)), format!("cannot {what}"), message)
+pub(crate) fn item_failure(what: &str, refusal: &v1::Refusal) -> Failure {
+    let failure = Failure::new(Exit::from_code(Code::from(refusal.code)), format!("cannot {what}"), &refusal.message);
+    Failure { reason: ErrorDetails::from_refusal(refusal).reason().map(Box::new), ..failure }
 }
 
 #[cfg(test)]

@@ -60,7 +60,7 @@ pub(super) async fn read(
     let results = response.context(|| "read the secrets".to_owned())?.results;
     let values = items.iter().zip(results).map(|(item, result)| match result {
         Ok(found) => Ok(Plain::from(found.value)),
-        Err(refusal) => Err(exit::item_failure(&format!("read {}", item.path), refusal.code, &refusal.message)),
+        Err(refusal) => Err(exit::item_failure(&format!("read {}", item.path), &refusal)),
     });
     Ok(values.collect())
 }

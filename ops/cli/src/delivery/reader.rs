@@ -176,7 +176,7 @@ impl Reader {
 
     fn entry(&self, id: &SecretId) -> Result<&Entry, Failure> {
         self.snapshot.secrets.get(id).ok_or_else(|| match self.refusals.get(id) {
-            Some(refusal) => exit::item_failure(&format!("read {}", id.path), refusal.code, &refusal.message),
+            Some(refusal) => exit::item_failure(&format!("read {}", id.path), refusal),
             None => not_cached(&id.path),
         })
     }

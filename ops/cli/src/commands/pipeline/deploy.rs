@@ -170,7 +170,7 @@ async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failur
         match result {
             Ok(found) => item.old = Some((found.version.unwrap_or_default().version, found.value.into())),
             Err(refusal) => {
-                let failure = exit::item_failure(&format!("deploy {}", item.path), refusal.code, &refusal.message);
+                let failure = exit::item_failure(&format!("deploy {}", item.path), &refusal);
                 // These errors mean that the secret is missing or deleted. If it exists after all, the transaction's `Absent`
                 // precondition prevents overwriting it.
                 if ![Exit::NotFound, Exit::Conflict].contains(&failure.exit) {

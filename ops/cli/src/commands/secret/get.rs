@@ -225,7 +225,7 @@ async fn read_many(
     let response = client.secrets().read_all(environment, &items, |_| ()).await.context(|| "read the secrets".to_owned())?;
     let results = paths.iter().zip(response.results).map(|(path, result)| match result {
         Ok(found) => Ok(FetchedSecret::new(environment, path, found)),
-        Err(refusal) => Err(exit::item_failure(&format!("read {path}"), refusal.code, &refusal.message)),
+        Err(refusal) => Err(exit::item_failure(&format!("read {path}"), &refusal)),
     });
     Ok(results.collect())
 }
@@ -404,7 +404,8 @@ mod tests {
 
     #[test]
     fn some_done_and_some_not_is_partial() {
-        let failed = || vec![exit::item_failure("read a", 5, "nothing at a")];
+        let refusal = v1::Refusal { code: 5, message: "nothing at a".to_owned(), ..Default::default() };
+        let failed = || vec![exit::item_failure("read a", &refusal)];
         assert_eq!(batch_result("read", 1, 2, failed()).unwrap_err().exit, Exit::Partial);
         assert_eq!(batch_result("read", 0, 1, failed()).unwrap_err().exit, Exit::NotFound);
         assert!(batch_result("read", 2, 2, Vec::new()).is_ok());
