@@ -27,7 +27,8 @@ replace() {
         return 0
     fi
     echo "deleting $1, which has the earlier values and is not ready"
-    api "$path" --request DELETE --json "$(jq '{preconditions: {uid: .metadata.uid}}' <<< "$pod")" > /dev/null
+    # Kubernetes refuses this if the pod has changed since it was read, as by becoming ready.
+    api "$path" --request DELETE --json "$(jq '{preconditions: (.metadata | {uid, resourceVersion})}' <<< "$pod")" > /dev/null
     return 1
 }
 
