@@ -85,11 +85,16 @@ def test_a_second_install_continues_with_the_old_data_or_says_what_is_left_over(
     release.install({"nodes": 1})
     release.sh(uninstall + install)
     release.assert_has_the_secret()
-    for deleted, left_over in (("pvc", "delete secret holdfast-0"), ("secrets", "delete pvc data-holdfast-0")):
-        release.sh(f"{uninstall}kubectl -n holdfast delete {deleted} --all")
-        commands = commands_in(release.refusal(install))
-        assert left_over in commands
-        release.sh(commands + install)
+
+    release.sh(f"{uninstall}kubectl -n holdfast delete pvc --all")
+    commands = commands_in(release.refusal(install))
+    assert "delete secret holdfast-0" in commands
+    release.sh(commands + install)
+
+    release.sh(f"{uninstall}kubectl -n holdfast delete secrets --all")
+    commands = commands_in(release.start_install("--set nodes=1").partition("volumes of an earlier install")[2])
+    assert "delete pvc data-holdfast-0" in commands
+    release.sh(uninstall + commands + install)
 
 
 def test_a_subchart_has_its_own_name_beside_another_release(release: Release) -> None:
@@ -117,5 +122,5 @@ def test_two_nodes_share_a_machine_if_the_third_is_tainted_and_the_notes_say_so(
     assert "Two voters may share a machine" in notes
     release.sh(commands_in(notes.partition("Delete all the pods")[2]))
     release.await_ready(3)
-    assert re.search(r"holdfast-\d and holdfast-\d shared machine[12]", release.upgrade())
+    until("health names the shared machine", lambda: "share a Kubernetes node" in release.health(), pause=1)
     until("health shows the machines' zones", lambda: "holds 2 of 3 votes" in release.health(), pause=1)

@@ -13,39 +13,29 @@
 {{- end }}
 {{- end }}
 
-{{/* `helm uninstall` keeps the volumes and the Secrets. A second install works with both, or with neither. */}}
+{{/* `helm uninstall` keeps the volumes and the Secrets. The Secrets alone start no node. NOTES.txt warns of the volumes alone. */}}
 {{- define "holdfast.checkLeftovers" }}
-{{- $volumes := list }}
 {{- $secrets := list }}
-{{- $hasVolume := false }}
-{{- $hasNodeSecret := false }}
 {{- $hasFirstFiles := false }}
 {{- range $at := until 9 }}
 {{- $pod := printf "%s-%d" $.name $at }}
-{{- with lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s" $pod) }}
-{{- $hasVolume = true }}
-{{- /* A claim that the user has prepared lacks the labels of the StatefulSet. */}}
-{{- if eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) "holdfast" }}{{ $volumes = append $volumes .metadata.name }}{{ end }}
-{{- end }}
-{{- if lookup "v1" "Secret" $.namespace $pod }}{{ $hasNodeSecret = true }}{{ $secrets = append $secrets $pod }}{{ end }}
+{{- if lookup "v1" "Secret" $.namespace $pod }}{{ $secrets = append $secrets $pod }}{{ end }}
 {{- if lookup "v1" "Secret" $.namespace (printf "%s-first" $pod) }}{{ $hasFirstFiles = true }}{{ end }}
 {{- end }}
 {{- range list (printf "%s-kit" .name) (printf "%s-admin" .name) }}
 {{- if lookup "v1" "Secret" $.namespace . }}{{ $secrets = append $secrets . }}{{ end }}
 {{- end }}
-{{- if and (.root.Values.bootstrap).enabled (not .root.Values.maintenance) (not $hasFirstFiles) }}
-{{- if and $secrets (not $hasVolume) }}
+{{- if and $secrets (not $hasFirstFiles) }}
+{{- $hasVolume := false }}
+{{- range $at := until 9 }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s-%d" $.name $at) }}{{ $hasVolume = true }}{{ end }}
+{{- end }}
+{{- if not $hasVolume }}
 {{- fail (join "\n" (list
   "the Secrets of an earlier cluster exist, but its volumes do not, so no node could start."
   "To get its data back, follow operate/kubernetes.md#restore-a-lost-cluster. Its backups need the seal in these Secrets, so copy them first."
   "To start an empty cluster, delete them and install again:"
   (printf "  %s delete secret %s" .kubectl (join " " $secrets)))) }}
-{{- else if and $volumes (not $hasNodeSecret) }}
-{{- fail (join "\n" (list
-  "the volumes of an earlier install exist, but the nodes' Secrets do not, and new keys cannot decrypt old data."
-  "To keep the data, create the Secrets from your kit: operate/kubernetes.md#install-with-your-own-kit"
-  "To discard it and start an empty cluster, delete the volumes and install again:"
-  (printf "  %s delete pvc %s" .kubectl (join " " $volumes)))) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -56,9 +46,10 @@
 {{- $volumes := list }}
 {{- range $at := untilStep $nodes (int (dig "spec" "replicas" 9 .live)) 1 }}
 {{- $pod := printf "%s-%d" $.name $at }}
-{{- $volume := lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s" $pod) }}
-{{- if and $volume (not (include "holdfast.isRemoved" $volume)) (lookup "v1" "Secret" $.namespace $pod) }}
-{{- $volumes = append $volumes $volume.metadata.name }}
+{{- if lookup "v1" "Secret" $.namespace $pod }}
+{{- with lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s" $pod) }}
+{{- if not (include "holdfast.isRemoved" .) }}{{ $volumes = append $volumes .metadata.name }}{{ end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if $volumes }}
@@ -73,13 +64,16 @@
 
 {{/* Every pod mounts the Secrets of all nodes, so none could restart while one is missing. */}}
 {{- define "holdfast.checkMoreNodes" }}
-{{- if lookup "v1" "Secret" .namespace (printf "%s-0" .name) }}
 {{- range $at := untilStep (int .live.spec.replicas) (int .root.Values.nodes) 1 }}
 {{- $pod := printf "%s-%d" $.name $at }}
+{{- if lookup "v1" "Secret" $.namespace $pod }}
+{{- /* A new node has its first files, so adding one needs no access to volumes. */}}
+{{- if not (lookup "v1" "Secret" $.namespace (printf "%s-first" $pod)) }}
 {{- if include "holdfast.isRemoved" (lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s" $pod)) }}
 {{- fail (printf "%s would start on the volume of a removed member. Delete it, and repeat this command:\n  %s delete pvc data-%s" $pod $.kubectl $pod) }}
 {{- end }}
-{{- if not (lookup "v1" "Secret" $.namespace $pod) }}
+{{- end }}
+{{- else if include "holdfast.isUnmanaged" (lookup "v1" "Secret" $.namespace (printf "%s-0" $.name)) }}
 {{- $host := printf "%s.%s-nodes.%s.svc" $pod $.name $.namespace }}
 {{- fail (join "\n" (list
   (printf "nodes=%d needs the Secret %s, and no pod could start without it." (int $.root.Values.nodes) $pod)
@@ -91,7 +85,6 @@
 {{- end }}
 {{- end }}
 {{- end }}
-{{- end }}
 
 {{/* Kubernetes forbids any change to the volume template of a StatefulSet, and does not say what to do instead. */}}
 {{- define "holdfast.checkStorage" }}
@@ -100,7 +93,8 @@
 {{- $before := float64 (include "holdfast.bytes" $claim.resources.requests.storage) }}
 {{- $after := float64 (include "holdfast.bytes" $size) }}
 {{- $class := $claim.storageClassName | default "" }}
-{{- if ne $class (.root.Values.storage.class | default "") }}
+{{- /* Without the value, an admission controller may have set the class. */}}
+{{- if ne $class (.root.Values.storage.class | default $class) }}
 {{- fail (printf "the class of existing volumes cannot change. Set storage.class=%q" $class) }}
 {{- else if lt $after $before }}
 {{- fail (printf "volumes cannot shrink. Set storage.size=%s" $claim.resources.requests.storage) }}
@@ -118,6 +112,11 @@
 {{/* Takes a PersistentVolumeClaim. Empty, unless the user has marked it. */}}
 {{- define "holdfast.isRemoved" -}}
 {{ dig "metadata" "annotations" "holdfast/removed" "" . }}
+{{- end }}
+
+{{/* Takes a Secret. Empty if it is missing, or comes from a chart or controller, which may create the next one with this upgrade. */}}
+{{- define "holdfast.isUnmanaged" -}}
+{{- if and . (not .metadata.ownerReferences) (not (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .)) }}true{{ end }}
 {{- end }}
 
 {{/* Takes a quantity such as 1.5Gi, which Kubernetes stores as 1536Mi. */}}

@@ -1,34 +1,51 @@
-{{/* What the voters' pods did before this upgrade. An install and `helm template` see none. */}}
+{{/*
+What the voters' pods did before this upgrade. An install and `helm template` see none.
+Helm fails if it may not read an object, and it needs no access to pods otherwise. So this relies on the StatefulSet where it can.
+*/}}
 
-{{/* The pods, as a JSON list. */}}
-{{- define "holdfast.livePods" -}}
-{{- $pods := list }}
+{{/* The status of the StatefulSet, as JSON. */}}
+{{- define "holdfast.liveStatus" -}}
+{{- $status := dict }}
 {{- if and .Release.IsUpgrade (not .Values.skipChecks) }}
-{{- range $at := until (int .Values.nodes) }}
-{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "holdfast.name" $) $at) }}{{ $pods = append $pods . }}{{ end }}
+{{- $status = lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) | dig "status" dict }}
+{{- end }}
+{{- toJson $status }}
+{{- end }}
+
+{{/* The names of all pods, highest first, as a JSON list, if no majority of them is ready. */}}
+{{- define "holdfast.podsWithoutMajority" -}}
+{{- $status := include "holdfast.liveStatus" . | fromJson }}
+{{- $pods := list }}
+{{- if le (mul 2 (int $status.readyReplicas)) (int $status.replicas) }}
+{{- range $at := until (int (min (int $status.replicas) .Values.nodes)) }}
+{{- $pods = prepend $pods (printf "%s-%d" (include "holdfast.name" $) $at) }}
 {{- end }}
 {{- end }}
 {{- toJson $pods }}
 {{- end }}
 
 {{/*
-The names of the pods that run no server, as a JSON list, if they leave no majority. A rolling update replaces one pod and waits until
-that is ready, which needs a majority. So it would never reach the others.
+The pods for the Job of stuck-pods.yaml, as a JSON list: those that run no server, if they leave no majority. A rolling update replaces
+one pod and waits until that is ready, which needs a majority. So it would never reach the others.
 */}}
 {{- define "holdfast.stuckPods" -}}
 {{- $stuck := list }}
-{{- range include "holdfast.livePods" . | fromJsonArray }}
+{{- if include "holdfast.replacesStuckPods" . }}
+{{- range $name := include "holdfast.podsWithoutMajority" . | fromJsonArray }}
+{{- with lookup "v1" "Pod" $.Release.Namespace $name }}
 {{- $isRunning := false }}
 {{- range .status.containerStatuses }}
 {{- /* A server that exits at once runs now and then, but is never ready. */}}
 {{- if and (eq .name "holdfast") (hasKey .state "running") (or .ready (not .restartCount)) }}{{ $isRunning = true }}{{ end }}
 {{- end }}
-{{- if not $isRunning }}{{ $stuck = prepend $stuck .metadata.name }}{{ end }}
+{{- if not $isRunning }}{{ $stuck = append $stuck $name }}{{ end }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- toJson (ternary $stuck list (ge (mul 2 (len $stuck)) (int .Values.nodes))) }}
 {{- end }}
 
-{{/* Not empty if the Job of stuck-pods.yaml replaces them. Without `bootstrap`, the user may lack the permission to create its Role. */}}
+{{/* Not empty if the Job of stuck-pods.yaml may run. Without `bootstrap`, the user may lack the permission to create its Role. */}}
 {{- define "holdfast.replacesStuckPods" -}}
 {{- $strategy := .Values.updateStrategy | default dict }}
 {{- $isRolling := and (ne ($strategy.type | default "") "OnDelete") (not ($strategy.rollingUpdate).partition) }}

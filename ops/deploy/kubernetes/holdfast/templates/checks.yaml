@@ -5,8 +5,11 @@
 {{- $context := dict "root" . "name" $name "live" $live "namespace" .Release.Namespace "kubectl" (printf "kubectl -n %s" .Release.Namespace) }}
 {{- if .Release.IsUpgrade }}{{ include "holdfast.checkName" $context }}{{ end }}
 {{- if not $live }}
-{{- include "holdfast.checkLeftovers" $context }}
+{{- /* Helm fails if it may not read an object. An account that installs without `bootstrap` may have no access to volumes or Secrets. */}}
+{{- if (.Values.bootstrap).enabled }}
+{{- if not .Values.maintenance }}{{ include "holdfast.checkLeftovers" $context }}{{ end }}
 {{- include "holdfast.checkFewerNodes" $context }}
+{{- end }}
 {{- else if .Release.IsUpgrade }}
 {{- include "holdfast.checkFewerNodes" $context }}
 {{- include "holdfast.checkMoreNodes" $context }}

@@ -1,5 +1,5 @@
 {{- $pods := include "holdfast.stuckPods" . | fromJsonArray }}
-{{- if and $pods (include "holdfast.replacesStuckPods" .) }}
+{{- if $pods }}
 {{- $release := include "holdfast.name" . }}
 {{- $name := printf "%s-replace" $release }}
 apiVersion: v1
