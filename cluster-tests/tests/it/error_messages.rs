@@ -1,10 +1,10 @@
-//! What people read when something is refused: why, in plain English, and what to do next; with the exit code that fits.
+//! Error messages of the CLI give the reason in plain English and say what to do next, with the appropriate exit code.
 
 use crate::command_line::Desk;
 use std::path::PathBuf;
 
-/// Words of libraries and of the system, which say nothing to the people who read them.
-const FOREIGN: [&str; 16] = [
+/// Jargon from libraries and the operating system, which must not appear in messages for users.
+const JARGON: [&str; 16] = [
     "os error",
     "invalid digit",
     "transport error",
@@ -23,25 +23,25 @@ const FOREIGN: [&str; 16] = [
     "status:",
 ];
 
-/// One thing that goes wrong: the arguments, the exit code, and pieces of what has to be said.
-type Wrong<'a> = (&'a [&'a str], i32, &'a [&'a str]);
+/// A failing command: its arguments, its exit code, and fragments that its error message must contain.
+type ErrorCase<'a> = (&'a [&'a str], i32, &'a [&'a str]);
 
 impl Desk {
-    /// Every line of the table, and that each is told in plain words with a way on.
-    fn refuses(&self, variables: &[(&str, &str)], table: &[Wrong<'_>]) {
-        for (arguments, code, pieces) in table {
+    /// Runs every case, and checks that its error message is free of jargon and gives advice.
+    fn assert_error_messages(&self, variables: &[(&str, &str)], table: &[ErrorCase<'_>]) {
+        for (arguments, code, fragments) in table {
             let output = self.command(arguments).envs(variables.iter().copied()).output().unwrap();
-            let said = String::from_utf8_lossy(&output.stderr).into_owned();
-            assert_eq!(output.status.code(), Some(*code), "{arguments:?}: {said}");
-            for piece in *pieces {
-                assert!(said.contains(piece), "{arguments:?} does not say {piece:?}: {said}");
+            let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+            assert_eq!(output.status.code(), Some(*code), "{arguments:?}: {printed}");
+            for fragment in *fragments {
+                assert!(printed.contains(fragment), "{arguments:?} does not print {fragment:?}: {printed}");
             }
-            let foreign: Vec<_> = FOREIGN.iter().filter(|word| said.contains(**word)).collect();
-            assert!(foreign.is_empty() && !said.contains("  in "), "{arguments:?} says {foreign:?}: {said}");
-            let is_ours = said.contains("\n  why: ");
-            // A message about invalid input says itself what is valid.
-            assert!(*code == 2 || said.contains("\n next: "), "{arguments:?} gives no advice: {said}");
-            assert!(is_ours || said.contains("For more information, try '--help'"), "{arguments:?}: {said}");
+            let jargon: Vec<_> = JARGON.iter().filter(|word| printed.contains(**word)).collect();
+            assert!(jargon.is_empty() && !printed.contains("  in "), "{arguments:?} prints {jargon:?}: {printed}");
+            let has_reason = printed.contains("\n  why: ");
+            // A message about invalid input already says what is valid, so it needs no separate advice.
+            assert!(*code == 2 || printed.contains("\n next: "), "{arguments:?} gives no advice: {printed}");
+            assert!(has_reason || printed.contains("For more information, try '--help'"), "{arguments:?}: {printed}");
         }
     }
 
@@ -53,15 +53,15 @@ impl Desk {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_refusal_says_why_and_what_to_do_next() {
-    let desk = Desk::start(1).await;
-    let home = [("HOLDFAST_ENV", "development")];
-    let value = desk.write("value", "a value");
+async fn each_error_says_why_and_what_to_do_next() {
+    let cli = Desk::start(1).await;
+    let variables = [("HOLDFAST_ENV", "development")];
+    let value = cli.write("value", "a value");
     let value = format!("@{}", value.display());
-    desk.says(&["put", "db/password", &value, "-e", "development"]);
-    let hcl = desk.write("app.hcl", "path \"secret/data/app/*\" {\n  capabilities = [\"read\"]\n}\n").display().to_string();
-    desk.refuses(
-        &home,
+    cli.says(&["put", "db/password", &value, "-e", "development"]);
+    let hcl = cli.write("app.hcl", "path \"secret/data/app/*\" {\n  capabilities = [\"read\"]\n}\n").display().to_string();
+    cli.assert_error_messages(
+        &variables,
         &[
             (&["get", "db/none"], 3, &["secret db/none does not exist", "holdfast ls"]),
             (&["get", "db/password", "--version", "newest"], 2, &["such as 3 or v3"]),
@@ -86,21 +86,21 @@ async fn each_refusal_says_why_and_what_to_do_next() {
             (&["rm", "db/none"], 3, &["delete a folder, add -r"]),
         ],
     );
-    desk.refuses(&[], &[(&["get", "db/password"], 2, &["no environment is named", "holdfast env list"])]);
+    cli.assert_error_messages(&[], &[(&["get", "db/password"], 2, &["no environment is named", "holdfast env list"])]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_right_is_told_as_a_sentence_with_the_rule_that_would_help() {
-    let desk = Desk::start(1).await;
-    desk.says(&["policy", "put", "reader", "--allow", "development:app/*:read,list"]);
-    let token = desk.file("reader.token");
+async fn a_missing_permission_is_explained_with_the_rule_that_would_grant_it() {
+    let cli = Desk::start(1).await;
+    cli.says(&["policy", "put", "reader", "--allow", "development:app/*:read,list"]);
+    let token = cli.file("reader.token");
     let token = token.to_str().unwrap();
-    desk.says(&["token", "create", "dev1", "--policy", "reader", "--out", token]);
-    let expiring = desk.file("short.token");
-    desk.says(&["token", "create", "dev2", "--policy", "reader", "--ttl", "1ms", "--out", expiring.to_str().unwrap()]);
-    let value = desk.write("value", "a value");
+    cli.says(&["token", "create", "dev1", "--policy", "reader", "--out", token]);
+    let expiring = cli.file("short.token");
+    cli.says(&["token", "create", "dev2", "--policy", "reader", "--ttl", "1ms", "--out", expiring.to_str().unwrap()]);
+    let value = cli.write("value", "a value");
     let value = format!("@{}", value.display());
-    let table: [Wrong<'_>; 14] = [
+    let table: [ErrorCase<'_>; 14] = [
         (&["token", "list"], 4, &["dev1 may not see or change tokens: no rule allows it", "'*:*:tokens'"]),
         (&["policy", "list"], 4, &["dev1 may not see or change policies"]),
         (&["role", "list"], 4, &["dev1 may not see or change policies"]),
@@ -116,26 +116,26 @@ async fn a_missing_right_is_told_as_a_sentence_with_the_rule_that_would_help() {
         (&["put", "app/new", &value], 4, &["dev1 may not write app/new in development", "'development:app/new:create,update'"]),
         (&["secret", "metadata", "app/new", "--owner", "me"], 4, &["dev1 may not change the metadata of app/new in development"]),
     ];
-    desk.refuses(&[("HOLDFAST_TOKEN_FILE", token), ("HOLDFAST_ENV", "development")], &table);
+    cli.assert_error_messages(&[("HOLDFAST_TOKEN_FILE", token), ("HOLDFAST_ENV", "development")], &table);
 
-    let ended: [Wrong<'_>; 2] = [
+    let expired: [ErrorCase<'_>; 2] = [
         (&["ls"], 5, &["the token is missing, unknown, expired or revoked", "holdfast login"]),
         (&["token", "lookup"], 5, &["holdfast login"]),
     ];
-    desk.refuses(&[("HOLDFAST_TOKEN_FILE", expiring.to_str().unwrap()), ("HOLDFAST_ENV", "development")], &ended);
-    desk.refuses(
+    cli.assert_error_messages(&[("HOLDFAST_TOKEN_FILE", expiring.to_str().unwrap()), ("HOLDFAST_ENV", "development")], &expired);
+    cli.assert_error_messages(
         &[("HOLDFAST_TOKEN", "hf_wrong"), ("HOLDFAST_ENV", "development")],
         &[(&["ls"], 5, &["the token of HOLDFAST_TOKEN"])],
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_address_or_profile_is_told_in_plain_words() {
-    let mut desk = Desk::start(3).await;
-    let settings = std::fs::read_to_string(desk.cluster.kit().join("client.toml")).unwrap();
+async fn a_wrong_address_or_profile_is_explained_without_jargon() {
+    let mut cli = Desk::start(3).await;
+    let settings = std::fs::read_to_string(cli.cluster.kit().join("client.toml")).unwrap();
     let address = settings.split("https://").nth(1).unwrap().split('"').next().unwrap().to_owned();
     let plain = format!("http://{address}");
-    desk.refuses(
+    cli.assert_error_messages(
         &[],
         &[
             (&["--addr", &plain, "--timeout", "2s", "env", "list"], 7, &["https://"]),
@@ -148,31 +148,34 @@ async fn a_wrong_address_or_profile_is_told_in_plain_words() {
             (&["--addr", "https://no machine", "env", "list"], 2, &["https://HOST:PORT"]),
         ],
     );
-    // One address, as people write it.
-    let kit = desk.cluster.kit().display().to_string();
+    // A single address, written as a plain string without a scheme.
+    let kit = cli.cluster.kit().display().to_string();
     let one =
-        desk.write("one.toml", &format!("addr = \"{address}\"\nca_file = \"{kit}/ca.pem\"\ntoken_file = \"{kit}/root-token\"\n"));
-    desk.says(&["--profile-file", one.to_str().unwrap(), "env", "list"]);
-    let wrong = desk.write("wrong.toml", "adress = 'https://a'\n");
-    desk.refuses(
+        cli.write("one.toml", &format!("addr = \"{address}\"\nca_file = \"{kit}/ca.pem\"\ntoken_file = \"{kit}/root-token\"\n"));
+    cli.says(&["--profile-file", one.to_str().unwrap(), "env", "list"]);
+    let wrong = cli.write("wrong.toml", "adress = 'https://a'\n");
+    cli.assert_error_messages(
         &[],
         &[(&["--profile-file", wrong.to_str().unwrap(), "env", "list"], 2, &["adress is unknown here", "addr, ca_file"])],
     );
 
-    // Without a majority nothing is decided, and the nodes that are left say so.
-    desk.cluster.kill(1);
-    desk.cluster.kill(2);
-    desk.refuses(&[("HOLDFAST_ENV", "development")], &[(&["--timeout", "3s", "ls"], 7, &["holdfast cluster health"])]);
+    // Without a quorum no request succeeds, and the error points to the cluster's health.
+    cli.cluster.kill(1);
+    cli.cluster.kill(2);
+    cli.assert_error_messages(
+        &[("HOLDFAST_ENV", "development")],
+        &[(&["--timeout", "3s", "ls"], 7, &["holdfast cluster health"])],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_policy_that_would_lose_a_condition_is_refused() {
-    let desk = Desk::start(1).await;
+    let cli = Desk::start(1).await;
     let rule = "rules:\n- {environment: production, path: '*', capabilities: [read]}\n";
-    for (more, why) in [("when: {mfa: true}\n", "when is unknown here"), ("deny: true\n", "deny is unknown here")] {
-        let file = desk.write("policy.yaml", &format!("{rule}{more}"));
-        desk.refuses(&[], &[(&["policy", "put", "p", file.to_str().unwrap()], 2, &[why, "line 3"])]);
+    for (extra, expected) in [("when: {mfa: true}\n", "when is unknown here"), ("deny: true\n", "deny is unknown here")] {
+        let file = cli.write("policy.yaml", &format!("{rule}{extra}"));
+        cli.assert_error_messages(&[], &[(&["policy", "put", "p", file.to_str().unwrap()], 2, &[expected, "line 3"])]);
     }
-    let (code, _) = desk.exits(&["policy", "get", "p"]);
+    let (code, _) = cli.exits(&["policy", "get", "p"]);
     assert_eq!(code, Some(3), "nothing was written");
 }

@@ -1,4 +1,4 @@
-//! Nodes killed, and disks cut from power, under load.
+//! Kills nodes and cuts the power to their disks under load.
 
 use cluster_tests::checks::everything_holds;
 use cluster_tests::disks::LoopDisk;
@@ -17,7 +17,7 @@ fn rounds(variable: &str, default: usize) -> usize {
 
 fn seed() -> u64 {
     let seed = std::env::var("HOLDFAST_TEST_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or_else(rand::random);
-    println!("seed {seed} (HOLDFAST_TEST_SEED replays the instants)");
+    println!("seed {seed} (set HOLDFAST_TEST_SEED to replay the fault timing)");
     seed
 }
 
@@ -40,12 +40,12 @@ async fn killing_the_leader_under_load_loses_no_acknowledged_write_and_no_record
         history = workload.finish().await;
     }
     println!("{} acknowledged writes, {} answered reads", history.acknowledged(), history.reads.len());
-    assert!(history.acknowledged() > 50 && history.reads.len() > 50, "the workload did work");
+    assert!(history.acknowledged() > 50 && history.reads.len() > 50, "the workload made too little progress");
     everything_holds(&cluster, &history).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_node_answers_what_is_under_way_and_hands_leadership_over() {
+async fn a_stopping_leader_finishes_requests_in_flight_and_transfers_leadership() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     cluster.start_all();
@@ -53,7 +53,7 @@ async fn a_stopped_node_answers_what_is_under_way_and_hands_leadership_over() {
     let workload = Workload::start(&[cluster.client(None).await], WRITERS, READERS, History::default());
     tokio::time::sleep(Duration::from_millis(500)).await;
     cluster.signal(leader, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(leader, Duration::from_secs(20)), Some(0), "a stop that was asked for ends well");
+    assert_eq!(cluster.wait_ended(leader, Duration::from_secs(20)), Some(0), "a graceful shutdown exits with 0");
     tokio::time::sleep(Duration::from_millis(500)).await;
     cluster.start(leader);
     cluster.ready().await;
@@ -90,7 +90,7 @@ mod repeated {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn killing_all_nodes_at_once_loses_nothing_acknowledged() {
-        let mut chance = ChaCha8Rng::seed_from_u64(seed());
+        let mut rng = ChaCha8Rng::seed_from_u64(seed());
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         let mut history = History::default();
@@ -100,21 +100,25 @@ mod repeated {
             cluster.ready().await;
             let workload = Workload::start(&[cluster.client(None).await], WRITERS, READERS, history);
             workload.wait_for_progress(WRITERS).await;
-            tokio::time::sleep(Duration::from_millis(chance.random_range(0..800))).await;
+            tokio::time::sleep(Duration::from_millis(rng.random_range(0..800))).await;
             cluster.kill_all();
             history = workload.so_far();
             workload.abandon();
         }
         cluster.start_all();
         cluster.ready().await;
-        println!("{kills} kills of all: {} acknowledged writes, {} answered reads", history.acknowledged(), history.reads.len());
-        assert!(history.acknowledged() > 50, "the workload did work");
+        println!(
+            "{kills} kills of all nodes: {} acknowledged writes, {} answered reads",
+            history.acknowledged(),
+            history.reads.len()
+        );
+        assert!(history.acknowledged() > 50, "the workload made too little progress");
         everything_holds(&cluster, &history).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn cutting_the_power_of_all_disks_at_once_loses_nothing_acknowledged() {
-        let mut chance = ChaCha8Rng::seed_from_u64(seed());
+    async fn cutting_power_to_all_disks_at_once_loses_nothing_acknowledged() {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed());
         let directory = tempfile::tempdir().unwrap();
         let mut disks = Vec::new();
         for node in 0..3 {
@@ -128,7 +132,7 @@ mod repeated {
         }
         let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         cluster.set("storage.segment_bytes=2097152");
-        // Small enough that snapshots and purges happen while the power goes.
+        // Small enough that power cuts interrupt snapshots and log purges.
         cluster.set("replication.snapshot_entries=400");
         cluster.set("replication.entries_kept=50");
         for (node, disk) in disks.iter().enumerate() {
@@ -141,8 +145,9 @@ mod repeated {
             cluster.ready().await;
             let workload = Workload::start(&[cluster.client(None).await], WRITERS, READERS, history);
             workload.wait_for_progress(WRITERS).await;
-            tokio::time::sleep(Duration::from_millis(chance.random_range(0..800))).await;
-            // Before the first cut: an fdatasync under way while the file system dies may still report success.
+            tokio::time::sleep(Duration::from_millis(rng.random_range(0..800))).await;
+            // Take the history before the first cut: an fdatasync in progress while the file system fails may still report
+            // success.
             history = workload.so_far();
             for disk in &disks {
                 disk.cut_power().unwrap();
@@ -158,11 +163,11 @@ mod repeated {
         cluster.start_all();
         cluster.ready().await;
         println!(
-            "{cuts} power cuts of all: {} acknowledged writes, {} answered reads",
+            "{cuts} power cuts of all disks: {} acknowledged writes, {} answered reads",
             history.acknowledged(),
             history.reads.len()
         );
-        assert!(history.acknowledged() > 50, "the workload did work");
+        assert!(history.acknowledged() > 50, "the workload made too little progress");
         everything_holds(&cluster, &history).await;
         cluster.kill_all();
     }

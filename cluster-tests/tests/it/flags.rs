@@ -1,5 +1,5 @@
-//! No flag is accepted and ignored. The flags of `holdfast` are walked in its own crate; here are those of `holdfastd`, and what only a
-//! cluster can tell.
+//! No flag is accepted and then ignored. The CLI's crate checks every flag of `holdfast`; this module checks those of
+//! `holdfastd`, and the cases that need a cluster.
 
 use crate::command_line::Desk;
 use cluster_tests::processes::binary;
@@ -45,7 +45,7 @@ fn every_flag_of_the_server_is_refused_when_repeated_unless_it_is_a_list() {
 }
 
 #[test]
-fn the_server_drops_no_entry_of_a_list_and_no_flag_that_lacks_another() {
+fn the_server_rejects_conflicting_duplicate_and_incomplete_flags() {
     let node = "--node=id=1,zone=a,client=127.0.0.1:1,peer=127.0.0.1:2";
     for arguments in [
         &["kit", "--out=kit", "--id=1"][..],
@@ -63,13 +63,13 @@ fn the_server_drops_no_entry_of_a_list_and_no_flag_that_lacks_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_result_that_differs_from_the_command_line_is_stated() {
-    let desk = Desk::start(1).await;
-    let run = |line: &str| desk.exits(&line.split(' ').collect::<Vec<_>>());
-    let file = |name: &str| desk.file(name).display().to_string();
-    desk.says(&["policy", "put", "admin", "--allow", "*:*:tokens,list"]);
-    desk.says(&["token", "create", "ana", "--policy", "admin", "--ttl", "10m", "--out", &file("ana")]);
-    desk.says(&["machine", "create", "ci", "--policy", "admin", "--secret-id-ttl", "1h", "--secret-id-uses", "2"]);
+async fn a_result_that_differs_from_the_flags_is_reported() {
+    let cli = Desk::start(1).await;
+    let run = |line: &str| cli.exits(&line.split(' ').collect::<Vec<_>>());
+    let file = |name: &str| cli.file(name).display().to_string();
+    cli.says(&["policy", "put", "admin", "--allow", "*:*:tokens,list"]);
+    cli.says(&["token", "create", "ana", "--policy", "admin", "--ttl", "10m", "--out", &file("ana")]);
+    cli.says(&["machine", "create", "ci", "--policy", "admin", "--secret-id-ttl", "1h", "--secret-id-uses", "2"]);
     for (line, warning) in [
         (
             format!("token create job --policy admin --ttl 30d --token-file {} --out {}", file("ana"), file("job")),
@@ -84,12 +84,12 @@ async fn a_result_that_differs_from_the_command_line_is_stated() {
         let (code, output) = run(&line);
         assert!(code == Some(0) && output.contains(warning), "{line}: {output}");
     }
-    let json = |line: &str| serde_json::from_str::<serde_json::Value>(&desk.says(&line.split(' ').collect::<Vec<_>>())).unwrap();
+    let json = |line: &str| serde_json::from_str::<serde_json::Value>(&cli.says(&line.split(' ').collect::<Vec<_>>())).unwrap();
     let secret = json("machine secret-id ci -o json");
     std::fs::write(file("id"), secret["secret_id"].as_str().unwrap()).unwrap();
     let token = json(&format!("login --machine {} --secret-id-file {} -o json", secret["role_id"].as_str().unwrap(), file("id")));
     let accessor = token["accessor"].as_str().unwrap().to_owned();
-    let token = desk.cluster.client(None).await.tokens().lookup(proto::v1::LookupTokenRequest { accessor }).await.unwrap();
+    let token = cli.cluster.client(None).await.tokens().lookup(proto::v1::LookupTokenRequest { accessor }).await.unwrap();
     // The token's record can be stamped in the millisecond after the one that its expiry is counted from.
     let lifetime_ms = token.expires_at_ms - token.created_at_ms;
     assert!([3_599_999, 3_600_000].contains(&lifetime_ms), "--max-ttl applies although --ttl is 8h by default: {lifetime_ms}");

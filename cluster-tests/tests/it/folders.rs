@@ -1,4 +1,4 @@
-//! A prefix is a folder: `app` and `app/` mean `app/…` and nothing beside it, in every call and in every command that takes one.
+//! A prefix is a folder: `app` and `app/` both match `app/…` and nothing else, in every RPC and command that takes a prefix.
 
 use crate::command_line::Desk;
 use futures::StreamExt;
@@ -8,21 +8,21 @@ use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
-const HOME: &str = "development";
-/// What is below `app`. The last one is written last.
-const BELOW: [&str; 3] = ["app/db/key", "app/key", "app/last"];
-/// What begins with the same letters, and a secret that is called as the folder is.
-const BESIDE: [&str; 4] = ["app", "app-billing/stripe", "app2/key", "application"];
+const ENVIRONMENT: &str = "development";
+/// The secrets in the folder `app`. The last one is written last.
+const INSIDE: [&str; 3] = ["app/db/key", "app/key", "app/last"];
+/// Secrets outside the folder: one with the folder's name, and others that start with the same letters.
+const OUTSIDE: [&str; 4] = ["app", "app-billing/stripe", "app2/key", "application"];
 
 async fn put(client: &Client, path: &str, value: &str) -> u64 {
     let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(value.to_owned().into())) });
-    let request = v1::PutRequest { environment: HOME.into(), path: path.into(), value, ..Default::default() };
+    let request = v1::PutRequest { environment: ENVIRONMENT.into(), path: path.into(), value, ..Default::default() };
     client.secrets().put(request).await.unwrap().index
 }
 
-/// What each call of the contract means by a prefix. An earlier client sends it as it was typed.
-async fn meant_by_calls(client: &Client, prefix: &str, before: u64) -> Vec<(&'static str, BTreeSet<String>)> {
-    let environment = HOME.to_owned();
+/// The paths that each RPC matches for a prefix. Older clients send the prefix exactly as the user typed it.
+async fn matched_by_rpcs(client: &Client, prefix: &str, start_index: u64) -> Vec<(&'static str, BTreeSet<String>)> {
+    let environment = ENVIRONMENT.to_owned();
     let prefix = prefix.to_owned();
     let list =
         v1::ListRequest { environment: environment.clone(), prefix: prefix.clone(), recursive: true, ..Default::default() };
@@ -30,7 +30,7 @@ async fn meant_by_calls(client: &Client, prefix: &str, before: u64) -> Vec<(&'st
     let search = v1::SearchRequest { environment: environment.clone(), prefix: prefix.clone(), ..Default::default() };
     let found = client.secrets().search(search).await.unwrap().entries;
 
-    let watch = v1::WatchRequest { environment: environment.clone(), prefix: prefix.clone(), after_index: before };
+    let watch = v1::WatchRequest { environment: environment.clone(), prefix: prefix.clone(), after_index: start_index };
     let mut changes = client.secrets().watch(watch).await.unwrap();
     let mut changed = BTreeSet::new();
     while !changed.contains("app/last") {
@@ -58,15 +58,15 @@ async fn meant_by_calls(client: &Client, prefix: &str, before: u64) -> Vec<(&'st
     ]
 }
 
-/// The texts below `/entries/*/path`, say, of what a command prints as JSON.
-fn texts(printed: &str, list: &str, member: &str) -> BTreeSet<String> {
+/// The values of `member` in the array `list` of a command's JSON output, such as `/entries/*/path`.
+fn string_fields(printed: &str, list: &str, member: &str) -> BTreeSet<String> {
     let document: serde_json::Value = serde_json::from_str(printed).unwrap();
-    document[list].as_array().unwrap().iter().map(|one| one[member].as_str().unwrap().to_owned()).collect()
+    document[list].as_array().unwrap().iter().map(|entry| entry[member].as_str().unwrap().to_owned()).collect()
 }
 
-/// Paths that `watch` shows, until the last one.
-fn watched(desk: &Desk, prefix: &str, before: u64) -> BTreeSet<String> {
-    let mut watch = desk.command(&["watch", prefix, "-e", HOME, "--after", &before.to_string(), "-o", "json"]);
+/// The paths that `watch` prints, up to `app/last`.
+fn watched_paths(cli: &Desk, prefix: &str, start_index: u64) -> BTreeSet<String> {
+    let mut watch = cli.command(&["watch", prefix, "-e", ENVIRONMENT, "--after", &start_index.to_string(), "-o", "json"]);
     let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
     let mut paths = BTreeSet::new();
@@ -78,58 +78,61 @@ fn watched(desk: &Desk, prefix: &str, before: u64) -> BTreeSet<String> {
     paths
 }
 
-/// What each command means by a prefix.
-fn meant_by_commands(desk: &Desk, prefix: &str, before: u64) -> Vec<(&'static str, BTreeSet<String>)> {
-    let says = |arguments: &[&str]| desk.says(&[arguments, &["-e", HOME, "-o", "json"]].concat());
-    let plan = says(&["promote", "plan", "--from", HOME, "--to", "production", "--prefix", prefix]);
+/// The paths that each command matches for a prefix.
+fn matched_by_commands(cli: &Desk, prefix: &str, start_index: u64) -> Vec<(&'static str, BTreeSet<String>)> {
+    let run_json = |arguments: &[&str]| cli.says(&[arguments, &["-e", ENVIRONMENT, "-o", "json"]].concat());
+    let plan = run_json(&["promote", "plan", "--from", ENVIRONMENT, "--to", "production", "--prefix", prefix]);
     let id = serde_json::from_str::<serde_json::Value>(&plan).unwrap()["id"].to_string();
-    desk.says(&["promote", "cancel", &id]);
-    let exported: serde_json::Value = serde_json::from_str(&says(&["export", "--prefix", prefix, "--reveal"])).unwrap();
+    cli.says(&["promote", "cancel", &id]);
+    let exported: serde_json::Value = serde_json::from_str(&run_json(&["export", "--prefix", prefix, "--reveal"])).unwrap();
     let exported = exported.as_object().unwrap().keys().map(|name| format!("app/{name}")).collect();
-    let given = desk.says(&["run", "-e", HOME, "--prefix", prefix, "--", "env"]);
+    let variables = cli.says(&["run", "-e", ENVIRONMENT, "--prefix", prefix, "--", "env"]);
     let names = [("DB_KEY=", "app/db/key"), ("KEY=", "app/key"), ("LAST=", "app/last"), ("STRIPE=", "app-billing/stripe")];
-    let given = names.iter().filter(|(name, _)| given.lines().any(|line| line.starts_with(name)));
-    let doomed: serde_json::Value = serde_json::from_str(&says(&["rm", "-r", prefix, "--dry-run"])).unwrap();
+    let variables = names.iter().filter(|(name, _)| variables.lines().any(|line| line.starts_with(name)));
+    let deletion: serde_json::Value = serde_json::from_str(&run_json(&["rm", "-r", prefix, "--dry-run"])).unwrap();
     vec![
-        ("watch", watched(desk, prefix, before)),
-        ("ls", texts(&says(&["ls", "-r", prefix]), "entries", "path")),
-        ("secret search", texts(&says(&["secret", "search", prefix]), "entries", "path")),
-        ("promote plan", texts(&plan, "items", "from")),
-        ("snapshot restore", texts(&says(&["snapshot", "restore", "--prefix", prefix, "--dry-run"]), "differences", "path")),
+        ("watch", watched_paths(cli, prefix, start_index)),
+        ("ls", string_fields(&run_json(&["ls", "-r", prefix]), "entries", "path")),
+        ("secret search", string_fields(&run_json(&["secret", "search", prefix]), "entries", "path")),
+        ("promote plan", string_fields(&plan, "items", "from")),
+        (
+            "snapshot restore",
+            string_fields(&run_json(&["snapshot", "restore", "--prefix", prefix, "--dry-run"]), "differences", "path"),
+        ),
         ("export", exported),
-        ("run", given.map(|(_, path)| (*path).to_owned()).collect()),
-        ("rm -r", texts(&doomed.to_string(), "would_delete", "path")),
+        ("run", variables.map(|(_, path)| (*path).to_owned()).collect()),
+        ("rm -r", string_fields(&deletion.to_string(), "would_delete", "path")),
     ]
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_prefix_means_the_same_folder_in_every_call_and_every_command() {
-    let desk = Desk::start(1).await;
-    let client = desk.cluster.client(None).await;
-    let before = put(&client, "other/first", "1").await;
-    for path in BESIDE.iter().chain(&BELOW) {
+async fn a_prefix_matches_the_same_folder_in_every_rpc_and_command() {
+    let cli = Desk::start(1).await;
+    let client = cli.cluster.client(None).await;
+    let start_index = put(&client, "other/first", "1").await;
+    for path in OUTSIDE.iter().chain(&INSIDE) {
         put(&client, path, "then").await;
     }
-    desk.says(&["snapshot", "save"]);
-    for path in BESIDE.iter().chain(&BELOW) {
+    cli.says(&["snapshot", "save"]);
+    for path in OUTSIDE.iter().chain(&INSIDE) {
         put(&client, path, "now").await;
     }
-    let expected: BTreeSet<String> = BELOW.iter().map(|path| (*path).to_owned()).collect();
+    let expected: BTreeSet<String> = INSIDE.iter().map(|path| (*path).to_owned()).collect();
     for prefix in ["app", "app/"] {
-        for (what, meant) in
-            meant_by_calls(&client, prefix, before).await.into_iter().chain(meant_by_commands(&desk, prefix, before))
+        for (operation, matched) in
+            matched_by_rpcs(&client, prefix, start_index).await.into_iter().chain(matched_by_commands(&cli, prefix, start_index))
         {
-            assert_eq!(meant, expected, "{what} with {prefix}");
+            assert_eq!(matched, expected, "{operation} with {prefix}");
         }
     }
-    // What is brought back, and what goes with it, stays within the folder, too.
+    // A restore, and its deletion of newer secrets, also affects only the folder.
     put(&client, "app/newer", "now").await;
     put(&client, "app-billing/newer", "now").await;
-    desk.says(&["snapshot", "restore", "-e", HOME, "--prefix", "app", "--delete-newer", "--yes"]);
-    let read = |path: &str| desk.exits(&["get", path, "-e", HOME]);
+    cli.says(&["snapshot", "restore", "-e", ENVIRONMENT, "--prefix", "app", "--delete-newer", "--yes"]);
+    let read = |path: &str| cli.exits(&["get", path, "-e", ENVIRONMENT]);
     assert_eq!(read("app/key"), (Some(0), "then".into()));
-    assert_eq!(read("app/newer").0, Some(6), "it was not there then");
+    assert_eq!(read("app/newer").0, Some(6), "it did not exist when the snapshot was saved");
     for path in ["app", "app2/key", "app-billing/stripe", "app-billing/newer"] {
-        assert_eq!(read(path), (Some(0), "now".into()), "{path} is beside the folder");
+        assert_eq!(read(path), (Some(0), "now".into()), "{path} is outside the folder");
     }
 }

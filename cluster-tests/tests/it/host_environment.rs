@@ -1,4 +1,4 @@
-//! What happens around a node and is no business of its: it goes on.
+//! A node keeps working through events on its host: signals, blocked logs, changes of address and cloned machines.
 
 use crate::command_line::Desk;
 use crate::seal::{get, put};
@@ -12,14 +12,14 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn neither_stray_signals_nor_a_log_that_cannot_be_written_end_a_node() {
+async fn a_node_survives_stray_signals_and_an_unwritable_log() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     std::os::unix::fs::symlink("/dev/full", cluster.log(0)).unwrap();
     cluster.set("log.level=debug");
     cluster.start_all();
     cluster.ready().await;
-    // A closed terminal, `systemctl reload`, logrotate.
+    // Such signals come from a closed terminal, `systemctl reload` or logrotate.
     for signal in [libc::SIGHUP, libc::SIGUSR1, libc::SIGUSR2, libc::SIGHUP, libc::SIGPROF, libc::SIGIO] {
         cluster.signal(0, signal);
     }
@@ -29,31 +29,31 @@ async fn neither_stray_signals_nor_a_log_that_cannot_be_written_end_a_node() {
         client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
     }
     assert!(cluster.ended().is_empty());
-    // LXC stops a container by it.
+    // LXC stops a container with SIGPWR.
     cluster.signal(0, libc::SIGPWR);
-    assert_eq!(cluster.wait_ended(0, Duration::from_secs(30)), Some(0), "it stops in good order");
+    assert_eq!(cluster.wait_ended(0, Duration::from_secs(30)), Some(0), "the node shuts down gracefully");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_root_has_tried_leaves_its_data_to_its_own_user() {
+async fn a_node_run_as_root_creates_its_data_for_the_owner_of_the_data_directory() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     let data = cluster.home(0).join("data");
-    let own = data.metadata().unwrap().uid();
-    // Only root gives files away; others own what they write.
-    let owner = if own == 0 { 12_345 } else { own };
+    let current_user = data.metadata().unwrap().uid();
+    // Only root can change a file's owner. Any other user owns the files that it writes.
+    let owner = if current_user == 0 { 12_345 } else { current_user };
     chown(&data, Some(owner), None).unwrap();
     cluster.start_all();
     cluster.ready().await;
     cluster.signal(0, libc::SIGTERM);
     assert_eq!(cluster.wait_ended(0, Duration::from_secs(30)), Some(0));
-    for part in std::fs::read_dir(&data).unwrap().map(|part| part.unwrap().path()) {
-        assert_eq!(part.metadata().unwrap().uid(), owner, "{}", part.display());
+    for entry in std::fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().path()) {
+        assert_eq!(entry.metadata().unwrap().uid(), owner, "{}", entry.display());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_reloaded_logs_what_its_settings_say_now() {
+async fn a_reload_applies_the_new_log_level() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.start_all();
@@ -67,16 +67,16 @@ async fn a_node_that_is_reloaded_logs_what_its_settings_say_now() {
     };
     let logged = |words: &str| std::fs::read_to_string(&log).unwrap().contains(words);
     reload("[log]\nlevel = 3");
-    until("settings that cannot be used change nothing", async || logged("this node keeps its current settings")).await;
+    until("the node rejects the invalid settings", async || logged("this node keeps its current settings")).await;
     reload(&settings.replace("level = \"info\"", "level = \"trace\"").replace("burst = 0", "burst = 9"));
-    until("the new level counts", async || logged("log.level is trace; after a restart: limits.burst")).await;
+    until("the new level applies", async || logged("log.level is trace; after a restart: limits.burst")).await;
     cluster.client(None).await.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
-    until("more is logged", async || logged("TRACE")).await;
-    assert!(!logged("\u{1b}"), "a file has no colours");
+    until("trace messages are logged", async || logged("TRACE")).await;
+    assert!(!logged("\u{1b}"), "a log file must contain no colour codes");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_that_nobody_reads_stops_no_node() {
+async fn a_blocked_log_pipe_does_not_stall_a_node() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     let pipe = cluster.log(0);
@@ -90,44 +90,44 @@ async fn a_log_that_nobody_reads_stops_no_node() {
     for _ in 0..20 {
         client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
     }
-    // Some container images name this signal as the one that stops them.
+    // Some container images use SIGQUIT as their stop signal.
     cluster.signal(0, libc::SIGQUIT);
     assert_eq!(cluster.wait_ended(0, Duration::from_secs(20)), Some(0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_found_again_at_new_addresses_and_whoever_follows_the_journal_misses_nothing() {
-    let mut desk = Desk::start(3).await;
-    let records = desk.file("records");
-    let mut tail = desk.command(&["audit", "tail", "-f", "--from-seq", "1", "-o", "json"]);
+async fn nodes_rejoin_at_new_addresses_and_an_audit_tail_misses_no_record() {
+    let mut cli = Desk::start(3).await;
+    let records = cli.file("records");
+    let mut tail = cli.command(&["audit", "tail", "-f", "--from-seq", "1", "-o", "json"]);
     let mut tail = tail.stdout(File::create(&records).unwrap()).stderr(Stdio::null()).spawn().unwrap();
-    let followed = || {
+    let tailed_seqs = || {
         let text = std::fs::read_to_string(&records).unwrap();
         let seqs = text.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()?["seq"].as_u64());
         seqs.collect::<Vec<_>>()
     };
-    until("the journal is followed", async || !followed().is_empty()).await;
+    until("the tail prints records", async || !tailed_seqs().is_empty()).await;
 
-    // The node that the journal is followed at comes back elsewhere.
-    let cluster = &mut desk.cluster;
+    // The node that serves the tail restarts at another address.
+    let cluster = &mut cli.cluster;
     cluster.kill(0);
     cluster.move_to_new_addresses(0);
     cluster.start(0);
     let client = cluster.client_from(1).await;
     put(&client, "app/key", b"kept").await;
-    until_the_log_has_all_addresses(cluster).await;
-    let seen = followed().len();
-    until("the journal is followed by another node", async || {
+    wait_for_new_addresses(cluster).await;
+    let seen = tailed_seqs().len();
+    until("the tail continues on another node", async || {
         put(&client, "app/other", b"news").await;
-        followed().len() > seen + 2
+        tailed_seqs().len() > seen + 2
     })
     .await;
     tail.kill().unwrap();
     tail.wait().unwrap();
-    let followed = followed();
-    assert!(followed.iter().copied().eq(1..=followed.len() as u64), "{followed:?}");
+    let tailed_seqs = tailed_seqs();
+    assert!(tailed_seqs.iter().copied().eq(1..=tailed_seqs.len() as u64), "{tailed_seqs:?}");
 
-    // All of them move at once, and one is told.
+    // All nodes move at once, and only one is given the new addresses of the others.
     cluster.kill_all();
     (0..3).for_each(|node| cluster.move_to_new_addresses(node));
     cluster.start_all();
@@ -135,13 +135,13 @@ async fn nodes_are_found_again_at_new_addresses_and_whoever_follows_the_journal_
     moved::write(&storage::RealDisk, &cluster.home(0).join("data"), &others.into()).unwrap();
     cluster.ready().await;
     assert_eq!(get(&cluster.client(None).await, "app/key").await, b"kept");
-    // Whichever of them leads has moved, too.
-    until_the_log_has_all_addresses(cluster).await;
+    // The leader has moved too, so its own address must also be updated.
+    wait_for_new_addresses(cluster).await;
 }
 
-async fn until_the_log_has_all_addresses(cluster: &ProcessCluster) {
+async fn wait_for_new_addresses(cluster: &ProcessCluster) {
     let client = cluster.client_from(1).await;
-    until("the log has the new addresses", async || {
+    until("the Raft membership has the new addresses", async || {
         let Ok(status) = client.cluster().status(v1::StatusRequest {}).await else { return false };
         (0..3).all(|node| status.members.iter().any(|member| member.peer_address == cluster.peer_address(node)))
     })
@@ -152,18 +152,18 @@ mod timed {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_client_goes_on_to_the_next_node_when_one_hangs() {
+    async fn a_client_fails_over_to_the_next_node_when_one_hangs() {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         cluster.start_all();
         let leader = cluster.ready().await;
         let hung = (leader + 1) % 3;
         cluster.signal(hung, libc::SIGSTOP);
-        // A new client begins with the first address, and the system takes the connection for the node.
+        // A new client tries its first address first, and the kernel accepts the connection although the node is stopped.
         let client = cluster.client_from(hung).await.with_timeout(Duration::from_secs(6));
-        let answered = client.environments().list(v1::ListEnvironmentsRequest {}).await;
+        let result = client.environments().list(v1::ListEnvironmentsRequest {}).await;
         cluster.signal(hung, libc::SIGCONT);
-        answered.unwrap();
+        result.unwrap();
 
         // With two of three nodes gone, the last one refuses requests and names the cause.
         (0..3).filter(|node| *node != leader).for_each(|node| cluster.kill(node));
@@ -172,9 +172,9 @@ mod timed {
         assert!(refused.message.contains("reaches no majority of the 3 voters"), "{refused}");
     }
 
-    /// The image of a machine is started a second time: with the number, the certificate and the log of a member.
+    /// A machine image is started a second time, with the id, certificate and log of a running member.
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_clone_of_a_member_disturbs_nobody() {
+    async fn a_clone_of_a_member_does_not_disrupt_the_cluster() {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3);
         cluster.start_all();
@@ -186,11 +186,11 @@ mod timed {
         cluster.start(member);
         let leader = cluster.ready().await;
         let client = cluster.client_from(leader).await;
-        let led = async || {
+        let leader_and_term = async || {
             let status = client.cluster().status(v1::StatusRequest {}).await.unwrap();
             (status.leader_id, status.term)
         };
-        let before = led().await;
+        let before = leader_and_term().await;
 
         cluster.lay_out_node();
         cluster.move_home(3, image);
@@ -201,7 +201,7 @@ mod timed {
             put(&client, "app/key", b"beside a clone").await;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
-        assert_eq!(led().await, before);
-        assert!(std::fs::read_to_string(cluster.log(3)).is_ok_and(|log| !log.is_empty()), "it ran");
+        assert_eq!(leader_and_term().await, before);
+        assert!(std::fs::read_to_string(cluster.log(3)).is_ok_and(|log| !log.is_empty()), "the clone never ran");
     }
 }

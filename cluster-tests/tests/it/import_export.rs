@@ -1,4 +1,5 @@
-//! Files as people have them: imported as they were typed, exported so that other programs read the same, imported again without a trace.
+//! Import and export: values are imported exactly as written, other programs read the same values from an export, and a repeated
+//! import changes nothing.
 
 use crate::command_line::Desk;
 use node_domain::ids::SecretPath;
@@ -8,28 +9,28 @@ use std::process::{Command, Stdio};
 const KEY: &str = "-----BEGIN EXAMPLE KEY-----\nQUJDREVGRw==\nSElKS0xNTg==\n-----END EXAMPLE KEY-----\n";
 
 impl Desk {
-    fn written(&self, name: &str, contents: impl AsRef<[u8]>) -> String {
+    fn write_fixture(&self, name: &str, contents: impl AsRef<[u8]>) -> String {
         let path = self.file(name);
         std::fs::write(&path, contents).unwrap();
         path.display().to_string()
     }
 
-    /// Runs a command on what `input` holds, in the environment development.
-    fn given(&self, input: &str, arguments: &[&str]) -> (Option<i32>, String) {
-        let file = self.written("input", input);
+    /// Runs a command in the development environment with `input` on standard input. Returns the exit code and all output.
+    fn run_with_stdin(&self, input: &str, arguments: &[&str]) -> (Option<i32>, String) {
+        let file = self.write_fixture("input", input);
         let mut command = self.command(arguments);
         let output = command.env("HOLDFAST_ENV", "development").stdin(std::fs::File::open(file).unwrap()).output().unwrap();
-        let said = [output.stdout, output.stderr].concat();
-        (output.status.code(), String::from_utf8_lossy(&said).into_owned())
+        let printed = [output.stdout, output.stderr].concat();
+        (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
     }
 
-    fn does(&self, arguments: &[&str]) -> String {
-        let (code, said) = self.given("", arguments);
-        assert_eq!(code, Some(0), "{arguments:?}: {said}");
-        said
+    fn run_in_development(&self, arguments: &[&str]) -> String {
+        let (code, printed) = self.run_with_stdin("", arguments);
+        assert_eq!(code, Some(0), "{arguments:?}: {printed}");
+        printed
     }
 
-    /// The secrets below a folder, as JSON.
+    /// The secrets in a folder, as JSON.
     fn secrets(&self, folder: &str) -> Value {
         let text = self.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", folder]);
         serde_json::from_str(&text).unwrap()
@@ -41,13 +42,13 @@ impl Desk {
     }
 }
 
-fn in_utf_16(text: &str) -> Vec<u8> {
+fn encode_utf16(text: &str) -> Vec<u8> {
     std::iter::once(0xfeff).chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_are_imported_as_they_were_typed_however_they_were_saved() {
-    let desk = Desk::start(1).await;
+async fn values_are_imported_verbatim_in_every_format_and_encoding() {
+    let cli = Desk::start(1).await;
     let quoted_key = format!("A=1\nKEY='{KEY}'\nB=2\n");
     let files: Vec<(&str, Vec<u8>, Value)> = vec![
         ("empty.yaml", b"A: abc\nPASSWORD:\n".into(), json!({ "A": "abc", "PASSWORD": "" })),
@@ -67,7 +68,7 @@ async fn files_are_imported_as_they_were_typed_however_they_were_saved() {
             b"\xef\xbb\xbf# shop\r\nexport TOKEN = \"abc#1\"  # mine\r\nPASSWORD='pa$$w0rd #1'\r\nEMPTY=\r\nURL=db://u:p@h/a?x=y#z\r\n".into(),
             json!({ "TOKEN": "abc#1", "PASSWORD": "pa$$w0rd #1", "EMPTY": "", "URL": "db://u:p@h/a?x=y#z" }),
         ),
-        ("powershell.env", in_utf_16("TOKEN=abc\r\nPORT=8080\r\n"), json!({ "TOKEN": "abc", "PORT": "8080" })),
+        ("powershell.env", encode_utf16("TOKEN=abc\r\nPORT=8080\r\n"), json!({ "TOKEN": "abc", "PORT": "8080" })),
         ("old-mac.env", b"# settings\rA=1\rB=2".into(), json!({ "A": "1", "B": "2" })),
         ("key.env", quoted_key.into(), json!({ "A": "1", "KEY": KEY, "B": "2" })),
         ("comment.env", b"SMTP=   # ask the ops team\nPORT=8080 # default\n".into(), json!({ "SMTP": "", "PORT": "8080" })),
@@ -85,129 +86,150 @@ async fn files_are_imported_as_they_were_typed_however_they_were_saved() {
         ),
     ];
     for (name, contents, expected) in files {
-        let file = desk.written(name, contents);
-        desk.does(&["import", &file, "--prefix", name]);
-        assert_eq!(desk.secrets(name), expected, "{name}");
+        let file = cli.write_fixture(name, contents);
+        cli.run_in_development(&["import", &file, "--prefix", name]);
+        assert_eq!(cli.secrets(name), expected, "{name}");
     }
-    for (name, contents, named) in [
+    for (name, contents, expected_error) in [
         ("null.json", "{\"A\": null}", "A: null is not a value"),
         ("ampersand.yaml", "PASSWORD: &hunter2\n", "needs quotes"),
         ("twice.yaml", "KEY: a\nB: b\nKEY: c\n", "line 3, column 1: KEY is already defined on line 1"),
         ("tab.yaml", "db:\n\tuser: ana\n", "a tab"),
     ] {
-        let file = desk.written(name, contents);
-        let (code, said) = desk.given("", &["import", &file, "--prefix", name]);
-        assert_eq!(code, Some(2), "{name}: {said}");
-        assert!(said.contains(named) && !said.contains("hunter2"), "{name}: {said}");
-        assert_eq!(desk.secrets(name), json!({}), "{name}: nothing was written");
+        let file = cli.write_fixture(name, contents);
+        let (code, printed) = cli.run_with_stdin("", &["import", &file, "--prefix", name]);
+        assert_eq!(code, Some(2), "{name}: {printed}");
+        assert!(printed.contains(expected_error) && !printed.contains("hunter2"), "{name}: {printed}");
+        assert_eq!(cli.secrets(name), json!({}), "{name}: nothing was written");
     }
-    // Shells do not expand a tilde after an @, so the command line has to.
-    desk.written("home.txt", "x");
-    let mut command = desk.command(&["secret", "put", "home", "@~/home.txt", "-e", "development"]);
-    assert!(command.env("HOME", desk.file("")).output().unwrap().status.success());
+    // Shells do not expand a tilde after an @, so the CLI has to.
+    cli.write_fixture("home.txt", "x");
+    let mut command = cli.command(&["secret", "put", "home", "@~/home.txt", "-e", "development"]);
+    assert!(command.env("HOME", cli.file("")).output().unwrap().status.success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn exported_secrets_are_the_same_in_a_shell_and_after_an_import() {
-    let desk = Desk::start(1).await;
-    assert_eq!(desk.given(KEY, &["secret", "put", "app/tls-key", "-"]).0, Some(0));
+    let cli = Desk::start(1).await;
+    assert_eq!(cli.run_with_stdin(KEY, &["secret", "put", "app/tls-key", "-"]).0, Some(0));
     let login = r#"{"user":"ana","password":"it's \"$1\"","account":123456789012345678901234567890}"#;
-    assert_eq!(desk.given(login, &["secret", "put", "app/login", "-", "--json"]).0, Some(0));
-    assert_eq!(desk.given("--import=data:,", &["secret", "put", "app/node-options", "-"]).0, Some(0));
-    let environment = desk.file("app.env").display().to_string();
-    let said = desk.does(&["export", "--prefix", "app", "--variables", "--out", &environment]);
-    assert!(said.contains("NODE_OPTIONS") && !std::fs::read_to_string(&environment).unwrap().contains("NODE_OPTIONS"), "{said}");
+    assert_eq!(cli.run_with_stdin(login, &["secret", "put", "app/login", "-", "--json"]).0, Some(0));
+    assert_eq!(cli.run_with_stdin("--import=data:,", &["secret", "put", "app/node-options", "-"]).0, Some(0));
+    let env_file = cli.file("app.env").display().to_string();
+    let printed = cli.run_in_development(&["export", "--prefix", "app", "--variables", "--out", &env_file]);
+    assert!(
+        printed.contains("NODE_OPTIONS") && !std::fs::read_to_string(&env_file).unwrap().contains("NODE_OPTIONS"),
+        "{printed}"
+    );
     let read = |script: &str, argument: &str| {
         let output = Command::new("bash").args(["-c", script, argument]).stdin(Stdio::null()).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
-    assert_eq!(read(". \"$0\"; printf %s \"$TLS_KEY\"", &environment), KEY);
-    let line = desk.does(&["secret", "get", "app/tls-key", "-o", "env"]);
+    assert_eq!(read(". \"$0\"; printf %s \"$TLS_KEY\"", &env_file), KEY);
+    let line = cli.run_in_development(&["secret", "get", "app/tls-key", "-o", "env"]);
     assert_eq!(read("eval \"$0\"; printf %s \"$TLS_KEY\"", &line), KEY);
 
-    let before = desk.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", "app"]);
+    let before = cli.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", "app"]);
     assert!(before.contains("123456789012345678901234567890"), "{before}");
-    for form in ["dotenv", "json", "yaml"] {
-        let text = desk.says(&["export", "-q", "-e", "development", "--format", form, "--prefix", "app"]);
-        assert_eq!(desk.given(&text, &["import", "-", "--format", form, "--prefix", form]).0, Some(0), "{form}");
-        assert_eq!(desk.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", form]), before, "{form}");
-        assert_eq!(desk.does(&["secret", "get", &format!("{form}/login"), "--field", "password"]), "it's \"$1\"");
+    for format_name in ["dotenv", "json", "yaml"] {
+        let text = cli.says(&["export", "-q", "-e", "development", "--format", format_name, "--prefix", "app"]);
+        assert_eq!(
+            cli.run_with_stdin(&text, &["import", "-", "--format", format_name, "--prefix", format_name]).0,
+            Some(0),
+            "{format_name}"
+        );
+        assert_eq!(
+            cli.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", format_name]),
+            before,
+            "{format_name}"
+        );
+        assert_eq!(
+            cli.run_in_development(&["secret", "get", &format!("{format_name}/login"), "--field", "password"]),
+            "it's \"$1\""
+        );
     }
-    let (code, said) = desk.given("", &["export", "--prefix", "app", "--format", "docker"]);
-    assert!(code == Some(2) && said.contains("tls-key") && said.contains("--format json"), "{said}");
-    // What there is already is written over only when that is asked for.
-    let (code, said) = desk.given("", &["export", "--prefix", "app", "--out", &environment]);
-    assert!(code == Some(2) && said.contains("--overwrite"), "{said}");
-    desk.does(&["export", "--prefix", "app", "--out", &environment, "--overwrite"]);
+    let (code, printed) = cli.run_with_stdin("", &["export", "--prefix", "app", "--format", "docker"]);
+    assert!(code == Some(2) && printed.contains("tls-key") && printed.contains("--format json"), "{printed}");
+    // An existing file is overwritten only with `--overwrite`.
+    let (code, printed) = cli.run_with_stdin("", &["export", "--prefix", "app", "--out", &env_file]);
+    assert!(code == Some(2) && printed.contains("--overwrite"), "{printed}");
+    cli.run_in_development(&["export", "--prefix", "app", "--out", &env_file, "--overwrite"]);
 
-    // More than one answer can hold.
-    let large = desk.written("large", vec![7; 1 << 20]);
+    // More data than fits in one response.
+    let large = cli.write_fixture("large", vec![7; 1 << 20]);
     for index in 0..20 {
-        desk.does(&["secret", "put", &format!("large/{index}"), &format!("@{large}")]);
+        cli.run_in_development(&["secret", "put", &format!("large/{index}"), &format!("@{large}")]);
     }
-    assert_eq!(desk.secrets("large").as_object().unwrap().len(), 20);
+    assert_eq!(cli.secrets("large").as_object().unwrap().len(), 20);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_writes_only_what_is_new_and_a_dry_run_says_what() {
-    let desk = Desk::start(1).await;
-    let file = desk.written("app.env", "A=1\nB=2\n");
-    desk.does(&["import", &file, "--prefix", "app"]);
+async fn an_import_writes_only_changes_and_a_dry_run_lists_them() {
+    let cli = Desk::start(1).await;
+    let file = cli.write_fixture("app.env", "A=1\nB=2\n");
+    cli.run_in_development(&["import", &file, "--prefix", "app"]);
     for _ in 0..3 {
-        assert!(desk.does(&["import", &file, "--prefix", "app", "--overwrite"]).contains("2 unchanged"));
+        assert!(cli.run_in_development(&["import", &file, "--prefix", "app", "--overwrite"]).contains("2 unchanged"));
     }
-    assert_eq!((desk.versions("app/A"), desk.versions("app/B")), (1, 1));
-    let (code, said) = desk.given("", &["import", &file, "--prefix", "app"]);
-    assert!(code == Some(6) && said.contains("--overwrite") && said.contains("--skip-existing"), "{said}");
+    assert_eq!((cli.versions("app/A"), cli.versions("app/B")), (1, 1));
+    let (code, printed) = cli.run_with_stdin("", &["import", &file, "--prefix", "app"]);
+    assert!(code == Some(6) && printed.contains("--overwrite") && printed.contains("--skip-existing"), "{printed}");
 
-    let changed = desk.written("changed.env", "A=\nB=2\nC=3\n");
-    let said = desk.does(&["import", &changed, "--prefix", "app", "--overwrite", "--dry-run"]);
+    let changed = cli.write_fixture("changed.env", "A=\nB=2\nC=3\n");
+    let printed = cli.run_in_development(&["import", &changed, "--prefix", "app", "--overwrite", "--dry-run"]);
     for line in ["add version", "leave unchanged", "create", "an empty value replaces the current value of app/A"] {
-        assert!(said.contains(line), "{line}: {said}");
+        assert!(printed.contains(line), "{line}: {printed}");
     }
-    assert!(desk.does(&["import", &changed, "--prefix", "app", "--overwrite", "--atomic"]).contains("2 written, 1 unchanged"));
-    assert_eq!((desk.versions("app/A"), desk.versions("app/B"), desk.versions("app/C")), (2, 1, 1));
+    assert!(
+        cli.run_in_development(&["import", &changed, "--prefix", "app", "--overwrite", "--atomic"])
+            .contains("2 written, 1 unchanged")
+    );
+    assert_eq!((cli.versions("app/A"), cli.versions("app/B"), cli.versions("app/C")), (2, 1, 1));
 
-    // All or nothing: one name is taken.
-    let both = desk.written("both.env", "C=other\nD=4\n");
-    let (code, said) = desk.given("", &["import", &both, "--prefix", "app", "--atomic"]);
-    assert!(code == Some(6) && said.contains("nothing was written"), "{said}");
-    assert_eq!(desk.given("", &["get", "app/D"]).0, Some(3));
+    // An atomic import writes nothing if one of its names already exists.
+    let both = cli.write_fixture("both.env", "C=other\nD=4\n");
+    let (code, printed) = cli.run_with_stdin("", &["import", &both, "--prefix", "app", "--atomic"]);
+    assert!(code == Some(6) && printed.contains("nothing was written"), "{printed}");
+    assert_eq!(cli.run_with_stdin("", &["get", "app/D"]).0, Some(3));
 
-    // An empty value is said, and seen.
-    let (code, said) = desk.given("", &["secret", "put", "app/B", "-"]);
-    assert!(code == Some(0) && said.contains("is empty"), "{said}");
-    assert!(desk.does(&["secret", "get", "app/B", "--reveal", "-o", "table"]).contains("(empty)"));
+    // An empty value is pointed out when it is written and when it is shown.
+    let (code, printed) = cli.run_with_stdin("", &["secret", "put", "app/B", "-"]);
+    assert!(code == Some(0) && printed.contains("is empty"), "{printed}");
+    assert!(cli.run_in_development(&["secret", "get", "app/B", "--reveal", "-o", "table"]).contains("(empty)"));
 
-    // Names: the dry run knows what the server takes.
+    // The dry run accepts exactly the names that the server accepts.
     for name in ["My Key", "a/../b", "a//b", "//a", "a/", "+", "é", "a*", "a@b:c=d,e+f~g", "v1.2_x-y"] {
-        let document = desk.written("names.json", json!({ name: "1" }).to_string());
-        let (foreseen, said) = desk.given("", &["import", &document, "--prefix", "names", "--dry-run"]);
+        let document = cli.write_fixture("names.json", json!({ name: "1" }).to_string());
+        let (dry_run_code, printed) = cli.run_with_stdin("", &["import", &document, "--prefix", "names", "--dry-run"]);
         assert_eq!(
-            foreseen,
+            dry_run_code,
             if SecretPath::parse(&format!("names/{name}")).is_ok() { Some(0) } else { Some(2) },
-            "{name}: {said}"
+            "{name}: {printed}"
         );
-        assert_eq!(desk.given("", &["import", &document, "--prefix", "names"]).0, foreseen, "{name}");
+        assert_eq!(cli.run_with_stdin("", &["import", &document, "--prefix", "names"]).0, dry_run_code, "{name}");
     }
 
-    // Who may write and not read leaves no trail of refusals, and adds a version, because nothing can be compared.
-    desk.does(&["policy", "put", "writer", "--allow", "development:app/*:create,update,list"]);
-    let token = desk.file("writer").display().to_string();
-    desk.does(&["token", "create", "ci/writer", "--policy", "writer", "--ttl", "1h", "--out", &token]);
-    assert!(desk.does(&["--token-file", &token, "import", &file, "--prefix", "app", "--overwrite"]).contains("2 written"));
-    let denied = desk.says(&["audit", "query", "--actor", "ci/writer", "--outcome", "denied", "-o", "json"]);
+    // A caller who may write but not read causes no denied requests in the audit log. The import adds a version, because it
+    // cannot compare values.
+    cli.run_in_development(&["policy", "put", "writer", "--allow", "development:app/*:create,update,list"]);
+    let token = cli.file("writer").display().to_string();
+    cli.run_in_development(&["token", "create", "ci/writer", "--policy", "writer", "--ttl", "1h", "--out", &token]);
+    assert!(
+        cli.run_in_development(&["--token-file", &token, "import", &file, "--prefix", "app", "--overwrite"])
+            .contains("2 written")
+    );
+    let denied = cli.says(&["audit", "query", "--actor", "ci/writer", "--outcome", "denied", "-o", "json"]);
     assert_eq!(serde_json::from_str::<Value>(&denied).unwrap()["records"], json!([]));
 
-    a_writer_who_may_not_list_overwrites_a_path_like_a_mistyped_environment(&desk);
+    a_writer_without_list_can_overwrite_a_path_that_resembles_a_mistyped_environment(&cli);
 }
 
-fn a_writer_who_may_not_list_overwrites_a_path_like_a_mistyped_environment(desk: &Desk) {
-    let put = |token: &str, path: &str| desk.given("a value", &["--token-file", token, "put", path]).0;
+fn a_writer_without_list_can_overwrite_a_path_that_resembles_a_mistyped_environment(cli: &Desk) {
+    let put = |token: &str, path: &str| cli.run_with_stdin("a value", &["--token-file", token, "put", path]).0;
     let token_with = |name: &str, rule: &str| {
-        let file = desk.file(name).display().to_string();
-        desk.does(&["policy", "put", name, "--allow", rule]);
-        desk.does(&["token", "create", &format!("ci/{name}"), "--policy", name, "--ttl", "1h", "--out", &file]);
+        let file = cli.file(name).display().to_string();
+        cli.run_in_development(&["policy", "put", name, "--allow", rule]);
+        cli.run_in_development(&["token", "create", &format!("ci/{name}"), "--policy", name, "--ttl", "1h", "--out", &file]);
         file
     };
     let updater = token_with("updater", "development:*:create,update");
@@ -217,7 +239,7 @@ fn a_writer_who_may_not_list_overwrites_a_path_like_a_mistyped_environment(desk:
     assert_eq!(put(&updater, "develop:new"), Some(3));
     assert_eq!(put(&creator, "develop:old"), Some(3), "without `update`, it looks like a path that does not exist");
 
-    let writes = desk.says(&["audit", "query", "--actor", "ci/updater", "--operation", "secret.put", "-o", "json"]);
+    let writes = cli.says(&["audit", "query", "--actor", "ci/updater", "--operation", "secret.put", "-o", "json"]);
     let writes: Value = serde_json::from_str(&writes).unwrap();
     let outcomes: Vec<_> = writes["records"].as_array().unwrap().iter().map(|record| record["outcome"].as_str()).collect();
     assert_eq!(outcomes, [Some("done"); 2]);

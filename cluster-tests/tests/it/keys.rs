@@ -1,4 +1,4 @@
-//! Keys that rotate under load, with nodes killed at every step: every value is readable before, during and after.
+//! Key rotation under load, with nodes killed at every step. Every value must be readable before, during and after it.
 
 use cluster_tests::checks::{all_nodes_agree, the_journal_verifies, values_are};
 use cluster_tests::processes::{ProcessCluster, READY};
@@ -13,30 +13,30 @@ use std::time::{Duration, Instant};
 
 const ENVIRONMENT: &str = "production";
 const VALUES: usize = 120;
-/// Values that are written or read at a time.
-const AT_ONCE: usize = 24;
-/// Every point at which a rotation can be cut off.
-const ROOT_POINTS: [&str; 5] = [
+/// The number of concurrent writes.
+const CONCURRENCY: usize = 24;
+/// Every failpoint at which a root key rotation can be interrupted.
+const ROOT_FAILPOINTS: [&str; 5] = [
     "rotate-root: drawn",
     "seal file: handed to 1",
     "seal file: handed to 2",
     "rotate-root: handed to all",
     "rotate-root: counts",
 ];
-const REWRAP_POINTS: [&str; 3] = ["rewrap: gathered", "rewrap: committed", "rewrap: retiring"];
+const REWRAP_FAILPOINTS: [&str; 3] = ["rewrap: gathered", "rewrap: committed", "rewrap: retiring"];
 
 fn path(number: usize) -> String {
     format!("app/secret-{number}")
 }
 
-fn text(number: usize) -> Vec<u8> {
+fn expected_value(number: usize) -> Vec<u8> {
     format!("the value of secret {number}").into_bytes()
 }
 
-async fn filled(directory: &std::path::Path) -> ProcessCluster {
+async fn start_with_secrets(directory: &std::path::Path) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(directory, 3);
     cluster.set("keys.retire_after_ms=0");
-    // Slow enough that a rotation can be met halfway.
+    // Slow enough that a kill can interrupt a rotation.
     cluster.set("keys.rewrap_per_second=400");
     cluster.start_all();
     cluster.ready().await;
@@ -45,33 +45,33 @@ async fn filled(directory: &std::path::Path) -> ProcessCluster {
         let request = v1::PutRequest {
             environment: ENVIRONMENT.into(),
             path: path(number),
-            value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(text(number).into())) }),
+            value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(expected_value(number).into())) }),
             ..Default::default()
         };
         client.secrets().put(request).await.unwrap();
     };
-    stream::iter(0..VALUES).for_each_concurrent(AT_ONCE, put).await;
+    stream::iter(0..VALUES).for_each_concurrent(CONCURRENCY, put).await;
     cluster
 }
 
 async fn read(client: &Client, number: usize) -> Result<Vec<u8>, String> {
     let request = v1::GetRequest { environment: ENVIRONMENT.into(), path: path(number), ..Default::default() };
-    let answer = client.secrets().get(request).await.map_err(|error| format!("{:?}: {}", error.code, error.message))?;
-    match answer.value.and_then(|value| value.kind) {
+    let response = client.secrets().get(request).await.map_err(|error| format!("{:?}: {}", error.code, error.message))?;
+    match response.value.and_then(|value| value.kind) {
         Some(v1::value::Kind::Bytes(bytes)) => Ok(bytes.to_vec()),
         _ => Err("no bytes".into()),
     }
 }
 
-/// Every value, from every node.
-async fn everything_is_readable(cluster: &ProcessCluster) {
+/// Checks every value on every node.
+async fn assert_all_readable(cluster: &ProcessCluster) {
     for node in 0..cluster.len() {
         let client = &cluster.client(Some(node)).await;
-        values_are(client, ENVIRONMENT, (0..VALUES).map(|number| (path(number), text(number)))).await;
+        values_are(client, ENVIRONMENT, (0..VALUES).map(|number| (path(number), expected_value(number)))).await;
     }
 }
 
-/// Readers that never stop: whatever they are answered with must be the value.
+/// Background readers that check every successful response against the expected value.
 struct Readers {
     stop: Arc<AtomicBool>,
     read: Arc<AtomicU64>,
@@ -93,11 +93,11 @@ impl Readers {
                     number = (number + 7) % VALUES;
                     match read(&client, number).await {
                         Ok(value) => {
-                            assert_eq!(value, text(number));
+                            assert_eq!(value, expected_value(number));
                             count.fetch_add(1, Ordering::Relaxed);
                         }
-                        // Nodes are killed: nobody may answer for a while, but nobody may answer wrongly.
-                        Err(why) => assert!(why.starts_with("Unavailable") || why.starts_with("Deadline"), "{why}"),
+                        // While nodes are killed, a read may be unavailable or time out, but must not fail in any other way.
+                        Err(error) => assert!(error.starts_with("Unavailable") || error.starts_with("Deadline"), "{error}"),
                     }
                 }
             }));
@@ -120,19 +120,19 @@ async fn key_versions(client: &Client) -> Vec<(u32, u64)> {
     environment.versions.into_iter().map(|version| (version.version, version.values)).collect()
 }
 
-async fn only_version(client: &Client, wanted: u32) {
+async fn wait_for_only_key_version(client: &Client, wanted: u32) {
     let deadline = Instant::now() + READY;
     loop {
         let versions = key_versions(client).await;
         if versions == [(wanted, VALUES as u64)] {
             return;
         }
-        assert!(Instant::now() < deadline, "the rotation does not end: {versions:?}");
+        assert!(Instant::now() < deadline, "the rotation did not finish: {versions:?}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
-async fn the_journals_verify(cluster: &ProcessCluster) {
+async fn verify_journals(cluster: &ProcessCluster) {
     let mut clients = Vec::new();
     for node in 0..cluster.len() {
         clients.push(cluster.client(Some(node)).await);
@@ -143,24 +143,24 @@ async fn the_journals_verify(cluster: &ProcessCluster) {
     }
 }
 
-fn rotate_key() -> v1::RotateKeyRequest {
+fn rotate_key_request() -> v1::RotateKeyRequest {
     v1::RotateKeyRequest { environment: ENVIRONMENT.into(), system: false }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_environments_key_rotates_under_reads_while_leaders_and_whole_clusters_are_killed() {
+async fn an_environment_key_rotates_under_reads_while_the_leader_or_all_nodes_are_killed() {
     let seed = std::env::var("HOLDFAST_TEST_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or_else(rand::random);
-    println!("seed {seed} (HOLDFAST_TEST_SEED replays the instants)");
-    let mut chance = ChaCha8Rng::seed_from_u64(seed);
+    println!("seed {seed} (set HOLDFAST_TEST_SEED to replay the fault timing)");
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = filled(directory.path()).await;
+    let mut cluster = start_with_secrets(directory.path()).await;
     let readers = Readers::start(&cluster).await;
     for round in 0..4 {
         let leader = cluster.ready().await;
         let client = cluster.client(None).await;
-        let version = client.keys().rotate(rotate_key()).await.unwrap().version;
+        let version = client.keys().rotate(rotate_key_request()).await.unwrap().version;
         assert_eq!(version, round + 2);
-        tokio::time::sleep(Duration::from_millis(chance.random_range(300..1100))).await;
+        tokio::time::sleep(Duration::from_millis(rng.random_range(300..1100))).await;
         if round % 2 == 0 {
             cluster.kill(leader);
         } else {
@@ -168,84 +168,84 @@ async fn an_environments_key_rotates_under_reads_while_leaders_and_whole_cluster
         }
         cluster.start_all();
         cluster.ready().await;
-        only_version(&client, version).await;
+        wait_for_only_key_version(&client, version).await;
     }
     let read = readers.finish().await;
-    println!("{read} reads answered, all of them right");
-    assert!(read > 100, "the readers did read");
-    everything_is_readable(&cluster).await;
-    the_journals_verify(&cluster).await;
+    println!("{read} reads succeeded, all with the correct value");
+    assert!(read > 100, "the readers made too little progress");
+    assert_all_readable(&cluster).await;
+    verify_journals(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rotation_of_an_environments_key_cut_off_at_every_step_goes_on_where_it_was() {
+async fn an_environment_key_rotation_resumes_after_a_crash_at_any_step() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = filled(directory.path()).await;
-    for (round, point) in REWRAP_POINTS.into_iter().enumerate() {
+    let mut cluster = start_with_secrets(directory.path()).await;
+    for (round, point) in REWRAP_FAILPOINTS.into_iter().enumerate() {
         cluster.kill_all();
         cluster.set_variable("HOLDFAST_FAULT", Some(point));
         cluster.start_all();
         cluster.ready().await;
-        cluster.client(None).await.keys().rotate(rotate_key()).await.unwrap();
-        at_least_one_ended(&mut cluster, point).await;
+        cluster.client(None).await.keys().rotate(rotate_key_request()).await.unwrap();
+        wait_for_crash(&mut cluster, point).await;
         cluster.kill_all();
         cluster.set_variable("HOLDFAST_FAULT", None);
         cluster.start_all();
         cluster.ready().await;
-        everything_is_readable(&cluster).await;
-        only_version(&cluster.client(None).await, round as u32 + 2).await;
-        everything_is_readable(&cluster).await;
+        assert_all_readable(&cluster).await;
+        wait_for_only_key_version(&cluster.client(None).await, round as u32 + 2).await;
+        assert_all_readable(&cluster).await;
     }
-    the_journals_verify(&cluster).await;
+    verify_journals(&cluster).await;
 }
 
-async fn at_least_one_ended(cluster: &mut ProcessCluster, point: &str) {
+async fn wait_for_crash(cluster: &mut ProcessCluster, point: &str) {
     let deadline = Instant::now() + READY;
     while cluster.ended().is_empty() {
-        assert!(Instant::now() < deadline, "no node came to {point:?}");
+        assert!(Instant::now() < deadline, "no node reached the failpoint {point:?}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rotation_of_the_root_key_cut_off_at_every_step_loses_nothing_and_can_be_made_again() {
+async fn a_root_key_rotation_loses_nothing_and_can_be_repeated_after_a_crash_at_any_step() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = filled(directory.path()).await;
+    let mut cluster = start_with_secrets(directory.path()).await;
     let mut root = 1;
-    for point in ROOT_POINTS {
+    for point in ROOT_FAILPOINTS {
         cluster.kill_all();
         cluster.set_variable("HOLDFAST_FAULT", Some(point));
         cluster.start_all();
         cluster.ready().await;
         let client = cluster.client(None).await;
-        // A client asks again when its node dies, and the next leader dies too: in the end nobody is left to answer.
-        let hasty = client.with_timeout(Duration::from_secs(3));
+        // The client retries when its node crashes, and the next leader crashes too, until no quorum is left to respond.
+        let short_timeout = client.with_timeout(Duration::from_secs(3));
         let deadline = Instant::now() + READY;
-        hasty.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap_err();
-        // On a busy machine its time may be up before anybody comes so far.
+        short_timeout.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap_err();
+        // On a busy machine, the request may time out before any node reaches the failpoint.
         while cluster.ended().is_empty() {
-            assert!(Instant::now() < deadline, "no node came to {point:?}");
-            let _ = hasty.keys().rotate_root(v1::RotateRootRequest {}).await;
+            assert!(Instant::now() < deadline, "no node reached the failpoint {point:?}");
+            let _ = short_timeout.keys().rotate_root(v1::RotateRootRequest {}).await;
         }
         cluster.kill_all();
         cluster.set_variable("HOLDFAST_FAULT", None);
         cluster.start_all();
         cluster.ready().await;
-        everything_is_readable(&cluster).await;
-        let counts = client.keys().status(v1::KeyStatusRequest {}).await.unwrap().root_version;
-        assert!(counts >= root, "the root key went back");
+        assert_all_readable(&cluster).await;
+        let active_version = client.keys().status(v1::KeyStatusRequest {}).await.unwrap().root_version;
+        assert!(active_version >= root, "the root key version decreased");
         let rotated = client.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap().version;
-        assert!(rotated > counts, "{point}: v{counts}, then v{rotated}");
+        assert!(rotated > active_version, "{point}: v{active_version}, then v{rotated}");
         root = rotated;
-        everything_is_readable(&cluster).await;
+        assert_all_readable(&cluster).await;
     }
-    the_journals_verify(&cluster).await;
+    verify_journals(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn snapshots_from_before_a_new_root_key_open_after_it_and_hold_the_old_one_until_they_are_gone() {
+async fn snapshots_stay_readable_after_a_root_key_rotation_and_retain_the_old_key_until_deleted() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = filled(directory.path()).await;
+    let mut cluster = start_with_secrets(directory.path()).await;
     let client = cluster.client(None).await;
     for node in 0..cluster.len() {
         cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
@@ -256,8 +256,8 @@ async fn snapshots_from_before_a_new_root_key_open_after_it_and_hold_the_old_one
     cluster.kill_all();
     cluster.start_all();
     cluster.ready().await;
-    everything_is_readable(&cluster).await;
-    // Two are kept: after two more the older ones are gone.
+    assert_all_readable(&cluster).await;
+    // Each node keeps two snapshots, so two more replace the older ones.
     for _ in 0..2 {
         client.keys().rotate(v1::RotateKeyRequest { environment: String::new(), system: true }).await.unwrap();
         for node in 0..cluster.len() {
@@ -269,31 +269,31 @@ async fn snapshots_from_before_a_new_root_key_open_after_it_and_hold_the_old_one
     cluster.kill_all();
     cluster.start_all();
     cluster.ready().await;
-    everything_is_readable(&cluster).await;
-    the_journals_verify(&cluster).await;
+    assert_all_readable(&cluster).await;
+    verify_journals(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_root_key_does_not_rotate_without_every_member_and_says_who_is_missing() {
+async fn a_root_key_rotation_needs_every_member_and_names_the_missing_one() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = filled(directory.path()).await;
+    let mut cluster = start_with_secrets(directory.path()).await;
     let leader = cluster.ready().await;
-    let away = (leader + 1) % cluster.len();
-    cluster.kill(away);
+    let killed = (leader + 1) % cluster.len();
+    cluster.kill(killed);
     let client = cluster.client(None).await;
     let refused = client.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap_err();
-    assert!(refused.message.contains(&format!("node {}", away + 1)), "{}", refused.message);
+    assert!(refused.message.contains(&format!("node {}", killed + 1)), "{}", refused.message);
     assert_eq!(client.keys().status(v1::KeyStatusRequest {}).await.unwrap().root_version, 1);
-    cluster.start(away);
+    cluster.start(killed);
     cluster.ready().await;
     assert_eq!(client.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap().version, 2);
-    everything_is_readable(&cluster).await;
+    assert_all_readable(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sealed_environment_is_sealed_on_every_node_for_everybody_until_it_is_unsealed() {
+async fn a_sealed_environment_stays_sealed_on_every_node_until_it_is_unsealed() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = filled(directory.path()).await;
+    let mut cluster = start_with_secrets(directory.path()).await;
     let client = cluster.client(None).await;
     let request = v1::SealEnvironmentRequest { environment: ENVIRONMENT.into() };
     client.keys().seal_environment(request.clone()).await.unwrap();
@@ -302,20 +302,20 @@ async fn a_sealed_environment_is_sealed_on_every_node_for_everybody_until_it_is_
             let refused = read(&cluster.client(Some(node)).await, 1).await.unwrap_err();
             assert!(refused.contains("environment production is sealed"), "{refused}");
         }
-        // The seal outlives every process.
+        // The environment stays sealed after all nodes restart.
         cluster.kill_all();
         cluster.start_all();
         cluster.ready().await;
     }
     client.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap();
     client.keys().unseal_environment(request).await.unwrap();
-    everything_is_readable(&cluster).await;
+    assert_all_readable(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_disk_of_one_node_put_back_to_before_a_rotation_comes_up_to_the_newer_keys() {
+async fn a_node_with_a_disk_restored_from_before_a_rotation_catches_up_with_the_new_keys() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = filled(directory.path()).await;
+    let mut cluster = start_with_secrets(directory.path()).await;
     let leader = cluster.ready().await;
     let node = (leader + 1) % cluster.len();
     let copy = directory.path().join("older");
@@ -325,17 +325,17 @@ async fn the_disk_of_one_node_put_back_to_before_a_rotation_comes_up_to_the_newe
     cluster.ready().await;
     let client = cluster.client(None).await;
     client.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap();
-    let version = client.keys().rotate(rotate_key()).await.unwrap().version;
-    only_version(&client, version).await;
-    // Everybody has everything: what the older disk forgot is on both others.
-    the_journals_verify(&cluster).await;
+    let version = client.keys().rotate(rotate_key_request()).await.unwrap().version;
+    wait_for_only_key_version(&client, version).await;
+    // Wait until all nodes have caught up, so that both other nodes have everything that the restored disk lacks.
+    verify_journals(&cluster).await;
     cluster.kill_all();
     std::fs::remove_dir_all(cluster.home(node)).unwrap();
     copy_all(&copy, &cluster.home(node));
     cluster.start_all();
     cluster.ready().await;
-    everything_is_readable(&cluster).await;
-    the_journals_verify(&cluster).await;
+    assert_all_readable(&cluster).await;
+    verify_journals(&cluster).await;
 }
 
 fn copy_all(from: &std::path::Path, to: &std::path::Path) {

@@ -1,4 +1,5 @@
-//! Known values, names and tokens are planted, everything is done with them, and then every byte on disk and in the logs is searched.
+//! Plants known values, names and tokens, uses them in many operations, and then searches every byte of the data directories and
+//! logs for them.
 
 use crate::planted::{Planted, hits, random_text};
 use cluster_tests::processes::ProcessCluster;
@@ -7,7 +8,7 @@ use proto_client::Token;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const HOME: &str = "production";
+const ENVIRONMENT: &str = "production";
 
 /// Keeps the three nodes from renaming a file after `search` has listed it.
 pub(crate) fn while_suspended(cluster: &ProcessCluster, search: impl FnOnce()) {
@@ -16,10 +17,10 @@ pub(crate) fn while_suspended(cluster: &ProcessCluster, search: impl FnOnce()) {
     (0..3).for_each(|node| cluster.signal(node, libc::SIGCONT));
 }
 
-pub(crate) fn files_under(directory: &Path, found: &mut Vec<PathBuf>) {
+pub(crate) fn collect_files(directory: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
-        if path.is_dir() { files_under(&path, found) } else { found.push(path) }
+        if path.is_dir() { collect_files(&path, found) } else { found.push(path) }
     }
 }
 
@@ -28,14 +29,14 @@ fn text(value: &str) -> Option<v1::Value> {
 }
 
 #[test]
-fn the_search_finds_what_is_planted_in_every_form() {
+fn the_search_finds_a_planted_value_in_every_encoding() {
     let directory = tempfile::tempdir().unwrap();
     let secret = random_text("value");
     let planted = [Planted::new("value", &secret)];
-    for (at, form) in planted[0].forms.iter().enumerate() {
-        let file = directory.path().join(format!("form{at}"));
+    for (index, form) in planted[0].forms.iter().enumerate() {
+        let file = directory.path().join(format!("form{index}"));
         std::fs::write(&file, [b"noise before ".as_slice(), form, b" and after"].concat()).unwrap();
-        assert!(!hits(&[file], &planted).is_empty(), "form {at}");
+        assert!(!hits(&[file], &planted).is_empty(), "form {index}");
     }
     let clean = directory.path().join("clean");
     std::fs::write(&clean, random_text("value")).unwrap();
@@ -47,7 +48,7 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.set("log.level=trace,openraft=trace");
-    // The segments' size changes nothing but how many zeros there are to search.
+    // Smaller segments only reduce the number of zeros to search.
     cluster.set("storage.segment_bytes=1048576");
     cluster.start_all();
     cluster.ready().await;
@@ -59,11 +60,20 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
     let name = random_text("name");
     let moved = random_text("moved");
     let refused = random_text("refused");
-    let put =
-        |path: &str, value| v1::PutRequest { environment: HOME.into(), path: path.into(), value, expect: None, metadata: None };
-    let get = |path: &str| v1::GetRequest { environment: HOME.into(), path: path.into(), version: 0 };
-    let copy =
-        |from: &str, to: &str| v1::CopyRequest { environment: HOME.into(), from: from.into(), to: to.into(), expect: None };
+    let put = |path: &str, value| v1::PutRequest {
+        environment: ENVIRONMENT.into(),
+        path: path.into(),
+        value,
+        expect: None,
+        metadata: None,
+    };
+    let get = |path: &str| v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
+    let copy = |from: &str, to: &str| v1::CopyRequest {
+        environment: ENVIRONMENT.into(),
+        from: from.into(),
+        to: to.into(),
+        expect: None,
+    };
     let secrets = client.secrets();
     secrets.put(put(&name, text(&value))).await.unwrap();
     secrets.put(put(&name, text(&second))).await.unwrap();
@@ -73,9 +83,9 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
     secrets.get(get("structured")).await.unwrap();
     secrets.get(get(&refused)).await.unwrap_err();
     secrets.copy(copy(&name, &moved)).await.unwrap();
-    let rollback = v1::RollbackRequest { environment: HOME.into(), path: name.clone(), to_version: 1, expect: None };
+    let rollback = v1::RollbackRequest { environment: ENVIRONMENT.into(), path: name.clone(), to_version: 1, expect: None };
     secrets.rollback(rollback).await.unwrap();
-    let versions = v1::VersionsRequest { environment: HOME.into(), path: name.clone(), versions: vec![1], all: false };
+    let versions = v1::VersionsRequest { environment: ENVIRONMENT.into(), path: name.clone(), versions: vec![1], all: false };
     secrets.destroy(versions).await.unwrap();
     let policy = v1::Policy { name: "none".into(), ..Default::default() };
     client.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();
@@ -106,15 +116,15 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
     let files = |cluster: &ProcessCluster| {
         let mut files = Vec::new();
         for node in 0..3 {
-            files_under(&cluster.home(node).join("data"), &mut files);
+            collect_files(&cluster.home(node).join("data"), &mut files);
             files.push(cluster.log(node));
         }
         files
     };
-    // While it runs, after it was killed, and after it was stopped in order.
+    // Search while the nodes run, and again after one was killed and the others shut down gracefully.
     while_suspended(&cluster, || {
         let running = files(&cluster);
-        assert!(running.len() > 20, "there is something to search: {running:?}");
+        assert!(running.len() > 20, "too few files to search: {running:?}");
         assert_eq!(hits(&running, &planted), Vec::<String>::new());
     });
     cluster.kill(0);

@@ -1,4 +1,4 @@
-//! Credentials for a while, with real processes and a real PostgreSQL.
+//! Dynamic database credentials, tested with real processes and a real PostgreSQL.
 
 use crate::postgres::{PASSWORD, Postgres};
 use cluster_tests::processes::ProcessCluster;
@@ -9,17 +9,18 @@ use std::path::Path;
 use std::time::Duration;
 use tonic::Code;
 
-const PLACE: &str = "production";
+const ENVIRONMENT: &str = "production";
 
-/// The administrator's secret, a connection, and a role for credentials with the rights of `readers`.
-async fn connect(client: &Client, port: u16) {
+/// Creates the administrator's secret, a connection, and a role for credentials with the privileges of `readers`.
+async fn configure_database(client: &Client, port: u16) {
     let field = |text: &str| serde_json::Value::from(text).to_string();
     let json = [("username".to_owned(), field("postgres")), ("password".to_owned(), field(PASSWORD))].into();
     let value = v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) };
-    let put = v1::PutRequest { environment: PLACE.into(), path: "db/admin".into(), value: Some(value), ..Default::default() };
+    let put =
+        v1::PutRequest { environment: ENVIRONMENT.into(), path: "db/admin".into(), value: Some(value), ..Default::default() };
     client.secrets().put(put).await.unwrap();
     let connection = v1::Connection {
-        environment: PLACE.into(),
+        environment: ENVIRONMENT.into(),
         name: "orders-db".into(),
         kind: "postgres".into(),
         address: format!("127.0.0.1:{port}"),
@@ -28,35 +29,35 @@ async fn connect(client: &Client, port: u16) {
         ..Default::default()
     };
     let role = v1::CredentialRole {
-        environment: PLACE.into(),
+        environment: ENVIRONMENT.into(),
         name: "orders".into(),
         connection: "orders-db".into(),
         rights_of: "readers".into(),
         ..Default::default()
     };
-    // A cluster that has just started may not know yet that all its members understand this.
+    // A cluster that has just started may not know yet that all its members support this feature.
     for _ in 0..200 {
-        let made = async {
+        let configure = async {
             client.connections().put(connection.clone()).await?;
             client.credentials().put_role(role.clone()).await
         };
-        match made.await {
+        match configure.await {
             Ok(put) => return assert_eq!((put.ttl_ms, put.version), (3_600_000, 1)),
-            Err(early) if early.code == Code::FailedPrecondition => tokio::time::sleep(Duration::from_millis(50)).await,
+            Err(error) if error.code == Code::FailedPrecondition => tokio::time::sleep(Duration::from_millis(50)).await,
             Err(error) => panic!("{error}"),
         }
     }
-    panic!("the members never understand leases");
+    panic!("the cluster never reached the feature level for leases");
 }
 
-async fn create(client: &Client) -> v1::CreateCredentialsResponse {
-    let asked = v1::CreateCredentialsRequest { environment: PLACE.into(), role: "orders".into(), ttl_ms: 0 };
-    client.credentials().create(asked).await.unwrap()
+async fn create_credentials(client: &Client) -> v1::CreateCredentialsResponse {
+    let request = v1::CreateCredentialsRequest { environment: ENVIRONMENT.into(), role: "orders".into(), ttl_ms: 0 };
+    client.credentials().create(request).await.unwrap()
 }
 
 /// Waits for up to a minute until the database has these temporary users and no others. A new leader removes users only when nothing that
 /// the old one sent can still arrive.
-async fn left(database: &Postgres, users: &[&str]) {
+async fn wait_for_users(database: &Postgres, users: &[&str]) {
     let mut found = String::new();
     for _ in 0..1200 {
         found = database.ask("postgres", PASSWORD, "SELECT rolname FROM pg_roles WHERE rolname LIKE 'hf!_%' ESCAPE '!'").unwrap();
@@ -65,46 +66,47 @@ async fn left(database: &Postgres, users: &[&str]) {
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    panic!("{found:?} are there, not {users:?}");
+    panic!("the database has the users {found:?}, expected {users:?}");
 }
 
-/// Asks this node for a temporary user, and kills the node as soon as the database has the user. At that moment the journal does not say
-/// yet that the user was made, and no caller has the password.
-async fn dies_after_making(cluster: &mut ProcessCluster, node: usize, hold: &Path) {
+/// Requests a temporary user from this node, and kills the node as soon as the database has the user. At that moment the journal
+/// has not recorded the creation yet, and no caller has the password.
+async fn kill_after_user_creation(cluster: &mut ProcessCluster, node: usize, hold: &Path) {
     let client = cluster.client(Some(node)).await;
     std::fs::write(hold.join("point"), "creds: user made").unwrap();
-    let asking = tokio::spawn(async move { create(&client).await });
-    until("the node comes to the point at which it is to die", async || std::fs::read_dir(hold).unwrap().count() > 1).await;
+    let pending = tokio::spawn(async move { create_credentials(&client).await });
+    until("the node reaches the failpoint", async || std::fs::read_dir(hold).unwrap().count() > 1).await;
     cluster.kill(node);
-    asking.abort();
+    pending.abort();
     std::fs::remove_file(hold.join("point")).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_attempt_ends_no_lease() {
+async fn a_late_retry_revokes_no_lease() {
     let Some(database) = Postgres::start() else { return };
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.start_all();
     cluster.ready().await;
     let root = cluster.client(None).await;
-    connect(&root, database.port).await;
+    configure_database(&root, database.port).await;
     let [revoking, creating] = [(); 2].map(|()| root.with_request_id(uuid::Uuid::new_v4()));
-    let revoke = v1::RevokeLeasesRequest { environment: PLACE.into(), principal: "root".into(), ..Default::default() };
+    let revoke = v1::RevokeLeasesRequest { environment: ENVIRONMENT.into(), principal: "root".into(), ..Default::default() };
     assert_eq!(revoking.leases().revoke(revoke.clone()).await.unwrap().count, 0);
-    let delivered = create(&creating).await;
+    let delivered = create_credentials(&creating).await;
 
-    create(&creating).await;
+    create_credentials(&creating).await;
     assert_eq!(revoking.leases().revoke(revoke).await.unwrap().count, 0);
-    let known = root.leases().list(v1::ListLeasesRequest { environment: PLACE.into(), ..Default::default() }).await.unwrap();
-    assert!(known.leases.iter().any(|lease| lease.username == delivered.username && lease.state == "active"), "{known:?}");
+    let listed =
+        root.leases().list(v1::ListLeasesRequest { environment: ENVIRONMENT.into(), ..Default::default() }).await.unwrap();
+    assert!(listed.leases.iter().any(|lease| lease.username == delivered.username && lease.state == "active"), "{listed:?}");
 }
 
 mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_user_of_a_database_works_until_its_lease_ends_though_the_leader_dies() {
+    async fn a_database_user_works_until_its_lease_is_revoked_even_if_the_leader_crashes() {
         let Some(database) = Postgres::start() else { return };
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
@@ -114,27 +116,36 @@ mod slow {
         cluster.start_all();
         let leader = cluster.ready().await;
         let root = cluster.client(None).await;
-        connect(&root, database.port).await;
+        configure_database(&root, database.port).await;
 
-        let one = create(&root).await;
-        let other = create(&root).await;
-        for made in [&one, &other] {
-            assert_eq!(database.ask(&made.username, &made.password, "SELECT count(*) FROM orders").unwrap(), "0");
-            assert!(database.ask(&made.username, &made.password, "DROP TABLE orders").is_err(), "it reads, and no more");
+        let one = create_credentials(&root).await;
+        let other = create_credentials(&root).await;
+        for credentials in [&one, &other] {
+            assert_eq!(database.ask(&credentials.username, &credentials.password, "SELECT count(*) FROM orders").unwrap(), "0");
+            assert!(
+                database.ask(&credentials.username, &credentials.password, "DROP TABLE orders").is_err(),
+                "the user may only read"
+            );
         }
         let lease = one.lease.unwrap().name;
-        let revoke = v1::RevokeLeasesRequest { environment: PLACE.into(), lease, ..Default::default() };
+        let revoke = v1::RevokeLeasesRequest { environment: ENVIRONMENT.into(), lease, ..Default::default() };
         assert_eq!(root.leases().revoke(revoke).await.unwrap().count, 1);
-        dies_after_making(&mut cluster, leader, &hold).await;
-        let known = root.leases().list(v1::ListLeasesRequest { environment: PLACE.into(), ..Default::default() }).await.unwrap();
-        assert!(known.leases.iter().any(|lease| lease.state == "making"), "a user that nobody has is known: {:?}", known.leases);
-        left(&database, &[&other.username]).await;
-        let late = database.ask(&one.username, &one.password, "SELECT 1").unwrap_err();
-        assert!(late.contains("authentication failed"), "{late}");
+        kill_after_user_creation(&mut cluster, leader, &hold).await;
+        let listed =
+            root.leases().list(v1::ListLeasesRequest { environment: ENVIRONMENT.into(), ..Default::default() }).await.unwrap();
+        assert!(
+            listed.leases.iter().any(|lease| lease.state == "making"),
+            "the undelivered user has a lease: {:?}",
+            listed.leases
+        );
+        wait_for_users(&database, &[&other.username]).await;
+        let login_error = database.ask(&one.username, &one.password, "SELECT 1").unwrap_err();
+        assert!(login_error.contains("authentication failed"), "{login_error}");
         assert_eq!(database.ask(&other.username, &other.password, "SELECT 1").unwrap(), "1");
 
-        let everything = v1::RevokeLeasesRequest { environment: PLACE.into(), prefix: "orders/".into(), ..Default::default() };
+        let everything =
+            v1::RevokeLeasesRequest { environment: ENVIRONMENT.into(), prefix: "orders/".into(), ..Default::default() };
         root.leases().revoke(everything).await.unwrap();
-        left(&database, &[]).await;
+        wait_for_users(&database, &[]).await;
     }
 }

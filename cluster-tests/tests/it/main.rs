@@ -1,4 +1,4 @@
-//! Whole clusters, end to end.
+//! End-to-end tests of complete clusters.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
@@ -56,12 +56,12 @@ mod streams;
 mod tickets;
 mod timed;
 
-/// Whether a script has started the server that a test needs. Where none has, the test is passed over, and says so.
+/// Whether `variable` names the server that a test needs. If it is not set, the test is skipped with a notice, or fails in CI.
 fn has_server(variable: &str) -> bool {
-    let has = std::env::var_os(variable).is_some();
-    if !has {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "{variable} names no server: run `ops/test.sh aws`");
-        println!("NOT CHECKED: {variable} names no server");
+    let is_set = std::env::var_os(variable).is_some();
+    if !is_set {
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "{variable} is not set: run `ops/test.sh aws`");
+        println!("NOT CHECKED: {variable} is not set");
     }
-    has
+    is_set
 }

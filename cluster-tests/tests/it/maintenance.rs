@@ -1,4 +1,4 @@
-//! Work on a running cluster: restarts, drains, and a disk that stops writing, none of which a client has to notice.
+//! Maintenance of a running cluster. Clients must not notice restarts, drains or a disk that hangs.
 
 use crate::command_line::Desk;
 use cluster_tests::checks::everything_holds;
@@ -14,19 +14,19 @@ use std::time::{Duration, Instant};
 const WRITERS: usize = 6;
 const READERS: usize = 6;
 
-/// No call ended without its answer, retries included.
+/// Asserts that every request succeeded, possibly after retries.
 pub(crate) fn no_call_failed(history: &History) {
     let unanswered = history.unacknowledged();
     assert_eq!(unanswered, 0, "every write was acknowledged after retries");
     assert_eq!(history.unanswered_reads, Vec::<String>::new(), "every read was answered after retries");
 }
 
-/// Waits until the workload has been told of this many more writes.
+/// Waits until this many more writes of the workload are acknowledged.
 pub(crate) async fn goes_on(workload: &Workload, writes: usize) {
     let before = workload.acknowledged();
     let deadline = Instant::now() + Duration::from_secs(60);
     while workload.acknowledged() < before + writes {
-        assert!(Instant::now() < deadline, "the workload does not go on");
+        assert!(Instant::now() < deadline, "the workload makes no progress");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -38,7 +38,7 @@ async fn put(client: &Client, path: &str) -> Result<u64, proto_client::ClientErr
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_nodes_are_restarted_one_after_the_other_and_no_call_fails() {
+async fn no_request_fails_during_a_rolling_restart() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.start_all();
@@ -51,7 +51,7 @@ async fn all_nodes_are_restarted_one_after_the_other_and_no_call_fails() {
     goes_on(&workload, 50).await;
     for node in 0..cluster.len() {
         cluster.signal(node, libc::SIGTERM);
-        assert_eq!(cluster.wait_ended(node, Duration::from_secs(20)), Some(0), "a stop that was asked for ends well");
+        assert_eq!(cluster.wait_ended(node, Duration::from_secs(20)), Some(0), "a graceful shutdown exits with 0");
         cluster.start(node);
         cluster.ready().await;
         goes_on(&workload, 50).await;
@@ -63,7 +63,7 @@ async fn all_nodes_are_restarted_one_after_the_other_and_no_call_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drained_leader_hands_over_and_takes_no_calls_until_it_is_resumed() {
+async fn a_drained_leader_transfers_leadership_and_rejects_requests_until_it_is_resumed() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.start_all();
@@ -74,42 +74,42 @@ async fn a_drained_leader_hands_over_and_takes_no_calls_until_it_is_resumed() {
 
     let client = cluster.client(None).await;
     let drained = client.cluster().drain(v1::MemberRequest { node_id, even_so: false }).await.unwrap();
-    assert_ne!(drained.leader_id, node_id, "a drained leader has handed over");
-    let itself = cluster.client(Some(leader)).await.with_timeout(Duration::from_millis(500));
-    let refused = put(&itself, "drain/refused").await.unwrap_err();
+    assert_ne!(drained.leader_id, node_id, "a drained leader transfers leadership");
+    let drained_node = cluster.client(Some(leader)).await.with_timeout(Duration::from_millis(500));
+    let refused = put(&drained_node, "drain/refused").await.unwrap_err();
     assert_eq!(refused.code, tonic::Code::Unavailable);
     assert!(refused.message.contains("accepts no requests"), "{refused}");
-    let status = itself.with_timeout(Duration::from_secs(5)).cluster().status(v1::StatusRequest {}).await.unwrap();
-    assert!(status.draining, "a drained node still tells where it stands");
+    let status = drained_node.with_timeout(Duration::from_secs(5)).cluster().status(v1::StatusRequest {}).await.unwrap();
+    assert!(status.draining, "a drained node still reports its status");
     goes_on(&workload, 20).await;
 
     client.cluster().resume(v1::MemberRequest { node_id, even_so: false }).await.unwrap();
-    put(&itself.with_timeout(Duration::from_secs(5)), "drain/taken").await.unwrap();
+    put(&drained_node.with_timeout(Duration::from_secs(5)), "drain/taken").await.unwrap();
     let history = workload.finish().await;
     no_call_failed(&history);
     everything_holds(&cluster, &history).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_watches_changes_goes_on_after_a_node_was_drained() {
-    let desk = Desk::start(1).await;
-    let client = desk.cluster.client(None).await;
-    let mut watch = desk.command(&["watch", "watched", "-e", ENVIRONMENT, "--after", "1", "-o", "json"]);
+async fn a_watch_continues_after_its_node_is_drained_and_resumed() {
+    let cli = Desk::start(1).await;
+    let client = cli.cluster.client(None).await;
+    let mut watch = cli.command(&["watch", "watched", "-e", ENVIRONMENT, "--after", "1", "-o", "json"]);
     let mut watch = watch.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
-    let mut changed =
+    let mut next_changed_path =
         || lines.next().map(|line| serde_json::from_str::<serde_json::Value>(&line.unwrap()).unwrap()["path"].clone());
     put(&client, "watched/before").await.unwrap();
-    assert_eq!(changed(), Some("watched/before".into()));
-    desk.says(&["cluster", "drain", "1"]);
-    desk.says(&["cluster", "resume", "1"]);
+    assert_eq!(next_changed_path(), Some("watched/before".into()));
+    cli.says(&["cluster", "drain", "1"]);
+    cli.says(&["cluster", "resume", "1"]);
     put(&client, "watched/after").await.unwrap();
-    assert_eq!(changed(), Some("watched/after".into()));
+    assert_eq!(next_changed_path(), Some("watched/after".into()));
     watch.kill().and_then(|()| watch.wait()).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn draining_a_node_that_is_no_member_says_so() {
+async fn draining_an_unknown_node_fails_with_not_found() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.start_all();
@@ -123,7 +123,7 @@ mod timed {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_leader_whose_disk_hangs_makes_way_and_comes_back_when_it_writes_again() {
+    async fn a_leader_with_a_hung_disk_is_replaced_and_rejoins_when_the_disk_recovers() {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         let mut disks = Vec::new();
@@ -146,14 +146,14 @@ mod timed {
         goes_on(&workload, 20).await;
 
         let frozen = disks[leader].freeze().unwrap();
-        let hung = Instant::now();
-        let witness = cluster.client(Some(others[0])).await;
-        // Until it is noticed the others commit what the hanging leader sends them; its own disk is not needed for a quorum.
-        while witness.cluster().status(v1::StatusRequest {}).await.is_ok_and(|status| status.leader_id == leader as u64 + 1) {
-            assert!(hung.elapsed() < Duration::from_secs(20), "the leader stays, though its disk hangs");
+        let frozen_at = Instant::now();
+        let observer = cluster.client(Some(others[0])).await;
+        // Until the hang is detected, the followers commit what the leader sends them: a quorum does not need the leader's disk.
+        while observer.cluster().status(v1::StatusRequest {}).await.is_ok_and(|status| status.leader_id == leader as u64 + 1) {
+            assert!(frozen_at.elapsed() < Duration::from_secs(20), "the node is still the leader although its disk hangs");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        println!("{:?} until another node led", hung.elapsed());
+        println!("another node became the leader after {:?}", frozen_at.elapsed());
         goes_on(&workload, 10 * WRITERS).await;
         drop(frozen);
         cluster.ready().await;

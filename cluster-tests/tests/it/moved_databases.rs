@@ -1,4 +1,5 @@
-//! Databases of a stopped node swapped, put back, or taken from another node: they are found and built anew, and no value is ever wrong.
+//! The databases of a stopped node are swapped, replaced with an older copy, or copied from another node. The node detects this
+//! and rebuilds them, and never returns a wrong value.
 
 use cluster_tests::checks::values_are;
 use cluster_tests::processes::{ProcessCluster, copy_directory};
@@ -17,7 +18,7 @@ fn database(cluster: &ProcessCluster, node: usize, environment: &str) -> PathBuf
     cluster.home(node).join("data/state").join(environment)
 }
 
-fn text(environment: &str, number: usize, round: u32) -> Vec<u8> {
+fn expected_value(environment: &str, number: usize, round: u32) -> Vec<u8> {
     format!("{environment} {number} of round {round}").into_bytes()
 }
 
@@ -27,7 +28,7 @@ async fn put_all(client: &Client, round: u32) {
             let request = v1::PutRequest {
                 environment: environment.into(),
                 path: format!("app/{number}"),
-                value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(text(environment, number, round).into())) }),
+                value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(expected_value(environment, number, round).into())) }),
                 ..Default::default()
             };
             client.secrets().put(request).await.unwrap();
@@ -35,11 +36,11 @@ async fn put_all(client: &Client, round: u32) {
     }
 }
 
-/// What the moved node itself answers, from its own databases.
-async fn every_value_is_of(cluster: &ProcessCluster, round: u32) {
+/// Asserts that `NODE` returns the values of this round from its own databases.
+async fn assert_values_of_round(cluster: &ProcessCluster, round: u32) {
     let client = cluster.client(Some(NODE)).await;
     for environment in ENVIRONMENTS {
-        let expected = (0..SECRETS).map(|number| (format!("app/{number}"), text(environment, number, round)));
+        let expected = (0..SECRETS).map(|number| (format!("app/{number}"), expected_value(environment, number, round)));
         values_are(&client, environment, expected).await;
     }
 }
@@ -49,8 +50,8 @@ fn stop(cluster: &mut ProcessCluster, node: usize) {
     assert_eq!(cluster.wait_ended(node, Duration::from_secs(30)), Some(0));
 }
 
-/// Stops the node, has its databases moved, and starts it again; what it says at its start.
-async fn moved(cluster: &mut ProcessCluster, change: impl FnOnce(&ProcessCluster)) -> String {
+/// Stops the node, applies `change` to its databases, and starts it again. Returns what it logged since just before the stop.
+async fn restart_with(cluster: &mut ProcessCluster, change: impl FnOnce(&ProcessCluster)) -> String {
     let before = std::fs::read_to_string(cluster.log(NODE)).unwrap().len();
     stop(cluster, NODE);
     change(cluster);
@@ -66,52 +67,52 @@ fn replace(from: &std::path::Path, to: &std::path::Path) {
 
 fn swap_environments(cluster: &ProcessCluster) {
     let [one, other] = ENVIRONMENTS.map(|environment| database(cluster, NODE, environment));
-    let aside = one.with_extension("aside");
-    std::fs::rename(&one, &aside).unwrap();
+    let temporary = one.with_extension("aside");
+    std::fs::rename(&one, &temporary).unwrap();
     std::fs::rename(&other, &one).unwrap();
-    std::fs::rename(&aside, &other).unwrap();
+    std::fs::rename(&temporary, &other).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn databases_that_were_moved_are_built_anew_and_no_value_is_ever_wrong() {
+async fn misplaced_databases_are_rebuilt_and_no_wrong_value_is_returned() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
-    // Nothing of a value stays in memory: what is answered comes from the databases.
+    // Disable the value cache, so that every read comes from the databases.
     cluster.set("storage.value_cache_bytes=0");
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
     put_all(&client, 1).await;
-    // Without a snapshot the log writes every row again.
-    moved(&mut cluster, swap_environments).await;
-    every_value_is_of(&cluster, 1).await;
+    // Without a snapshot, replaying the log rewrites every row.
+    restart_with(&mut cluster, swap_environments).await;
+    assert_values_of_round(&cluster, 1).await;
 
     for node in 0..cluster.len() {
         cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
     }
-    let log = moved(&mut cluster, swap_environments).await;
+    let log = restart_with(&mut cluster, swap_environments).await;
     assert!(log.contains("rebuilding it"), "{log}");
-    every_value_is_of(&cluster, 1).await;
+    assert_values_of_round(&cluster, 1).await;
 
-    // An older copy of one database, put back after newer versions and a newer snapshot.
+    // Restore an older copy of one database after newer versions and a newer snapshot were written.
     let copy = directory.path().join("older");
-    moved(&mut cluster, |cluster| copy_directory(&database(cluster, NODE, "production"), &copy)).await;
+    restart_with(&mut cluster, |cluster| copy_directory(&database(cluster, NODE, "production"), &copy)).await;
     put_all(&client, 2).await;
-    every_value_is_of(&cluster, 2).await;
+    assert_values_of_round(&cluster, 2).await;
     cluster.client(Some(NODE)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
-    let log = moved(&mut cluster, |cluster| replace(&copy, &database(cluster, NODE, "production"))).await;
+    let log = restart_with(&mut cluster, |cluster| replace(&copy, &database(cluster, NODE, "production"))).await;
     assert!(log.contains("rebuilding it"), "{log}");
-    every_value_is_of(&cluster, 2).await;
+    assert_values_of_round(&cluster, 2).await;
 
-    // A database of another node.
+    // Use a database of another node.
     let other = directory.path().join("another");
     stop(&mut cluster, 1);
     copy_directory(&database(&cluster, 1, "production"), &other);
     cluster.start(1);
     cluster.ready().await;
-    let log = moved(&mut cluster, |cluster| replace(&other, &database(cluster, NODE, "production"))).await;
+    let log = restart_with(&mut cluster, |cluster| replace(&other, &database(cluster, NODE, "production"))).await;
     assert!(log.contains("rebuilding it"), "{log}");
-    every_value_is_of(&cluster, 2).await;
+    assert_values_of_round(&cluster, 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,14 +132,14 @@ async fn large_databases_are_rebuilt_in_the_background() {
     }
     client.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
 
-    moved(&mut cluster, swap_environments).await;
-    every_value_is_of(&cluster, 1).await;
+    restart_with(&mut cluster, swap_environments).await;
+    assert_values_of_round(&cluster, 1).await;
     put_all(&cluster.client(None).await, 2).await;
-    every_value_is_of(&cluster, 2).await;
+    assert_values_of_round(&cluster, 2).await;
 
     let is_filled = async || std::fs::read_to_string(cluster.log(NODE)).unwrap().contains("the databases are filled");
     until("the databases are filled", is_filled).await;
-    let log = moved(&mut cluster, |_| ()).await;
+    let log = restart_with(&mut cluster, |_| ()).await;
     assert!(!log.contains("rebuilding it"), "{log}");
-    every_value_is_of(&cluster, 2).await;
+    assert_values_of_round(&cluster, 2).await;
 }

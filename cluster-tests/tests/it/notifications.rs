@@ -32,12 +32,12 @@ fn slack(post: &Post) -> (u16, String) {
     let is_block = |block: &Value| {
         let text = &block["text"];
         let kind = block["text"]["type"].as_str();
-        let fits = match block["type"].as_str() {
+        let is_valid = match block["type"].as_str() {
             Some("header") => kind == Some("plain_text") && has_length(&text["text"], 150),
             Some("section") => matches!(kind, Some("plain_text" | "mrkdwn")) && has_length(&text["text"], 3000),
             _ => false,
         };
-        fits && has_only(block, &["type", "text", "block_id"]) && has_only(text, &["type", "text", "emoji"])
+        is_valid && has_only(block, &["type", "text", "block_id"]) && has_only(text, &["type", "text", "emoji"])
     };
     let are_blocks = |blocks: &Value| blocks.as_array().is_some_and(|blocks| blocks.len() <= 50 && blocks.iter().all(is_block));
     let (status, body) = match json_of(post) {
@@ -75,9 +75,9 @@ fn pagerduty(post: &Post) -> (u16, String) {
 }
 
 /// Runs `holdfast alert sink put` with `secret` on standard input. Returns whether it succeeded, and its output.
-fn put_sink(desk: &Desk, arguments: &str, secret: &str) -> (bool, String) {
+fn put_sink(cli: &Desk, arguments: &str, secret: &str) -> (bool, String) {
     let arguments: Vec<&str> = "alert sink put --secret-stdin".split(' ').chain(arguments.split(' ')).collect();
-    let mut child = desk.command(&arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = cli.command(&arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     writeln!(child.stdin.take().unwrap(), "{secret}").unwrap();
     let output = child.wait_with_output().unwrap();
     (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
@@ -105,22 +105,22 @@ fn the_local_servers_reject_what_the_real_ones_reject() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_users_text_stays_text() {
-    let desk = Desk::start(1).await;
+async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped() {
+    let cli = Desk::start(1).await;
     let chat = Receiver::enforcing(slack).await;
     let pager = Receiver::enforcing(pagerduty).await;
     let mail = Receiver::smtp().await;
     let webhook = format!("http://{}{WEBHOOK_PATH}", chat.address);
     let events = format!("http://{}/v2/enqueue", pager.address);
-    let (is_done, said) = put_sink(&desk, "chat --slack --least note --kind governance,test", &webhook);
-    assert!(is_done && said.contains("governance, test alerts") && !said.contains("Planted0"), "{said}");
+    let (succeeded, printed) = put_sink(&cli, "chat --slack --least note --kind governance,test", &webhook);
+    assert!(succeeded && printed.contains("governance, test alerts") && !printed.contains("Planted0"), "{printed}");
     let paging = format!("pager --pagerduty --least note --kind violation --events-url {events}");
-    assert!(put_sink(&desk, &paging, routing_key()).0);
+    assert!(put_sink(&cli, &paging, routing_key()).0);
     let smtp =
         format!("alert sink put mail --smtp {} --tls none --from a@example.com --to b@example.com --least note", mail.address);
-    desk.says(&smtp.split(' ').collect::<Vec<_>>());
+    cli.says(&smtp.split(' ').collect::<Vec<_>>());
 
-    desk.says(&["alert", "test", "--severity", "note", "--text", MARKUP]);
+    cli.says(&["alert", "test", "--severity", "note", "--text", MARKUP]);
     let escaped = MARKUP.replace("\r\n", "\\r\\n");
     let message = json_of(&chat.next_with("planted").await).unwrap();
     let fallback = message["text"].as_str().unwrap();
@@ -130,18 +130,18 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_users_text_stays_text
     assert!(message["blocks"][1]["text"]["text"].as_str().unwrap().starts_with(&escaped), "{message}");
     let event = json_of(&pager.next_with("ünï").await).unwrap();
     assert_eq!((&event["payload"]["severity"], &event["payload"]["custom_details"]["text"]), (&json!("info"), &json!(escaped)));
-    let letter = mail.next_with("planted").await;
-    assert!(letter.body.contains("Content-Type: text/plain") && !letter.body.contains("\r\nBcc:"), "{}", letter.body);
+    let email = mail.next_with("planted").await;
+    assert!(email.body.contains("Content-Type: text/plain") && !email.body.contains("\r\nBcc:"), "{}", email.body);
 
     // Sinks get the most severe alert first, then the oldest. A later note therefore cannot overtake the governance warning.
-    desk.says(&["env", "set", "staging", "--approvals", "0"]);
-    desk.says(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
+    cli.says(&["env", "set", "staging", "--approvals", "0"]);
+    cli.says(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
     let to_chat = chat.next().await.body;
     let to_pager = pager.next().await.body;
     assert!(to_chat.contains("without any approval"), "{to_chat}");
     assert!(to_pager.contains("after the warning"), "PagerDuty skips governance alerts: {to_pager}");
 
-    desk.says(&["alert", "test", "--severity", "critical", "--text", &format!("longest{}", "a".repeat(1017))]);
+    cli.says(&["alert", "test", "--severity", "critical", "--text", &format!("longest{}", "a".repeat(1017))]);
     chat.next_with("longest").await;
     mail.next_with("longest").await;
     let next = json_of(&pager.next().await).unwrap();
@@ -153,15 +153,15 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_users_text_stays_text
         ("bad --slack", "xoxb-planted", "is not a URL"),
         (paging.as_str(), ROUTING_KEY, "32 letters and digits"),
     ] {
-        let (is_done, said) = put_sink(&desk, arguments, secret);
-        assert!(!is_done && said.contains(cause) && !said.contains(secret), "{said}");
+        let (succeeded, printed) = put_sink(&cli, arguments, secret);
+        assert!(!succeeded && printed.contains(cause) && !printed.contains(secret), "{printed}");
     }
 
-    assert!(put_sink(&desk, "chat --slack", &format!("{webhook}-revoked")).0);
-    desk.says(&["alert", "test"]);
+    assert!(put_sink(&cli, "chat --slack", &format!("{webhook}-revoked")).0);
+    cli.says(&["alert", "test"]);
     let mut sinks = String::new();
     for _ in 0..300 {
-        sinks = desk.says(&["alert", "sinks", "-o", "json"]);
+        sinks = cli.says(&["alert", "sinks", "-o", "json"]);
         if sinks.contains("Slack answered") {
             break;
         }

@@ -1,4 +1,4 @@
-//! Many pipeline runs at once on three real nodes, whose leader is killed.
+//! Many concurrent pipeline runs on three real nodes, while the leader is killed.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -38,7 +38,7 @@ fn begin(key: &rcgen::KeyPair, number: usize) -> v1::BeginPipelineRunRequest {
     v1::BeginPipelineRunRequest { name: "shop".into(), jwt, retry_key: uuid::Uuid::new_v4().to_string(), heartbeat_ms: 0 }
 }
 
-/// Every tenth runner dies without a word.
+/// The outcome of a run. Every tenth runner disappears without ending its run.
 fn outcome(number: usize) -> &'static str {
     ["abandoned", "failed", "cancelled"].get(number % 10).unwrap_or(&"succeeded")
 }
@@ -60,7 +60,7 @@ async fn job(client: &Client, request: v1::BeginPipelineRunRequest, number: usiz
             run.pipelines().end(request).await.map(drop)
         }
     };
-    // After a lost response, the retry has a token that is revoked.
+    // If a response is lost, the retry uses a token that is already revoked.
     assert!(ended.as_ref().err().is_none_or(|error| error.code == Code::Unauthenticated), "{ended:?}");
 }
 
@@ -68,7 +68,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn with_the_leader_killed_each_of_200_simultaneous_runs_ends_once_and_its_listing_is_complete() {
+    async fn each_of_200_concurrent_runs_ends_once_and_is_fully_audited_when_the_leader_is_killed() {
         let directory = tempfile::tempdir().unwrap();
         let key = rcgen::KeyPair::generate().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3);
@@ -126,10 +126,10 @@ mod slow {
             assert_eq!(run.outcome, outcome(run.ci_run.parse().unwrap()));
             let query = v1::QueryRequest { accessor: run.accessor.clone(), outcome: "done".into(), ..Default::default() };
             let records: Vec<v1::AuditRecord> = root.audit().query(query).await.unwrap().try_collect().await.unwrap();
-            let of = |operation: &'static str| records.iter().filter(move |record| record.operation == operation);
-            assert_eq!(of("secret.read").map(|record| record.subject.as_str()).collect::<BTreeSet<_>>(), SECRETS.into());
+            let records_of = |operation: &'static str| records.iter().filter(move |record| record.operation == operation);
+            assert_eq!(records_of("secret.read").map(|record| record.subject.as_str()).collect::<BTreeSet<_>>(), SECRETS.into());
             // A retry is recorded too, without a detail.
-            let ends = of("pipeline.end").filter(|record| record.detail.contains("outcome")).count();
+            let ends = records_of("pipeline.end").filter(|record| record.detail.contains("outcome")).count();
             let expiries = expired.iter().filter(|record| record.subject == format!("pipeline-runs/{}", run.id)).count();
             let expected =
                 (usize::from(run.outcome != "abandoned"), usize::from(["abandoned", "failed"].contains(&run.outcome.as_str())));

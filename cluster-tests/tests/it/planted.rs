@@ -1,10 +1,10 @@
-//! What is planted, and the search for it in every form that it could take.
+//! Searches files for planted secrets (canaries) in every encoding in which they could leak.
 
 use aho_corasick::AhoCorasick;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use std::path::PathBuf;
 
-/// One thing that must not be found, in each form that it could take.
+/// A value that must not be found, in each of its encodings.
 pub(crate) struct Planted {
     pub(crate) what: &'static str,
     pub(crate) forms: Vec<Vec<u8>>,
@@ -21,7 +21,7 @@ impl Planted {
         let hex: String = storage_crypto::hex::encode(bytes);
         let mut forms = vec![bytes.to_vec(), hex.clone().into_bytes(), hex.to_uppercase().into_bytes()];
         forms.push(bytes.iter().rev().copied().collect());
-        // Base64 at each of three offsets: what stays the same whatever stands before and after.
+        // Base64 at each of the three alignments, keeping only the part that does not depend on the surrounding bytes.
         forms.extend((0..3).map(|offset| base64_core(bytes, offset)));
         Planted { what, forms }
     }
@@ -32,7 +32,7 @@ fn base64_core(bytes: &[u8], offset: usize) -> Vec<u8> {
     BASE64_STANDARD.encode(&rest[..rest.len() / 3 * 3]).into_bytes()
 }
 
-/// Where any of it is found.
+/// Describes every occurrence of a planted value in these files.
 pub(crate) fn hits(files: &[PathBuf], planted: &[Planted]) -> Vec<String> {
     let forms =
         planted.iter().flat_map(|planted| planted.forms.iter().enumerate().map(|(form, needle)| (planted.what, form, needle)));

@@ -1,4 +1,4 @@
-//! A PostgreSQL of the distribution, for one test.
+//! Runs the system's PostgreSQL server for one test.
 
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::process::{Child, Command};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Of the server's owner.
+/// The password of the superuser `postgres`.
 pub(super) const PASSWORD: &str = "of the owner";
 /// The id of the system user `nobody`. PostgreSQL refuses to run as root.
 const NOBODY: u32 = 65534;
@@ -18,28 +18,50 @@ pub(super) struct Postgres {
 }
 
 impl Postgres {
-    /// A server with a table `orders` and a role `readers` that may read it; none where PostgreSQL is not installed.
+    /// Starts a server with a table `orders` and a role `readers` that may read it. Returns `None` if PostgreSQL is not
+    /// installed.
     pub(super) fn start() -> Option<Postgres> {
-        let initdb = installed("initdb")?;
-        let postgres = installed("postgres")?;
+        let initdb = find_program("initdb")?;
+        let postgres = find_program("postgres")?;
         let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
-        std::fs::write(at("password"), PASSWORD).unwrap();
-        for path in [folder.path().to_owned(), at("password")] {
+        let path_of = |name: &str| folder.path().join(name);
+        std::fs::write(path_of("password"), PASSWORD).unwrap();
+        for path in [folder.path().to_owned(), path_of("password")] {
             if is_root() {
                 chown(path, Some(NOBODY), Some(NOBODY)).unwrap();
             }
         }
-        let mut making = as_nobody(&initdb);
-        making.args(["-U", "postgres", "--auth=scram-sha-256", "--no-sync", "--no-instructions", "--locale=C", "-E", "UTF8"]);
-        let made =
-            making.arg("-D").arg(at("data")).arg("--pwfile").arg(at("password")).current_dir(folder.path()).output().unwrap();
-        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+        let mut init_command = as_nobody(&initdb);
+        init_command.args([
+            "-U",
+            "postgres",
+            "--auth=scram-sha-256",
+            "--no-sync",
+            "--no-instructions",
+            "--locale=C",
+            "-E",
+            "UTF8",
+        ]);
+        let output = init_command
+            .arg("-D")
+            .arg(path_of("data"))
+            .arg("--pwfile")
+            .arg(path_of("password"))
+            .current_dir(folder.path())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let port = cluster_tests::ports::free();
-        let mut serving = as_nobody(&postgres);
-        serving.arg("-D").arg(at("data")).arg("-k").arg(folder.path()).args(["-h", "127.0.0.1", "-c", "fsync=off", "-p"]);
-        let log = std::fs::File::create(at("log")).unwrap();
-        let server = serving.arg(port.to_string()).current_dir(folder.path()).stderr(log).spawn().unwrap();
+        let mut server_command = as_nobody(&postgres);
+        server_command.arg("-D").arg(path_of("data")).arg("-k").arg(folder.path()).args([
+            "-h",
+            "127.0.0.1",
+            "-c",
+            "fsync=off",
+            "-p",
+        ]);
+        let log = std::fs::File::create(path_of("log")).unwrap();
+        let server = server_command.arg(port.to_string()).current_dir(folder.path()).stderr(log).spawn().unwrap();
         let database = Postgres { port, server, _folder: folder };
         let tables = "CREATE TABLE orders (id int); CREATE ROLE readers; GRANT SELECT ON orders TO readers";
         for _ in 0..600 {
@@ -49,22 +71,22 @@ impl Postgres {
             }
             std::thread::sleep(Duration::from_millis(50));
         }
-        panic!("PostgreSQL never answers");
+        panic!("PostgreSQL did not start in time");
     }
 
-    /// Logs in and asks; what the server said instead where it did not answer.
+    /// Logs in and runs `sql`. Returns the output, or the error message.
     pub(super) fn ask(&self, user: &str, password: &str, sql: &str) -> Result<String, String> {
         let mut psql = Command::new("psql");
         psql.args(["-X", "-q", "-A", "-t", "-h", "127.0.0.1", "-d", "postgres", "-U", user, "-p", &self.port.to_string()]);
-        let asked = psql.args(["-c", sql]).env("PGPASSWORD", password).output().unwrap();
+        let output = psql.args(["-c", sql]).env("PGPASSWORD", password).output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-        if asked.status.success() { Ok(text(&asked.stdout)) } else { Err(text(&asked.stderr)) }
+        if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }
 }
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        // SIGKILL would leave its children.
+        // SIGKILL would leave its child processes running.
         let _ = Command::new("kill").args(["-s", "QUIT", &self.server.id().to_string()]).status();
         let _ = self.server.wait();
     }
@@ -74,7 +96,7 @@ fn is_root() -> bool {
     std::fs::metadata("/proc/self").unwrap().uid() == 0
 }
 
-/// A program that ends with the test, also when that is killed.
+/// A command that runs as `nobody` if the test runs as root, and exits with the test process even if that is killed.
 fn as_nobody(program: &Path) -> Command {
     let mut command = Command::new("setpriv");
     if is_root() {
@@ -85,15 +107,15 @@ fn as_nobody(program: &Path) -> Command {
     command
 }
 
-/// A program of PostgreSQL. Without it the test is passed over, and says so; where everything is tested it fails.
-fn installed(program: &str) -> Option<PathBuf> {
+/// Finds a PostgreSQL program. If it is missing, the test is skipped with a notice, or fails in CI.
+fn find_program(program: &str) -> Option<PathBuf> {
     let path = std::env::var("PATH").unwrap_or_default();
     let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let folders = path.split(':').map(PathBuf::from).chain(versions.map(|version| version.path().join("bin")));
     let found = folders.map(|folder| folder.join(program)).find(|path| path.exists());
     if found.is_none() {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "{program} is not here: install postgresql");
-        println!("NOT CHECKED: {program} is not here; install postgresql");
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "{program} is missing: install postgresql");
+        println!("NOT CHECKED: {program} is missing; install postgresql");
     }
     found
 }

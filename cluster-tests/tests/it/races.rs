@@ -1,10 +1,10 @@
-//! Clients against each other.
+//! Races between the conditional writes of two clients.
 
 use cluster_tests::processes::ProcessCluster;
 use proto::v1;
 use proto_client::Client;
 
-/// Secrets that are fought over at the same time.
+/// The number of secrets that are contended concurrently.
 const SECRETS: u64 = 10;
 
 async fn put_if(client: &Client, path: &str, value: String, version: u64) -> Result<u64, tonic::Code> {
@@ -18,8 +18,8 @@ async fn put_if(client: &Client, path: &str, value: String, version: u64) -> Res
     client.secrets().put(request).await.map(|done| done.version).map_err(|error| error.code)
 }
 
-/// Two clients write one secret at the same time, again and again. How often each of them won.
-async fn fight(one: &Client, other: &Client, path: &str, rounds: u64) -> [u64; 2] {
+/// In each round, two clients write the same secret concurrently. Returns how often each of them won.
+async fn race(one: &Client, other: &Client, path: &str, rounds: u64) -> [u64; 2] {
     let mut wins = [0; 2];
     for version in 0..rounds {
         let (first, second) = tokio::join!(
@@ -45,12 +45,12 @@ mod slow {
         let mut cluster = ProcessCluster::prepare(directory.path(), 3);
         cluster.start_all();
         let leader = cluster.ready().await;
-        // Neither is the leader: both go the long way.
+        // Neither node is the leader, so both forward their writes.
         let one = &cluster.client(Some((leader + 1) % 3)).await;
         let other = &cluster.client(Some((leader + 2) % 3)).await;
-        let fights = (0..SECRETS)
-            .map(|secret| async move { fight(one, other, &format!("race/{secret}"), rounds.div_ceil(SECRETS)).await });
-        let wins = futures::future::join_all(fights).await;
+        let races =
+            (0..SECRETS).map(|secret| async move { race(one, other, &format!("race/{secret}"), rounds.div_ceil(SECRETS)).await });
+        let wins = futures::future::join_all(races).await;
         println!("wins {wins:?}");
         assert!(wins.iter().flatten().sum::<u64>() >= rounds);
     }

@@ -1,4 +1,4 @@
-//! Read nodes join, serve, leave and are removed without an operator; and which responses name the leader.
+//! Read nodes join, serve, leave and are removed without an operator. Also checks which responses carry a leader hint.
 
 use crate::seal::{get, put};
 use cluster_tests::processes::{ProcessCluster, READY};
@@ -28,11 +28,11 @@ async fn ready(cluster: &ProcessCluster, node: usize) -> u64 {
 }
 
 /// The principals of an operation's records about a node.
-async fn recorded(client: &Client, operation: &str, node: u64) -> Vec<String> {
+async fn audit_principals(client: &Client, operation: &str, node: u64) -> Vec<String> {
     let query = v1::QueryRequest { operation: operation.into(), ..Default::default() };
     let records: Vec<v1::AuditRecord> = client.audit().query(query).await.unwrap().try_collect().await.unwrap();
     let mut principals: Vec<_> =
-        records.into_iter().filter(|one| one.subject == format!("node-{node}")).map(|one| one.actor).collect();
+        records.into_iter().filter(|record| record.subject == format!("node-{node}")).map(|record| record.actor).collect();
     principals.dedup();
     principals
 }
@@ -54,20 +54,20 @@ fn read() -> v1::GetRequest {
     v1::GetRequest { environment: "production".into(), path: "app/key".into(), ..Default::default() }
 }
 
-async fn hint(client: &Client) -> Option<String> {
+async fn leader_hint(client: &Client) -> Option<String> {
     let headers = match client.secrets().raw().get(read()).await {
         Ok(response) => response.metadata().clone(),
         Err(status) => status.metadata().clone(),
     };
-    headers.get("holdfast-leader").map(|hint| hint.to_str().unwrap().to_owned())
+    headers.get("holdfast-leader").map(|leader_hint| leader_hint.to_str().unwrap().to_owned())
 }
 
 async fn assert_hints(cluster: &ProcessCluster, leader: usize, read_node: usize) {
     let follower = cluster.client(Some((leader + 1) % 3)).await;
-    assert_eq!(hint(&follower).await, Some(cluster.client_address(leader)));
-    assert_eq!(hint(&cluster.client(Some(leader)).await).await.as_deref(), Some("self"));
-    assert_eq!(hint(&cluster.client(Some(read_node)).await).await, None);
-    assert_eq!(hint(&follower.with_token(&Token::parse("hf_unknown").unwrap()).unwrap()).await, None);
+    assert_eq!(leader_hint(&follower).await, Some(cluster.client_address(leader)));
+    assert_eq!(leader_hint(&cluster.client(Some(leader)).await).await.as_deref(), Some("self"));
+    assert_eq!(leader_hint(&cluster.client(Some(read_node)).await).await, None);
+    assert_eq!(leader_hint(&follower.with_token(&Token::parse("hf_unknown").unwrap()).unwrap()).await, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,7 +90,7 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     assert_eq!(get(&at_first, "app/key").await, b"before");
     put(&client, "app/key", b"after").await;
     assert_eq!(get(&at_first, "app/key").await, b"after");
-    assert_eq!(recorded(&client, "cluster.add-learner", first_id).await, ["scaler"]);
+    assert_eq!(audit_principals(&client, "cluster.add-learner", first_id).await, ["scaler"]);
     assert_hints(&cluster, leader, first).await;
 
     let log = cluster.log(refused);
@@ -106,19 +106,20 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     let promoted = client.cluster().promote(v1::MemberRequest { node_id: first_id, even_so: true }).await;
     let replaced =
         client.cluster().replace(v1::ReplaceRequest { node_id: (leader as u64 + 1) % 3 + 1, by_node_id: first_id }).await;
-    for refusal in [promoted.unwrap_err(), replaced.unwrap_err()] {
-        assert!(refusal.code == Code::FailedPrecondition && refusal.message.contains("is a read node"), "{refusal}");
+    for error in [promoted.unwrap_err(), replaced.unwrap_err()] {
+        assert!(error.code == Code::FailedPrecondition && error.message.contains("is a read node"), "{error}");
     }
 
     cluster.signal(first, libc::SIGTERM);
     assert_eq!(cluster.wait_ended(first, READY), Some(0));
     assert!(!is_member(&client, first_id).await);
-    assert_eq!(recorded(&client, "cluster.remove", first_id).await, ["scaler"]);
+    assert_eq!(audit_principals(&client, "cluster.remove", first_id).await, ["scaler"]);
     cluster.start(first);
 
-    // To the leader, a paused node has vanished. When it continues, it finds that out and exits.
+    // The leader cannot tell a paused node from a dead one. When the node resumes, it learns that it was removed and exits.
     cluster.signal(second, libc::SIGSTOP);
-    until("the silent read node is removed", async || !recorded(&client, "member.left", second_id).await.is_empty()).await;
+    until("the silent read node is removed", async || !audit_principals(&client, "member.left", second_id).await.is_empty())
+        .await;
     cluster.signal(second, libc::SIGCONT);
     assert_eq!(cluster.wait_ended(second, READY), Some(1));
     cluster.start(second);

@@ -1,4 +1,4 @@
-//! The guide to the Rust client shows code that compiles and works.
+//! The code in the guide to the Rust client compiles and works.
 
 #[allow(dead_code, reason = "`main` belongs to the example")]
 #[path = "../../../proto/client/examples/guide.rs"]
@@ -31,14 +31,14 @@ fn the_example_builds_no_message_as_a_complete_literal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_logs_in_reads_writes_and_watches() {
-    let desk = Desk::start(1).await;
-    desk.says(&["policy", "put", "guide", "--allow", "development:guide/*:read,list,create,update"]);
+    let cli = Desk::start(1).await;
+    cli.says(&["policy", "put", "guide", "--allow", "development:guide/*:read,list,create,update"]);
     let machine: serde_json::Value =
-        serde_json::from_str(&desk.says(&["machine", "create", "guide", "--policy", "guide", "-o", "json"])).unwrap();
-    let secret_id_file = desk.file("secret-id").display().to_string();
-    desk.says(&["machine", "secret-id", "guide", "--out", &secret_id_file]);
-    let address = format!("https://{}", desk.cluster.client_address(0).trim_start_matches("https://"));
-    let ca_file = desk.cluster.kit().join("ca.pem").display().to_string();
+        serde_json::from_str(&cli.says(&["machine", "create", "guide", "--policy", "guide", "-o", "json"])).unwrap();
+    let secret_id_file = cli.file("secret-id").display().to_string();
+    cli.says(&["machine", "secret-id", "guide", "--out", &secret_id_file]);
+    let address = format!("https://{}", cli.cluster.client_address(0).trim_start_matches("https://"));
+    let ca_file = cli.cluster.kit().join("ca.pem").display().to_string();
 
     let mut out = Vec::new();
     guide::tour(&[address, ca_file, machine["role_id"].as_str().unwrap().to_owned(), secret_id_file], &mut out).await.unwrap();

@@ -1,4 +1,4 @@
-//! An OpenLDAP of the distribution, for one test.
+//! Runs the system's OpenLDAP server for one test.
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use std::net::TcpStream;
@@ -7,13 +7,13 @@ use std::process::{Child, Command};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Who looks for people, and his password.
+/// The bind DN and password of the account that searches for users.
 pub(super) const FINDER: [&str; 2] = ["cn=finder,dc=example,dc=org", "of the finder"];
-/// Of everybody in the directory.
+/// The password of every user in the directory.
 pub(super) const PASSWORD: &str = "of ana and of leo";
 
 const SERVER: &str = "/usr/sbin/slapd";
-/// The server takes a name without a password for nobody in particular, and says that all is well.
+/// With `bind_anon_dn`, the server treats a bind with a DN and an empty password as anonymous, and reports success.
 const SETTINGS: &str = "\
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
@@ -22,7 +22,7 @@ modulepath /usr/lib/ldap
 moduleload back_mdb
 allow bind_anon_dn
 ";
-/// Two people, one of whom is in a group.
+/// Two users, one of whom is in a group.
 const ENTRIES: &str = "\
 dn: dc=example,dc=org
 objectClass: dcObject
@@ -60,48 +60,50 @@ member: uid=ana,ou=people,dc=example,dc=org
 
 pub(super) struct Slapd {
     pub(super) port: u16,
-    /// Who has signed for the server, as PEM.
+    /// The CA certificate that signed the server's certificate, as PEM.
     pub(super) authority: String,
     server: Child,
     _folder: TempDir,
 }
 
 impl Slapd {
-    /// A directory; none where OpenLDAP is not installed. Then the test is passed over, and says so; where everything is tested it fails.
+    /// Starts a server. If OpenLDAP is not installed, this returns `None` so that the test is skipped with a notice, or fails in
+    /// CI.
     pub(super) fn start() -> Option<Slapd> {
         if !Path::new(SERVER).exists() {
-            assert!(std::env::var("CI").as_deref() != Ok("true"), "{SERVER} is not here: install slapd");
-            println!("NOT CHECKED: {SERVER} is not here; install slapd");
+            assert!(std::env::var("CI").as_deref() != Ok("true"), "{SERVER} is missing: install slapd");
+            println!("NOT CHECKED: {SERVER} is missing; install slapd");
             return None;
         }
         let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
-        let authority = certify(folder.path());
-        let [finder, password] = FINDER;
-        let own = [
-            ("TLSCACertificateFile", at("ca.pem").display().to_string()),
-            ("TLSCertificateFile", at("server.pem").display().to_string()),
-            ("TLSCertificateKeyFile", at("server.key").display().to_string()),
+        let path_of = |name: &str| folder.path().join(name);
+        let authority = write_certificates(folder.path());
+        let [bind_dn, password] = FINDER;
+        let instance_settings = [
+            ("TLSCACertificateFile", path_of("ca.pem").display().to_string()),
+            ("TLSCertificateFile", path_of("server.pem").display().to_string()),
+            ("TLSCertificateKeyFile", path_of("server.key").display().to_string()),
             ("database", "mdb".to_owned()),
             ("suffix", "\"dc=example,dc=org\"".to_owned()),
-            ("rootdn", format!("{finder:?}")),
+            ("rootdn", format!("{bind_dn:?}")),
             ("rootpw", format!("{password:?}")),
-            ("directory", at("data").display().to_string()),
+            ("directory", path_of("data").display().to_string()),
         ];
-        let own: String = own.iter().map(|(name, value)| format!("{name} {value}\n")).collect();
-        std::fs::write(at("slapd.conf"), format!("{SETTINGS}{own}")).unwrap();
-        std::fs::write(at("entries"), ENTRIES).unwrap();
-        std::fs::create_dir(at("data")).unwrap();
-        let mut adding = Command::new("/usr/sbin/slapadd");
-        let added = adding.arg("-f").arg(at("slapd.conf")).arg("-l").arg(at("entries")).output().unwrap();
+        let instance_settings: String = instance_settings.iter().map(|(name, value)| format!("{name} {value}\n")).collect();
+        std::fs::write(path_of("slapd.conf"), format!("{SETTINGS}{instance_settings}")).unwrap();
+        std::fs::write(path_of("entries"), ENTRIES).unwrap();
+        std::fs::create_dir(path_of("data")).unwrap();
+        let mut slapadd = Command::new("/usr/sbin/slapadd");
+        let added = slapadd.arg("-f").arg(path_of("slapd.conf")).arg("-l").arg(path_of("entries")).output().unwrap();
         assert!(added.status.success(), "{}", String::from_utf8_lossy(&added.stderr));
         let port = cluster_tests::ports::free();
-        // It ends with the test, also when that is killed. It takes memory for every file that it may open.
-        let mut serving = Command::new("setpriv");
-        serving.args(["--pdeathsig", "KILL", "prlimit", "--nofile=1024", SERVER, "-d", "0"]);
-        serving.args(["-h", &format!("ldap://127.0.0.1:{port}/"), "-f"]);
-        let log = std::fs::File::create(at("log")).unwrap();
-        let server = serving.arg(at("slapd.conf")).stderr(log).spawn().unwrap();
+        // The server exits with the test process, even if that is killed. It allocates memory for every file descriptor that it
+        // may open, so their number is limited.
+        let mut server_command = Command::new("setpriv");
+        server_command.args(["--pdeathsig", "KILL", "prlimit", "--nofile=1024", SERVER, "-d", "0"]);
+        server_command.args(["-h", &format!("ldap://127.0.0.1:{port}/"), "-f"]);
+        let log = std::fs::File::create(path_of("log")).unwrap();
+        let server = server_command.arg(path_of("slapd.conf")).stderr(log).spawn().unwrap();
         let directory = Slapd { port, authority, server, _folder: folder };
         for _ in 0..600 {
             if TcpStream::connect(("127.0.0.1", port)).is_ok() {
@@ -109,7 +111,7 @@ impl Slapd {
             }
             std::thread::sleep(Duration::from_millis(50));
         }
-        panic!("slapd never answers");
+        panic!("slapd did not start in time");
     }
 }
 
@@ -120,16 +122,16 @@ impl Drop for Slapd {
     }
 }
 
-/// Writes a certificate for the server. Returns that of its authority.
-fn certify(folder: &Path) -> String {
+/// Writes a certificate and key for the server. Returns the CA certificate.
+fn write_certificates(folder: &Path) -> String {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
     let key = KeyPair::generate().unwrap();
-    let own = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap().signed_by(&key, &authority).unwrap();
-    let authority = authority.as_ref().pem();
-    for (name, pem) in [("ca.pem", &authority), ("server.pem", &own.pem()), ("server.key", &key.serialize_pem())] {
+    let certificate = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
+    let ca = ca.as_ref().pem();
+    for (name, pem) in [("ca.pem", &ca), ("server.pem", &certificate.pem()), ("server.key", &key.serialize_pem())] {
         std::fs::write(folder.join(name), pem).unwrap();
     }
-    authority
+    ca
 }

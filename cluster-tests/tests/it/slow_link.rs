@@ -1,4 +1,4 @@
-//! An office with a slow way out: large values arrive, though they take seconds.
+//! A large value can be written over a slow uplink, even though that takes seconds.
 
 use crate::command_line::Desk;
 use proto_client::{Client, ClientConfig, v1};
@@ -12,53 +12,53 @@ use tokio::sync::mpsc;
 /// 2 Mbit/s.
 const BYTES_PER_SECOND: u32 = 250_000;
 
-/// Takes connections and carries them on to `to`: at once back, and slowly there, while all that was sent waits in between.
-async fn slowly_to(to: SocketAddr) -> SocketAddr {
+/// Starts a proxy to `to`, and returns its address. It buffers and throttles uploads, and forwards responses immediately.
+async fn start_throttling_proxy(to: SocketAddr) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
-        while let Ok((near, _)) = listener.accept().await {
-            tokio::spawn(carry(near, to));
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(forward(client, to));
         }
     });
     address
 }
 
-async fn carry(near: TcpStream, to: SocketAddr) -> io::Result<()> {
-    let (mut from_near, mut to_near) = near.into_split();
-    let (mut from_far, mut to_far) = TcpStream::connect(to).await?.into_split();
+async fn forward(client: TcpStream, to: SocketAddr) -> io::Result<()> {
+    let (mut from_client, mut to_client) = client.into_split();
+    let (mut from_server, mut to_server) = TcpStream::connect(to).await?.into_split();
     let (queue, mut queued) = mpsc::unbounded_channel::<Vec<u8>>();
-    let take = async {
+    let receive = async {
         loop {
-            let mut part = vec![0; 8 << 10];
-            let taken = from_near.read(&mut part).await?;
-            part.truncate(taken);
-            if taken == 0 || queue.send(part).is_err() {
+            let mut chunk = vec![0; 8 << 10];
+            let length = from_client.read(&mut chunk).await?;
+            chunk.truncate(length);
+            if length == 0 || queue.send(chunk).is_err() {
                 return Ok::<_, io::Error>(());
             }
         }
     };
-    let give = async {
-        while let Some(part) = queued.recv().await {
-            to_far.write_all(&part).await?;
-            tokio::time::sleep(Duration::from_secs(1) * u32::try_from(part.len()).unwrap() / BYTES_PER_SECOND).await;
+    let send_throttled = async {
+        while let Some(chunk) = queued.recv().await {
+            to_server.write_all(&chunk).await?;
+            tokio::time::sleep(Duration::from_secs(1) * u32::try_from(chunk.len()).unwrap() / BYTES_PER_SECOND).await;
         }
         Ok(())
     };
     tokio::select! {
-        ended = take => ended,
-        ended = give => ended,
-        ended = tokio::io::copy(&mut from_far, &mut to_near) => ended.map(drop),
+        result = receive => result,
+        result = send_throttled => result,
+        result = tokio::io::copy(&mut from_server, &mut to_client) => result.map(drop),
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_value_arrives_over_a_slow_link() {
-    let desk = Desk::start(1).await;
-    let address = slowly_to(desk.cluster.client_address(0).parse().unwrap()).await;
+    let cli = Desk::start(1).await;
+    let address = start_throttling_proxy(cli.cluster.client_address(0).parse().unwrap()).await;
     let client = Client::connect(ClientConfig {
-        ca_pem: Some(std::fs::read(desk.cluster.kit().join("ca.pem")).unwrap()),
-        token: Some(desk.cluster.root_token()),
+        ca_pem: Some(std::fs::read(cli.cluster.kit().join("ca.pem")).unwrap()),
+        token: Some(cli.cluster.root_token()),
         ..ClientConfig::new([format!("https://{address}")])
     });
     let client = client.await.unwrap();

@@ -1,4 +1,4 @@
-//! How many streams one principal may have open on a node, and what a watch of named secrets shows.
+//! The limit on a principal's open streams per node, and the events that a watch of named secrets delivers.
 
 use cluster_tests::processes::{ProcessCluster, READY};
 use futures::StreamExt;
@@ -7,11 +7,11 @@ use proto_client::Client;
 use std::time::{Duration, Instant};
 use tonic::Code;
 
-const MOST: usize = 3;
+const STREAMS_MAX: usize = 3;
 
-async fn world(directory: &std::path::Path) -> (ProcessCluster, Client) {
+async fn start_node(directory: &std::path::Path) -> (ProcessCluster, Client) {
     let mut cluster = ProcessCluster::prepare(directory, 1);
-    cluster.set(&format!("limits.streams_per_principal={MOST}"));
+    cluster.set(&format!("limits.streams_per_principal={STREAMS_MAX}"));
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
@@ -22,43 +22,43 @@ fn watch() -> v1::WatchRequest {
     v1::WatchRequest { environment: "production".into(), prefix: String::new(), after_index: 0 }
 }
 
-/// A client of somebody else with the same rights.
-async fn somebody_else(cluster: &ProcessCluster, root: &Client) -> Client {
+/// A client for another principal with the same permissions.
+async fn other_principal(cluster: &ProcessCluster, root: &Client) -> Client {
     let request = v1::CreateTokenRequest { principal: "bob".into(), policies: vec!["root".into()], ..Default::default() };
-    let made = root.tokens().create(request).await.unwrap();
-    cluster.keep_root_token(&made.token);
+    let created = root.tokens().create(request).await.unwrap();
+    cluster.keep_root_token(&created.token);
     cluster.client(None).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_of_one_principal_are_bounded_and_one_that_ends_makes_room() {
+async fn streams_are_limited_per_principal_and_closing_one_frees_a_slot() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, root) = world(directory.path()).await;
+    let (cluster, root) = start_node(directory.path()).await;
     let mut open = vec![root.secrets().watch(watch()).await.unwrap(), root.secrets().watch(watch()).await.unwrap()];
     let first = open[0].next().await.unwrap().unwrap();
-    assert!(first.progress && first.index > 0, "it says where to go on, should this node end: {first:?}");
+    assert!(first.progress && first.index > 0, "the first event gives the index to resume from if this node fails: {first:?}");
     let tail = root.audit().tail(v1::TailRequest::default()).await.unwrap();
     let refused = root.secrets().watch(watch()).await.unwrap_err();
     assert_eq!(refused.code, Code::ResourceExhausted);
     assert!(refused.message.contains("has 3 open streams") && refused.message.contains("close one"), "{}", refused.message);
     let refused = root.audit().tail(v1::TailRequest::default()).await.unwrap_err();
-    assert_eq!(refused.code, Code::ResourceExhausted, "whatever kind of stream it is");
-    assert!(root.secrets().get_stream(8).await.is_err(), "reads over a stream count, too");
+    assert_eq!(refused.code, Code::ResourceExhausted, "the limit applies to every kind of stream");
+    assert!(root.secrets().get_stream(8).await.is_err(), "streaming reads count toward the limit");
     let request = v1::GetRequest { environment: "production".into(), path: "none".into(), ..Default::default() };
-    assert_eq!(root.secrets().get(request).await.unwrap_err().code, Code::NotFound, "single calls go on");
-    somebody_else(&cluster, &root).await.secrets().watch(watch()).await.unwrap();
+    assert_eq!(root.secrets().get(request).await.unwrap_err().code, Code::NotFound, "unary requests still work");
+    other_principal(&cluster, &root).await.secrets().watch(watch()).await.unwrap();
 
     open.pop();
     drop(tail);
     let deadline = Instant::now() + READY;
-    // The node hears of it when the connection does.
+    // The node frees the slot only when the cancellation reaches it over the connection.
     while let Err(refused) = root.secrets().watch(watch()).await.map(|stream| open.push(stream)) {
         assert!(refused.code == Code::ResourceExhausted && Instant::now() < deadline, "{}", refused.message);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
-fn named(after_index: u64) -> v1::WatchPathsRequest {
+fn watch_paths_request(after_index: u64) -> v1::WatchPathsRequest {
     v1::WatchPathsRequest { environment: "production".into(), paths: vec!["a".into(), "b".into()], after_index, prefix: None }
 }
 
@@ -78,7 +78,7 @@ async fn put(root: &Client, path: &str) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stalled_node_does_not_break_the_streams_of_a_test_client() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, root) = world(directory.path()).await;
+    let (cluster, root) = start_node(directory.path()).await;
     let events = root.secrets().watch(watch()).await.unwrap();
     cluster.signal(0, libc::SIGSTOP);
     // Longer than the 0.8 s after which the shipped client abandons the connection.
@@ -90,7 +90,7 @@ async fn a_stalled_node_does_not_break_the_streams_of_a_test_client() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_minority_with_the_leader_ends_watches_of_named_secrets_but_not_of_folders() {
+async fn losing_the_quorum_ends_watches_of_named_secrets_but_not_of_folders() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 5);
     cluster.start_all();
@@ -102,7 +102,7 @@ async fn a_minority_with_the_leader_ends_watches_of_named_secrets_but_not_of_fol
     let mut watches = Vec::new();
     for node in [leader, (leader + 1) % 5] {
         let client = cluster.client(Some(node)).await;
-        let events = client.secrets().watch_paths(named(after_index)).await.unwrap();
+        let events = client.secrets().watch_paths(watch_paths_request(after_index)).await.unwrap();
         watches.push((client, events));
     }
     for (_, events) in &mut watches {
@@ -122,7 +122,7 @@ mod timed {
 
     /// The node must also answer pings in time while all of them catch up.
     #[tokio::test(flavor = "multi_thread")]
-    async fn five_hundred_readers_are_told_only_of_the_secrets_they_name_and_only_while_they_may_read_them() {
+    async fn five_hundred_watchers_get_events_only_for_the_secrets_they_name_and_may_read() {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 1).with_shipped_defaults();
         cluster.start_all();
@@ -134,7 +134,8 @@ mod timed {
         let app = cluster.client(None).await;
         let start = put(&root, "a").await;
         let secrets = app.secrets();
-        let mut watches = futures::future::try_join_all((0..500).map(|_| secrets.watch_paths(named(start)))).await.unwrap();
+        let mut watches =
+            futures::future::try_join_all((0..500).map(|_| secrets.watch_paths(watch_paths_request(start)))).await.unwrap();
 
         put(&root, "unnamed").await;
         for (from, to) in [("a", "b"), ("b", "hidden")] {
@@ -154,6 +155,6 @@ mod timed {
             let mut rest = events.filter(|event| std::future::ready(!event.as_ref().is_ok_and(|event| event.progress)));
             assert_eq!(rest.next().await.unwrap().unwrap_err().code, Code::PermissionDenied);
         }
-        assert_eq!(secrets.watch_paths(named(start)).await.unwrap_err().code, Code::PermissionDenied);
+        assert_eq!(secrets.watch_paths(watch_paths_request(start)).await.unwrap_err().code, Code::PermissionDenied);
     }
 }
