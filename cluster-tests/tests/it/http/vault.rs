@@ -1,18 +1,18 @@
 //! The main paths of Vault's clients. `cluster-tests/drills/compat.sh` compares all of them with a real OpenBao.
 
-mod browsers;
+mod access_control;
 mod databases;
-mod directories;
 mod fields;
 mod groups;
 mod identities;
 mod kubernetes;
+mod ldap;
 mod login_limits;
 mod namespaces;
+mod oidc;
+mod permissions;
 mod policies;
 mod read_back;
-mod refusals;
-mod rights;
 mod roles;
 mod sso_setup;
 #[cfg(debug_assertions)]

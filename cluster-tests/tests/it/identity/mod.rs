@@ -1,9 +1,9 @@
 //! Who is calling, against real clusters: logins through every node, tokens that end everywhere at once, hand-over, other issuers.
 
-mod elsewhere;
-mod programs;
+mod cli;
+mod external;
+mod side_effects;
 mod timed;
-mod traces;
 
 use cluster_tests::processes::ProcessCluster;
 use proto::v1;

@@ -1,6 +1,6 @@
 //! Entities and groups through the command line, REST and the Vault API, with an identity provider that reports groups.
 
-use super::browsers::{Issuer, part};
+use super::oidc::{Issuer, part};
 use super::*;
 use crate::command_line::Desk;
 use proto::v1;

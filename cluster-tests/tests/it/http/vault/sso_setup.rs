@@ -1,6 +1,6 @@
 //! An administrator without root sets up single sign-on, and a login page finds it.
 
-use super::browsers::{Issuer, part};
+use super::oidc::{Issuer, part};
 use super::*;
 
 const REDIRECT: &str = "http://localhost:8250/oidc/callback";

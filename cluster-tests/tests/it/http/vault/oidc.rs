@@ -1,6 +1,6 @@
 //! People who log in in a browser (OpenID Connect), with an issuer that says of them what a test wants.
 
-use super::refusals::line_of_manual;
+use super::access_control::line_of_manual;
 use super::*;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
