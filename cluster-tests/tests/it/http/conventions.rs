@@ -1,14 +1,14 @@
-//! What proxies, HTTP libraries, editors and OpenSSH expect.
+//! Conventions that proxies, HTTP libraries, text editors and OpenSSH rely on.
 
 use super::curl::curl;
 use super::vault::Client;
-use super::{JSON, world};
+use super::{JSON, start_node};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn conditions_follow_rfc_9110_and_streams_are_not_buffered() {
+async fn conditional_requests_follow_rfc_9110_and_streams_are_not_buffered() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, token) = world(directory.path()).await;
+    let (cluster, token) = start_node(directory.path()).await;
     let secret = "/api/v1/environments/production/secrets/a";
     let put = async |conditions: &[&str]| {
         let headers = conditions.iter().flat_map(|condition| ["--header", *condition]);
@@ -42,24 +42,25 @@ async fn conditions_follow_rfc_9110_and_streams_are_not_buffered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn comments_end_at_any_line_end_and_certificates_without_principals_get_a_warning() {
+async fn policy_comments_accept_any_line_ending_and_certificates_without_principals_get_a_warning() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, token) = world(directory.path()).await;
+    let (cluster, token) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &token);
-    for (comment, end) in [("#", "\r"), ("//", "\r"), ("#", "\r\n"), ("#", "\n")] {
-        let policy = format!("{comment} shop{end}path \"secret/data/app/*\" {{{end}capabilities = [\"deny\"]{end}}}\n");
-        root.gets("PUT", "sys/policies/acl/shop", json!({ "policy": policy }), &[]).await;
+    for (comment, newline) in [("#", "\r"), ("//", "\r"), ("#", "\r\n"), ("#", "\n")] {
+        let policy =
+            format!("{comment} shop{newline}path \"secret/data/app/*\" {{{newline}capabilities = [\"deny\"]{newline}}}\n");
+        root.expect_ok("PUT", "sys/policies/acl/shop", json!({ "policy": policy }), &[]).await;
         let stored = curl(&cluster, 0, "/api/v1/policies/shop", &["--header", &token], b"").await;
         assert!(stored.body.contains("app/*"), "{policy:?}: {stored:?}");
     }
 
-    root.gets("POST", "sys/mounts/ssh", json!({ "type": "ssh" }), &[]).await;
-    root.gets("POST", "ssh/config/ca", json!({ "key_type": "ed25519" }), &[]).await;
+    root.expect_ok("POST", "sys/mounts/ssh", json!({ "type": "ssh" }), &[]).await;
+    root.expect_ok("POST", "ssh/config/ca", json!({ "key_type": "ed25519" }), &[]).await;
     let role = json!({ "key_type": "ca", "allow_host_certificates": true, "allowed_domains": "*" });
-    root.gets("POST", "ssh/roles/hosts", role, &[]).await;
+    root.expect_ok("POST", "ssh/roles/hosts", role, &[]).await;
     let mut request = json!({ "cert_type": "host", "key_type": "ed25519" });
-    let issued = root.gets("POST", "ssh/issue/hosts", request.clone(), &[]).await;
+    let issued = root.expect_ok("POST", "ssh/issue/hosts", request.clone(), &[]).await;
     assert!(issued["warnings"][0].as_str().unwrap().contains("no principals"));
     request["valid_principals"] = "db.example.com".into();
-    assert_eq!(root.gets("POST", "ssh/issue/hosts", request, &[]).await["warnings"], Value::Null);
+    assert_eq!(root.expect_ok("POST", "ssh/issue/hosts", request, &[]).await["warnings"], Value::Null);
 }

@@ -1,4 +1,4 @@
-//! `curl`, as a user has it.
+//! Sends requests with the real `curl` binary.
 
 use std::collections::BTreeMap;
 use std::process::Stdio;
@@ -7,24 +7,23 @@ use tokio::process::Command;
 
 use cluster_tests::processes::ProcessCluster;
 
-/// How long an answer may take, in seconds.
-const PATIENCE: &str = "30";
+const TIMEOUT_SECONDS: &str = "30";
 
-/// What came back.
+/// An HTTP response. Header names are in lower case.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) code: u16,
     pub(crate) headers: BTreeMap<String, String>,
     pub(crate) body: String,
 }
 
-impl Answer {
+impl Response {
     /// The body as JSON.
     pub(crate) fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    /// What a problem calls itself.
+    /// The `reason` field of an error response. Asserts that the response is a problem document (`application/problem+json`).
     pub(crate) fn reason(&self) -> String {
         assert_eq!(self.headers.get("content-type").map(String::as_str), Some("application/problem+json"), "{self:?}");
         let problem = self.json();
@@ -33,14 +32,16 @@ impl Answer {
     }
 }
 
-/// Asks node `node` for `path`, with `arguments` before the address and `body` on standard input.
-pub(crate) async fn curl(cluster: &ProcessCluster, node: usize, path: &str, arguments: &[&str], body: &[u8]) -> Answer {
-    let address = format!("https://{}{path}", cluster.client_address(node));
+/// Requests `path` from node `node`. `arguments` are passed to curl before the URL, and `body` goes to its standard input.
+pub(crate) async fn curl(cluster: &ProcessCluster, node: usize, path: &str, arguments: &[&str], body: &[u8]) -> Response {
+    let url = format!("https://{}{path}", cluster.client_address(node));
     let mut command = Command::new("curl");
-    command.args(["--silent", "--show-error", "--include", "--max-time", PATIENCE, "--cacert"]).arg(cluster.kit().join("ca.pem"));
-    command.args(["--header", "expect:"]).args(arguments).arg(address);
+    command
+        .args(["--silent", "--show-error", "--include", "--max-time", TIMEOUT_SECONDS, "--cacert"])
+        .arg(cluster.kit().join("ca.pem"));
+    command.args(["--header", "expect:"]).args(arguments).arg(url);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // A node may refuse what it has not read to its end.
+    // The write can fail, because a node may reject a request before it has read the entire body.
     let _ = child.stdin.take().unwrap().write_all(body).await;
     let output = child.wait_with_output().await.unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
@@ -48,5 +49,5 @@ pub(crate) async fn curl(cluster: &ProcessCluster, node: usize, path: &str, argu
     let mut lines = head.lines();
     let code = lines.next().and_then(|line| line.split(' ').nth(1)).unwrap().parse().unwrap();
     let headers = lines.filter_map(|line| line.split_once(": ")).map(|(name, value)| (name.to_lowercase(), value.to_owned()));
-    Answer { code, headers: headers.collect(), body: body.to_owned() }
+    Response { code, headers: headers.collect(), body: body.to_owned() }
 }

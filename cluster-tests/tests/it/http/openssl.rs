@@ -1,7 +1,7 @@
-//! Requests and certificate authorities that OpenSSL made.
+//! Interoperability with certificate signing requests (CSRs) and certificate authorities that OpenSSL generated.
 
+use super::start_node;
 use super::vault::Client;
-use super::world;
 use serde_json::json;
 use std::path::Path;
 use std::process::Command;
@@ -15,7 +15,7 @@ fn openssl(directory: &Path, arguments: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_curve_and_hash_is_verified_and_a_cross_signed_root_keeps_its_certificates_valid() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let folder = directory.path();
     let run = |arguments: &str| openssl(folder, arguments);
@@ -23,9 +23,9 @@ async fn every_curve_and_hash_is_verified_and_a_cross_signed_root_keeps_its_cert
     let key = |curve: &str, file: &str| format!("-newkey ec -pkeyopt ec_paramgen_curve:{curve} -nodes -keyout {file}");
 
     run(&format!("req -x509 {} -sha512 -subj /CN=New -days 30 -out new.pem", key("P-521", "new.key")));
-    root.gets("POST", "sys/mounts/pki", json!({ "type": "pki" }), &[]).await;
-    root.gets("POST", "pki/config/ca", json!({ "pem_bundle": read("new.pem") + &read("new.key") }), &[]).await;
-    let sign = async |csr: String| root.ask("POST", "pki/sign-verbatim", json!({ "csr": csr, "ttl": "1h" }), &[]).await;
+    root.expect_ok("POST", "sys/mounts/pki", json!({ "type": "pki" }), &[]).await;
+    root.expect_ok("POST", "pki/config/ca", json!({ "pem_bundle": read("new.pem") + &read("new.key") }), &[]).await;
+    let sign = async |csr: String| root.send("POST", "pki/sign-verbatim", json!({ "csr": csr, "ttl": "1h" }), &[]).await;
     for (curve, hash) in ["P-256", "P-384", "P-521"].into_iter().flat_map(|curve| [256, 384, 512].map(|hash| (curve, hash))) {
         let csr = run(&format!("req -new {} -sha{hash} -subj /CN=a.example.org", key(curve, "leaf.key")));
         let signed = sign(csr).await;
@@ -34,7 +34,7 @@ async fn every_curve_and_hash_is_verified_and_a_cross_signed_root_keeps_its_cert
         run("verify -CAfile new.pem leaf.pem");
     }
 
-    // As Java and Windows write it.
+    // Java and Windows tools write the legacy PEM label, a byte order mark and CRLF line endings.
     let old_label = run("req -new -newhdr -key leaf.key -sha512 -subj /CN=a.example.org");
     assert!(old_label.contains("NEW CERTIFICATE REQUEST"));
     assert_eq!(sign(format!("\u{feff}{}", old_label.replace('\n', "\r\n"))).await.code, 200);
@@ -48,7 +48,7 @@ async fn every_curve_and_hash_is_verified_and_a_cross_signed_root_keeps_its_cert
     for subject in ["/C=DE/O=Shop/CN=Old", "/CN=Old/O=Shop/C=DE"] {
         run(&format!("req -x509 {} -subj {subject} -days 10 -out old.pem", key("P-256", "old.key")));
         run("req -x509 -key leaf.key -subj /CN=a.example.org -CA old.pem -CAkey old.key -days 1 -out leaf.pem");
-        let signed = root.gets("POST", "pki/root/sign-self-issued", json!({ "certificate": read("old.pem") }), &[]).await;
+        let signed = root.expect_ok("POST", "pki/root/sign-self-issued", json!({ "certificate": read("old.pem") }), &[]).await;
         std::fs::write(folder.join("cross.pem"), signed["data"]["certificate"].as_str().unwrap()).unwrap();
         run("verify -CAfile new.pem -untrusted cross.pem leaf.pem");
     }

@@ -1,70 +1,76 @@
-//! Keys that encrypt for others, as clients of Vault use them.
+//! The transit engine (encryption as a service), as Vault clients use it.
 
+use super::start_node;
 use super::vault::Client;
-use super::world;
 use futures::TryStreamExt;
 use proto::v1;
 use serde_json::{Value, json};
 
-/// A text that nothing else in the cluster holds.
-const TEXT: &str = "NDExMSAxMTExIDExMTEgMTExMQ==";
+/// A card number in base64. It appears nowhere else in the cluster, so the test can search for leaks.
+const PLAINTEXT: &str = "NDExMSAxMTExIDExMTEgMTExMQ==";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_of_vault_encrypt_by_keys_that_they_never_see() {
+async fn vault_clients_encrypt_and_sign_with_keys_that_they_cannot_export() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    root.gets("POST", "sys/mounts/transit", json!({ "type": "transit" }), &[]).await;
-    assert_eq!(root.gets("GET", "sys/mounts", Value::Null, &[]).await["transit/"]["type"], "transit");
+    root.expect_ok("POST", "sys/mounts/transit", json!({ "type": "transit" }), &[]).await;
+    assert_eq!(root.expect_ok("GET", "sys/mounts", Value::Null, &[]).await["transit/"]["type"], "transit");
 
-    let made = root.gets("POST", "transit/keys/cards", json!({}), &[]).await;
-    assert_eq!((&made["data"]["type"], &made["data"]["latest_version"]), (&json!("aes256-gcm96"), &json!(1)));
+    let created = root.expect_ok("POST", "transit/keys/cards", json!({}), &[]).await;
+    assert_eq!((&created["data"]["type"], &created["data"]["latest_version"]), (&json!("aes256-gcm96"), &json!(1)));
     let policy = "path \"transit/encrypt/cards\" { capabilities = [\"update\"] }\npath \"transit/rewrap/cards\" { capabilities = [\"update\"] }";
-    root.gets("PUT", "sys/policies/acl/shop", json!({ "policy": policy }), &[]).await;
-    let token = root.gets("POST", "auth/token/create", json!({ "policies": ["shop"] }), &[]).await;
+    root.expect_ok("PUT", "sys/policies/acl/shop", json!({ "policy": policy }), &[]).await;
+    let token = root.expect_ok("POST", "auth/token/create", json!({ "policies": ["shop"] }), &[]).await;
     let shop = Client { cluster: &cluster, token: token["auth"]["client_token"].as_str().unwrap().to_owned() };
 
-    let batch = json!({ "batch_input": [{ "plaintext": TEXT, "reference": "a" }, { "plaintext": "?" }] });
-    let answer = shop.gets("POST", "transit/encrypt/cards", json!({ "plaintext": TEXT }), &[]).await;
-    let old = answer["data"]["ciphertext"].as_str().unwrap().to_owned();
+    let batch = json!({ "batch_input": [{ "plaintext": PLAINTEXT, "reference": "a" }, { "plaintext": "?" }] });
+    let response = shop.expect_ok("POST", "transit/encrypt/cards", json!({ "plaintext": PLAINTEXT }), &[]).await;
+    let old = response["data"]["ciphertext"].as_str().unwrap().to_owned();
     assert!(old.starts_with("vault:v1:"), "{old}");
-    assert_eq!(shop.ask("POST", "transit/encrypt/cards", batch, &[]).await.code, 400, "one of them is no base64");
-    assert_eq!(shop.is_refused("POST", "transit/decrypt/cards", json!({ "ciphertext": old })).await, 403);
-    assert_eq!(shop.is_refused("GET", "transit/export/encryption-key/cards", Value::Null).await, 403);
-    assert_eq!(root.is_refused("GET", "transit/export/encryption-key/cards", Value::Null).await, 400, "not even root");
+    assert_eq!(shop.send("POST", "transit/encrypt/cards", batch, &[]).await.code, 400, "one item is not valid base64");
+    assert_eq!(shop.expect_error("POST", "transit/decrypt/cards", json!({ "ciphertext": old })).await, 403);
+    assert_eq!(shop.expect_error("GET", "transit/export/encryption-key/cards", Value::Null).await, 403);
+    assert_eq!(
+        root.expect_error("GET", "transit/export/encryption-key/cards", Value::Null).await,
+        400,
+        "not even root can export this key"
+    );
 
-    root.gets("POST", "transit/keys/cards/rotate", Value::Null, &[]).await;
-    let answer = shop.gets("POST", "transit/rewrap/cards", json!({ "ciphertext": old }), &[]).await;
-    let new = answer["data"]["ciphertext"].clone();
+    root.expect_ok("POST", "transit/keys/cards/rotate", Value::Null, &[]).await;
+    let response = shop.expect_ok("POST", "transit/rewrap/cards", json!({ "ciphertext": old }), &[]).await;
+    let new = response["data"]["ciphertext"].clone();
     assert!(new.as_str().unwrap().starts_with("vault:v2:"), "{new}");
     for ciphertext in [json!(old), new] {
-        let opened = root.gets("POST", "transit/decrypt/cards", json!({ "ciphertext": ciphertext }), &[]).await;
-        assert_eq!(opened["data"]["plaintext"], TEXT);
+        let decrypted = root.expect_ok("POST", "transit/decrypt/cards", json!({ "ciphertext": ciphertext }), &[]).await;
+        assert_eq!(decrypted["data"]["plaintext"], PLAINTEXT);
     }
-    let some = json!({ "batch_input": [{ "ciphertext": old }, { "ciphertext": "?" }] });
-    assert_eq!(root.ask("POST", "transit/decrypt/cards", some.clone(), &[]).await.code, 400);
-    let wrapped = root.gets("POST", "transit/decrypt/cards", some, &["--header", "x-vault-wrap-ttl: 60s"]).await;
-    assert!(!wrapped.to_string().contains(TEXT), "nobody on the way reads what is wrapped: {wrapped}");
+    let partly_invalid = json!({ "batch_input": [{ "ciphertext": old }, { "ciphertext": "?" }] });
+    assert_eq!(root.send("POST", "transit/decrypt/cards", partly_invalid.clone(), &[]).await.code, 400);
+    let wrapped = root.expect_ok("POST", "transit/decrypt/cards", partly_invalid, &["--header", "x-vault-wrap-ttl: 60s"]).await;
+    assert!(!wrapped.to_string().contains(PLAINTEXT), "a wrapped response does not reveal the plaintext: {wrapped}");
     let token = json!({ "token": wrapped["wrap_info"]["token"] });
-    let opened = root.gets("POST", "sys/wrapping/unwrap", token, &[]).await;
-    assert_eq!(opened["data"]["batch_results"][0]["plaintext"], TEXT);
+    let decrypted = root.expect_ok("POST", "sys/wrapping/unwrap", token, &[]).await;
+    assert_eq!(decrypted["data"]["batch_results"][0]["plaintext"], PLAINTEXT);
 
-    let signed = root.gets("POST", "transit/keys/letters", json!({ "type": "ecdsa-p256" }), &[]).await;
-    assert!(signed["data"]["keys"]["1"]["public_key"].as_str().unwrap().starts_with("-----BEGIN PUBLIC KEY-----"));
-    let signature = root.gets("POST", "transit/sign/letters", json!({ "input": TEXT }), &[]).await["data"]["signature"].clone();
-    let verified = root.gets("POST", "transit/verify/letters", json!({ "input": TEXT, "signature": signature }), &[]).await;
+    let signing_key = root.expect_ok("POST", "transit/keys/letters", json!({ "type": "ecdsa-p256" }), &[]).await;
+    assert!(signing_key["data"]["keys"]["1"]["public_key"].as_str().unwrap().starts_with("-----BEGIN PUBLIC KEY-----"));
+    let signature =
+        root.expect_ok("POST", "transit/sign/letters", json!({ "input": PLAINTEXT }), &[]).await["data"]["signature"].clone();
+    let verified =
+        root.expect_ok("POST", "transit/verify/letters", json!({ "input": PLAINTEXT, "signature": signature }), &[]).await;
     assert_eq!(verified["data"]["valid"], true);
 
-    let asked = v1::QueryRequest {
+    let query = v1::QueryRequest {
         operation: "transit.encrypt".into(),
         subject: "transit/encrypt/transit/cards".into(),
         ..Default::default()
     };
     let client = cluster.client(None).await;
-    let records: Vec<v1::AuditRecord> = client.audit().query(asked).await.unwrap().try_collect().await.unwrap();
+    let records: Vec<v1::AuditRecord> = client.audit().query(query).await.unwrap().try_collect().await.unwrap();
     assert!(records.iter().all(|record| !format!("{record:?}").contains("4111 1111")), "{records:?}");
-    let seen: Vec<String> = records.iter().map(|record| format!("{} {}", record.operation, record.outcome)).collect();
-    assert_eq!(seen, ["transit.encrypt done", "transit.encrypt done"]);
-    root.gets("DELETE", "sys/mounts/transit", Value::Null, &[]).await;
-    assert_eq!(root.is_refused("POST", "transit/encrypt/cards", json!({ "plaintext": TEXT })).await, 404);
+    let outcomes: Vec<String> = records.iter().map(|record| format!("{} {}", record.operation, record.outcome)).collect();
+    assert_eq!(outcomes, ["transit.encrypt done", "transit.encrypt done"]);
+    root.expect_ok("DELETE", "sys/mounts/transit", Value::Null, &[]).await;
+    assert_eq!(root.expect_error("POST", "transit/encrypt/cards", json!({ "plaintext": PLAINTEXT })).await, 404);
 }

@@ -1,8 +1,9 @@
-//! Everything that programs do with vaultrs, a client of Vault for Rust, once.
+//! Runs each common operation once with vaultrs, a Vault client for Rust.
 //!
-//! usage: compat-vaultrs NAME      of all that it makes; what it makes is gone at the end
+//! Usage: `compat-vaultrs NAME`. Everything that the program creates is named after `NAME`, and is deleted at the end.
 //!
-//! `VAULT_ADDR`, `VAULT_TOKEN` and `VAULT_CACERT` are those of Vault's own programs, and `LOGINS` is the folder that `logins.py` makes.
+//! `VAULT_ADDR`, `VAULT_TOKEN` and `VAULT_CACERT` have the same meaning as for Vault's CLI. `LOGINS` is the directory that
+//! `logins.py` creates.
 
 use serde_json::{Value, json};
 use std::collections::HashMap;
@@ -23,26 +24,26 @@ use vaultrs::error::ClientError;
 use vaultrs::{auth, kv1, kv2, sys, token, transit};
 
 const PASSWORD: &str = "correct horse battery";
-const TEXT: &str = "aGkgaXRzYW1lIGh2YWM=";
+const PLAINTEXT: &str = "aGkgaXRzYW1lIGh2YWM=";
 
-type Done<T = ()> = Result<T, Box<dyn Error>>;
+type Fallible<T = ()> = Result<T, Box<dyn Error>>;
 
-/// A client asks once: vaultrs has no retries of its own.
-fn client(token: &str, identity: Option<Identity>) -> Done<VaultClient> {
+/// Creates a client. It sends each request only once, because vaultrs does not retry.
+fn client(token: &str, identity: Option<Identity>) -> Fallible<VaultClient> {
     let mut settings = VaultClientSettingsBuilder::default();
     settings.token(token).identity(identity).timeout(Some(Duration::from_secs(60)));
     Ok(VaultClient::new(settings.build()?)?)
 }
 
-fn assert_refused<T>(answer: Result<T, ClientError>, wanted: u16) {
-    match answer {
-        Err(ClientError::APIError { code, .. }) if code == wanted => {}
-        Err(other) => panic!("not {wanted}: {other:?}"),
+fn assert_refused<T>(result: Result<T, ClientError>, expected: u16) {
+    match result {
+        Err(ClientError::APIError { code, .. }) if code == expected => {}
+        Err(other) => panic!("not {expected}: {other:?}"),
         Ok(_) => panic!("not refused"),
     }
 }
 
-async fn is_known(caller: &VaultClient) -> Done<bool> {
+async fn has_valid_token(caller: &VaultClient) -> Fallible<bool> {
     match caller.lookup().await {
         Ok(_) => Ok(true),
         Err(ClientError::APIError { code: 403, .. }) => Ok(false),
@@ -51,11 +52,11 @@ async fn is_known(caller: &VaultClient) -> Done<bool> {
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Done {
+async fn main() -> Fallible {
     let name = std::env::args().nth(1).ok_or("usage: compat-vaultrs NAME")?;
     let root = client(&std::env::var("VAULT_TOKEN")?, None)?;
     sys::status(&root).await?;
-    versioned(&root, &name).await?;
+    kv_v2(&root, &name).await?;
     mounts(&root, &name).await?;
     let policy = format!("path \"secret/data/{name}/*\" {{ capabilities = [\"read\"] }}");
     sys::policy::set(&root, &name, &policy).await?;
@@ -65,15 +66,15 @@ async fn main() -> Done {
     wrapping(&root, &name).await?;
     logins(&root, &name).await?;
     if let Ok(folder) = std::env::var("LOGINS") {
-        logins_from_elsewhere(&root, &name, Path::new(&folder)).await?;
+        external_logins(&root, &name, Path::new(&folder)).await?;
     }
-    keys(&root, &name).await?;
+    transit_keys(&root, &name).await?;
     sys::policy::delete(&root, &name).await?;
     kv2::delete_metadata(&root, "secret", &format!("{name}/db")).await?;
     Ok(())
 }
 
-async fn versioned(root: &VaultClient, name: &str) -> Done {
+async fn kv_v2(root: &VaultClient, name: &str) -> Fallible {
     let path = &format!("{name}/db");
     let new = || SetSecretRequestOptions { cas: 0 };
     assert_eq!(kv2::set_with_options(root, "secret", path, &json!({ "password": "one" }), new()).await?.version, 1);
@@ -90,14 +91,14 @@ async fn versioned(root: &VaultClient, name: &str) -> Done {
     let custom = HashMap::from([("managed-by".to_owned(), "external-secrets".to_owned())]);
     let mut metadata = SetSecretMetadataRequest::builder();
     kv2::set_metadata(root, "secret", path, Some(metadata.custom_metadata(custom.clone()))).await?;
-    let told = kv2::read_metadata(root, "secret", path).await?;
-    assert_eq!((told.current_version, told.custom_metadata, told.versions["1"].destroyed), (2, Some(custom), true));
+    let stored = kv2::read_metadata(root, "secret", path).await?;
+    assert_eq!((stored.current_version, stored.custom_metadata, stored.versions["1"].destroyed), (2, Some(custom), true));
     Ok(())
 }
 
-async fn mounts(root: &VaultClient, name: &str) -> Done {
+async fn mounts(root: &VaultClient, name: &str) -> Fallible {
     let plain = &format!("{name}-plain");
-    let settled = &format!("{name}-settled");
+    let configured = &format!("{name}-settled");
     let version = |version: &str| {
         let mut options = EnableEngineRequest::builder();
         options.options(HashMap::from([("version".to_owned(), version.to_owned())]));
@@ -106,71 +107,71 @@ async fn mounts(root: &VaultClient, name: &str) -> Done {
     sys::mount::enable(root, plain, "kv", Some(&mut version("1"))).await?;
     kv1::set(root, plain, "a", &HashMap::from([("x", "y")])).await?;
     assert_eq!(kv1::get::<Value>(root, plain, "a").await?, json!({ "x": "y" }));
-    sys::mount::enable(root, settled, "kv", Some(&mut version("2"))).await?;
-    kv2::config::set(root, settled, Some(vaultrs::api::kv2::requests::SetConfigurationRequest::builder().max_versions(3_u64)))
+    sys::mount::enable(root, configured, "kv", Some(&mut version("2"))).await?;
+    kv2::config::set(root, configured, Some(vaultrs::api::kv2::requests::SetConfigurationRequest::builder().max_versions(3_u64)))
         .await?;
-    assert_eq!(kv2::config::read(root, settled).await?.max_versions, 3);
-    assert_eq!(sys::mount::get_configuration_of_a_secret_engine(root, settled).await?.mount_type, "kv");
+    assert_eq!(kv2::config::read(root, configured).await?.max_versions, 3);
+    assert_eq!(sys::mount::get_configuration_of_a_secret_engine(root, configured).await?.mount_type, "kv");
     assert!(sys::mount::list(root).await?.contains_key(&format!("{plain}/")));
     sys::mount::disable(root, plain).await?;
-    sys::mount::disable(root, settled).await?;
+    sys::mount::disable(root, configured).await?;
     Ok(())
 }
 
-async fn tokens(root: &VaultClient, name: &str) -> Done {
-    let made = token::new(root, Some(CreateTokenRequest::builder().policies(vec![name.to_owned()]).ttl("1h"))).await?;
-    let reader = client(&made.client_token, None)?;
+async fn tokens(root: &VaultClient, name: &str) -> Fallible {
+    let issued = token::new(root, Some(CreateTokenRequest::builder().policies(vec![name.to_owned()]).ttl("1h"))).await?;
+    let reader = client(&issued.client_token, None)?;
     assert!(reader.lookup().await?.ttl > 0);
     let path = &format!("{name}/db");
     assert_eq!(kv2::read::<Value>(&reader, "secret", path).await?["user"], "app");
     assert_refused(kv2::set(&reader, "secret", path, &json!({})).await, 403);
     reader.renew(None).await?;
-    assert_eq!(token::lookup(root, &made.client_token).await?.accessor, made.accessor);
-    assert!(token::lookup_accessor(root, &made.accessor).await?.policies.contains(&name.to_owned()));
-    token::renew(root, &made.client_token, Some("1h")).await?;
+    assert_eq!(token::lookup(root, &issued.client_token).await?.accessor, issued.accessor);
+    assert!(token::lookup_accessor(root, &issued.accessor).await?.policies.contains(&name.to_owned()));
+    token::renew(root, &issued.client_token, Some("1h")).await?;
     reader.revoke().await?;
-    assert!(!is_known(&reader).await?);
+    assert!(!has_valid_token(&reader).await?);
     let mut orphans = Vec::new();
     for _ in 0..2 {
-        let mut about = CreateOrphanTokenRequest::builder();
-        orphans.push(token::new_orphan(root, Some(about.policies(vec![name.to_owned()]).ttl("1h"))).await?);
+        let mut options = CreateOrphanTokenRequest::builder();
+        orphans.push(token::new_orphan(root, Some(options.policies(vec![name.to_owned()]).ttl("1h"))).await?);
     }
     token::revoke(root, &orphans[0].client_token).await?;
     token::revoke_accessor(root, &orphans[1].accessor).await?;
     for orphan in orphans {
-        assert!(!is_known(&client(&orphan.client_token, None)?).await?);
+        assert!(!has_valid_token(&client(&orphan.client_token, None)?).await?);
     }
     token::tidy(root).await?;
     Ok(())
 }
 
-async fn wrapping(root: &VaultClient, name: &str) -> Done {
+async fn wrapping(root: &VaultClient, name: &str) -> Fallible {
     let read = ReadSecretRequest::builder().mount("secret").path(format!("{name}/db")).build()?;
     let wrapped = read.wrap(root).await?;
     assert_eq!(wrapped.lookup(root).await?.creation_ttl, 600);
     assert_eq!(wrapped.unwrap(root).await?.data["user"], "app");
-    assert!(wrapped.unwrap(root).await.is_err(), "it opens once");
+    assert!(wrapped.unwrap(root).await.is_err(), "it can be unwrapped only once");
     Ok(())
 }
 
-async fn logins(root: &VaultClient, name: &str) -> Done {
-    let mut about = SetAppRoleRequest::builder();
-    auth::approle::role::set(root, "approle", name, Some(about.token_policies(vec![name.to_owned()]).token_ttl("20m"))).await?;
+async fn logins(root: &VaultClient, name: &str) -> Fallible {
+    let mut options = SetAppRoleRequest::builder();
+    auth::approle::role::set(root, "approle", name, Some(options.token_policies(vec![name.to_owned()]).token_ttl("20m"))).await?;
     assert_eq!(auth::approle::role::read(root, "approle", name).await?.token_policies, [name]);
     let role = auth::approle::role::read_id(root, "approle", name).await?.role_id;
     let secret = auth::approle::role::secret::generate(root, "approle", name, None).await?.secret_id;
-    let made = auth::approle::login(&client("", None)?, "approle", &role, &secret).await?;
-    assert!(is_known(&client(&made.client_token, None)?).await?);
+    let issued = auth::approle::login(&client("", None)?, "approle", &role, &secret).await?;
+    assert!(has_valid_token(&client(&issued.client_token, None)?).await?);
     auth::approle::role::delete(root, "approle", name).await?;
-    let mut about = CreateUserRequest::builder();
-    auth::userpass::user::set(root, "userpass", name, PASSWORD, Some(about.token_policies(vec![name.to_owned()]))).await?;
-    let made = auth::userpass::login(&client("", None)?, "userpass", name, PASSWORD).await?;
-    assert!(is_known(&client(&made.client_token, None)?).await?);
+    let mut options = CreateUserRequest::builder();
+    auth::userpass::user::set(root, "userpass", name, PASSWORD, Some(options.token_policies(vec![name.to_owned()]))).await?;
+    let issued = auth::userpass::login(&client("", None)?, "userpass", name, PASSWORD).await?;
+    assert!(has_valid_token(&client(&issued.client_token, None)?).await?);
     auth::userpass::user::delete(root, "userpass", name).await?;
     Ok(())
 }
 
-async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) -> Done {
+async fn external_logins(root: &VaultClient, name: &str, folder: &Path) -> Fallible {
     let text = |file: &str| std::fs::read_to_string(folder.join(file));
     let issuer = format!("https://{name}.example.org");
     let key = text("issuer.pem")?;
@@ -178,7 +179,7 @@ async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) ->
     let jwt = &format!("jwt-{name}");
     let kubernetes = &format!("kubernetes-{name}");
     let policies = vec![name.to_owned()];
-    let stranger = client("", None)?;
+    let anonymous = client("", None)?;
 
     sys::auth::enable(root, jwt, "jwt", None).await?;
     let mut config = SetConfigurationRequest::builder();
@@ -187,7 +188,7 @@ async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) ->
     let mut role = SetRoleRequest::builder();
     role.role_type("jwt").bound_audiences(vec!["holdfast".to_owned()]).token_policies(policies.clone());
     auth::oidc::role::set(root, jwt, "deploy", "sub", Vec::new(), Some(&mut role)).await?;
-    let pipeline = auth::oidc::login(&stranger, jwt, &signed, Some("deploy".to_owned())).await?;
+    let pipeline = auth::oidc::login(&anonymous, jwt, &signed, Some("deploy".to_owned())).await?;
 
     sys::auth::enable(root, kubernetes, "kubernetes", None).await?;
     let mut config = ConfigureKubernetesAuthRequest::builder();
@@ -197,7 +198,7 @@ async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) ->
     role.bound_service_account_names(vec!["web".to_owned()]).bound_service_account_namespaces(vec!["shop".to_owned()]);
     role.audience("holdfast").token_policies(policies.clone());
     auth::kubernetes::role::create(root, kubernetes, "web", Some(&mut role)).await?;
-    let pod = auth::kubernetes::login(&stranger, kubernetes, "web", &signed).await?;
+    let pod = auth::kubernetes::login(&anonymous, kubernetes, "web", &signed).await?;
 
     let certificate = text(&format!("client-{name}.pem"))?;
     let mut role = CreateCaCertificateRoleRequest::builder();
@@ -205,8 +206,8 @@ async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) ->
     let identity = Identity::from_pem([certificate, text(&format!("client-{name}.key"))?].concat().as_bytes())?;
     let server = auth::cert::login(&client("", Some(identity))?, "cert", name).await?;
 
-    for (kind, made) in [("jwt", pipeline), ("kubernetes", pod), ("cert", server)] {
-        assert!(is_known(&client(&made.client_token, None)?).await?, "the token of the login by {kind} has ended");
+    for (kind, issued) in [("jwt", pipeline), ("kubernetes", pod), ("cert", server)] {
+        assert!(has_valid_token(&client(&issued.client_token, None)?).await?, "the token from the {kind} login is not valid");
     }
     auth::cert::ca_cert_role::delete(root, "cert", name).await?;
     sys::auth::disable(root, jwt).await?;
@@ -214,14 +215,14 @@ async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) ->
     Ok(())
 }
 
-async fn keys(root: &VaultClient, name: &str) -> Done {
+async fn transit_keys(root: &VaultClient, name: &str) -> Fallible {
     sys::mount::enable(root, name, "transit", None).await?;
     transit::key::create(root, name, "cards", None).await?;
-    let first = transit::data::encrypt(root, name, "cards", TEXT, None).await?.ciphertext;
+    let first = transit::data::encrypt(root, name, "cards", PLAINTEXT, None).await?.ciphertext;
     transit::key::rotate(root, name, "cards").await?;
     let second = transit::data::rewrap(root, name, "cards", &first, None).await?.ciphertext;
     assert!(second.starts_with("vault:v2:"));
-    assert_eq!(transit::data::decrypt(root, name, "cards", &second, None).await?.plaintext, TEXT);
+    assert_eq!(transit::data::decrypt(root, name, "cards", &second, None).await?.plaintext, PLAINTEXT);
     sys::mount::disable(root, name).await?;
     Ok(())
 }

@@ -1,10 +1,11 @@
-//! Every route is called with a token that has no permission for it. The journal must say `denied`, and what was asked.
+//! Calls every route with a token that has no permission for it. The journal (audit log) must record `denied` and the request's
+//! target.
 //!
-//! A method needs a valid request to get as far as the permission check. `samples.json` has default values by field name, the fields
-//! that single methods need besides, and the methods that need no permission. Whatever a request is about is called `target`.
+//! A request must be valid to reach the permission check. `samples.json` has default values by field name, extra fields for
+//! individual methods, and the methods that need no permission. The object of every request is called `target`.
 
-use super::wire::{Answer, Caller, encode};
-use super::{RestRoute, data, name_of, rest_routes, start, vault_routes};
+use super::wire::{Caller, Response, encode};
+use super::{RestRoute, name_of, read_fixture, rest_routes, start, vault_routes};
 use cluster_tests::processes::ProcessCluster;
 use futures::TryStreamExt;
 use prost_reflect::MethodDescriptor;
@@ -12,7 +13,7 @@ use proto::v1;
 use serde_json::{Map, Value, json};
 use tonic::Code;
 
-/// What may be recorded as done beside a denial. None of them shows or changes what the request was about.
+/// Operations that may be recorded as `done` next to a denial. None of them reveals or changes the request's target.
 const INCIDENTAL: [&str; 6] =
     ["address.seen", "alert.raise", "door.catch-up", "environment.list", "policy.test", "token.lookup-self"];
 
@@ -23,25 +24,25 @@ struct Auditor {
 }
 
 impl Auditor {
-    /// The records of the caller since the last look.
-    async fn news(&mut self) -> Vec<v1::AuditRecord> {
+    /// The caller's audit records since the previous call.
+    async fn new_records(&mut self) -> Vec<v1::AuditRecord> {
         let query = v1::QueryRequest { actor: "eve".into(), from_seq: self.next_seq, oldest_first: true, ..Default::default() };
         let records: Vec<v1::AuditRecord> = self.root.client.audit().query(query).await.unwrap().try_collect().await.unwrap();
         self.next_seq = records.last().map_or(self.next_seq, |last| last.seq + 1);
         records
     }
 
-    /// Checks the answer and its records, and returns the operation that was denied.
-    async fn check(&mut self, label: &str, answer: &Answer, is_denial: bool, names_target: bool) -> Option<String> {
-        let records = self.news().await;
+    /// Checks the response and its audit records, and returns the operation that was denied.
+    async fn check(&mut self, label: &str, response: &Response, is_denial: bool, names_target: bool) -> Option<String> {
+        let records = self.new_records().await;
         let denial = records.iter().rfind(|record| ["denied", "violation"].contains(&record.outcome.as_str()));
         let is_named =
             denial.is_some_and(|denial| !names_target || denial.subject.contains("target") || denial.reason.contains("target"));
         let has_done = records.iter().any(|record| record.outcome == "done" && !INCIDENTAL.contains(&record.operation.as_str()));
         if !is_denial || !is_named || has_done {
-            let shown: Vec<_> =
+            let summary: Vec<_> =
                 records.iter().map(|record| format!("{} {} {}", record.operation, record.outcome, record.subject)).collect();
-            self.failures.push(format!("{label}: {} {:.160}; recorded: {shown:?}", answer.status, answer.text.trim()));
+            self.failures.push(format!("{label}: {} {:.160}; recorded: {summary:?}", response.status, response.text.trim()));
             return None;
         }
         denial.map(|denial| denial.operation.clone())
@@ -66,13 +67,15 @@ pub(super) fn sample(samples: &Value, method: &MethodDescriptor) -> Map<String, 
     sample
 }
 
-/// The address and the body of the same request by REST.
+/// Converts a request to its REST form: the URL path and the body.
 pub(super) fn as_rest(route: &RestRoute, mut sample: Map<String, Value>) -> (String, Vec<u8>) {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     // The body of some routes is one field of the message.
     let is_member = |name: &str| route.members.as_ref().is_none_or(|members| members.iter().any(|member| member == name));
-    if let Some(whole) = sample.iter().find(|(name, value)| value.is_object() && !is_member(name)).map(|(name, _)| name.clone()) {
-        let inner = sample.remove(&whole).unwrap();
+    if let Some(body_field) =
+        sample.iter().find(|(name, value)| value.is_object() && !is_member(name)).map(|(name, _)| name.clone())
+    {
+        let inner = sample.remove(&body_field).unwrap();
         sample.extend(inner.as_object().unwrap().clone());
     }
     let filled = route.path.split('/').map(|segment| match segment.strip_prefix('{') {
@@ -88,18 +91,18 @@ pub(super) fn as_rest(route: &RestRoute, mut sample: Map<String, Value>) -> (Str
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_without_permission_is_recorded_as_denied_with_what_was_asked() {
+async fn every_route_records_a_denial_with_its_target() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     let root = start(&mut cluster).await;
-    let samples: Value = serde_json::from_str(&data("samples.json")).unwrap();
+    let samples: Value = serde_json::from_str(&read_fixture("samples.json")).unwrap();
     for step in samples["setup"].as_array().unwrap() {
-        let answer = root.http(step[0].as_str().unwrap(), step[1].as_str().unwrap(), step[2].to_string().into()).await;
-        assert!(answer.status < 300, "{step}: {answer:?}");
+        let response = root.http(step[0].as_str().unwrap(), step[1].as_str().unwrap(), step[2].to_string().into()).await;
+        assert!(response.status < 300, "{step}: {response:?}");
     }
-    let made =
+    let created =
         root.http("POST", "/api/v1/tokens", json!({ "principal": "eve", "policies": ["nothing"] }).to_string().into()).await;
-    let eve = Caller::new(&cluster, serde_json::from_str::<Value>(&made.text).unwrap()["token"].as_str().unwrap()).await;
+    let eve = Caller::new(&cluster, serde_json::from_str::<Value>(&created.text).unwrap()["token"].as_str().unwrap()).await;
     let routes = rest_routes(&root).await;
     let mut denied = 0;
     let mut auditor = Auditor { root, next_seq: 1, failures: Vec::new() };
@@ -109,31 +112,31 @@ async fn every_route_without_permission_is_recorded_as_denied_with_what_was_aske
         let sample = sample(&samples, &route.method);
         let is_unnamed = samples["unnamed"].as_array().unwrap().contains(&name.clone().into());
         let names_target = Value::from(sample.clone()).to_string().contains("target") && !is_unnamed;
-        let answer = eve.grpc(&route.method, &encode(&route.method.input(), &sample.clone().into())).await;
-        // It is answered for each item by itself.
+        let response = eve.grpc(&route.method, &encode(&route.method.input(), &sample.clone().into())).await;
+        // `GetMany` succeeds overall and reports a separate result for each item.
         let is_per_item = name == "Secrets.GetMany";
-        let is_denial = is_per_item || answer.status == Code::PermissionDenied as u16;
-        let Some(operation) = auditor.check(&format!("gRPC {name}"), &answer, is_denial, names_target).await else { continue };
+        let is_denial = is_per_item || response.status == Code::PermissionDenied as u16;
+        let Some(operation) = auditor.check(&format!("gRPC {name}"), &response, is_denial, names_target).await else { continue };
         let label = format!("REST {name}");
         let (path, body) = as_rest(route, sample);
-        let answer = eve.http(&route.verb, &path, body).await;
-        let found = auditor.check(&label, &answer, is_per_item || answer.status == 403, names_target).await;
+        let response = eve.http(&route.verb, &path, body).await;
+        let found = auditor.check(&label, &response, is_per_item || response.status == 403, names_target).await;
         auditor.compare(&label, found, &operation);
         denied += 2;
     }
     for route in vault_routes() {
         let label = format!("Vault {} {}", route.verb, route.path);
-        let answer = eve.http(&route.verb, &route.path, route.body.into()).await;
+        let response = eve.http(&route.verb, &route.path, route.body.into()).await;
         if route.operation == "open" {
-            // It needs no permission. If it is refused all the same, that is on record.
-            let is_recorded = auditor.news().await.iter().any(|record| record.outcome != "done");
+            // The route needs no permission. If the request is refused anyway, the refusal must be recorded.
+            let is_recorded = auditor.new_records().await.iter().any(|record| record.outcome != "done");
             let is_login = route.path.contains("/login") || route.path.contains("wrapping/") || route.path.ends_with("/verify");
-            if answer.status >= 400 && route.verb != "GET" && route.verb != "LIST" && !is_recorded && !is_login {
-                auditor.failures.push(format!("{label}: {answer:?} has no record of a refusal"));
+            if response.status >= 400 && route.verb != "GET" && route.verb != "LIST" && !is_recorded && !is_login {
+                auditor.failures.push(format!("{label}: {response:?} has no record of a refusal"));
             }
             continue;
         }
-        let found = auditor.check(&label, &answer, answer.status == 403, route.path.contains("target")).await;
+        let found = auditor.check(&label, &response, response.status == 403, route.path.contains("target")).await;
         auditor.compare(&label, found, &route.operation);
         denied += 1;
     }

@@ -1,10 +1,10 @@
-//! Every string, list and map is sent at ten times its limit. Each must be refused for its size, cheaply.
+//! Sends every string, list and map at ten times its limit. Each must be rejected as too large, using little CPU time and memory.
 //!
-//! Measured on the node's process, from sending the request to the end of the answer: the processor time of all threads (in ticks of
-//! 10 ms, with TLS and the journal record), and the growth of peak resident memory. The node is the build under test, usually
-//! unoptimized. Where ten times the limit is more than the largest body or address, the request is just over that size.
+//! The node's process is measured from the start of the request to the end of the response: the CPU time of all threads (in ticks
+//! of 10 ms, including TLS and the audit record), and the growth of peak resident memory. The node is the build under test,
+//! usually unoptimized. If ten times the limit exceeds the maximum body or URL size, the request is just over that maximum.
 
-use super::wire::{Answer, Caller, delimited, map_entry, number};
+use super::wire::{Caller, Response, delimited, map_entry, number};
 use super::{RestRoute, methods, name_of, rest_routes, start, vault_routes};
 use cluster_tests::processes::ProcessCluster;
 use node_http::limits::{BATCH, SETTINGS, VALUE, bytes_max, items_max};
@@ -14,29 +14,29 @@ use std::time::Duration;
 use tonic::Code;
 
 const CPU_MAX: Duration = Duration::from_millis(100);
-/// On a slow machine the limit is this many times what it takes just to receive 8 MB, which is about 40 ms on an AMD EPYC.
+/// On a slow machine, the CPU limit is this multiple of the time needed just to receive 8 MB (about 40 ms on an AMD EPYC).
 const RECEIVE_FACTOR: f64 = 2.5;
-/// Peak memory may grow by this many times the request …
+/// Peak memory may grow by this multiple of the request size, plus `MEMORY_SLACK_BYTES`.
 const MEMORY_FACTOR: u64 = 4;
-/// … plus what the allocator and the kernel round up to, which matters only for small requests.
-const MEMORY_SLACK: u64 = 4 << 20;
-/// The node's data segment, with its thread stacks and what its allocator reserves.
-const MEMORY_CAP: u64 = 1 << 30;
+/// Allows for rounding by the allocator and the kernel, which matters only for small requests.
+const MEMORY_SLACK_BYTES: u64 = 4 << 20;
+/// The limit on the node's data segment, including thread stacks and the allocator's reservations.
+const MEMORY_CAP_BYTES: u64 = 1 << 30;
 /// The node also works in the background, so a measurement that is too high is repeated.
-const TRIES: usize = 3;
-const LARGEST_BODY: usize = (12 << 20) + 1024;
-const LONGEST_ADDRESS: usize = 60_000;
+const ATTEMPTS_MAX: usize = 3;
+const BODY_BYTES_MAX: usize = (12 << 20) + 1024;
+const URL_BYTES_MAX: usize = 60_000;
 
-/// A field, by the fields that lead to it, with too many items or too long a string.
+/// An oversized field: one with too many items, or with too long a string. `path` leads to it from the top-level message.
 struct Case {
     path: Vec<FieldDescriptor>,
     is_list: bool,
 }
 
-fn cases(message: &MessageDescriptor, above: &[FieldDescriptor]) -> Vec<Case> {
+fn cases(message: &MessageDescriptor, parents: &[FieldDescriptor]) -> Vec<Case> {
     let mut all = Vec::new();
     for field in message.fields() {
-        let path = [above, std::slice::from_ref(&field)].concat();
+        let path = [parents, std::slice::from_ref(&field)].concat();
         if field.is_list() || field.is_map() {
             all.push(Case { path: path.clone(), is_list: true });
         }
@@ -63,7 +63,7 @@ impl Case {
         match self.field().parent_message().name() {
             _ if self.is_list => 10 * items_max(self.field()),
             "Value" | "Fields" => 10 * node_domain::limits::VALUE_BYTES_MAX,
-            _ => LARGEST_BODY.min(10 * bytes_max(self.field())),
+            _ => BODY_BYTES_MAX.min(10 * bytes_max(self.field())),
         }
     }
 
@@ -98,7 +98,7 @@ impl Case {
             if field.is_list() && !(self.is_list && depth + 1 == self.path.len()) {
                 json = format!("[{json}]");
             }
-            // In JSON these messages stand for their content.
+            // In JSON, these wrapper messages are replaced by their content.
             if !["Value", "Fields", "Tags", "Custom"].contains(&field.parent_message().name()) {
                 json = format!(r#"{{"{}":{json}}}"#, field.name());
             }
@@ -106,10 +106,10 @@ impl Case {
         json
     }
 
-    /// Address and body. `None` for a field that the route has no place for.
+    /// The URL path and the body. Returns `None` if the route cannot carry the field.
     fn rest(&self, route: &RestRoute) -> Option<(String, String)> {
         let name = self.field().name();
-        let long = "a".repeat(LONGEST_ADDRESS);
+        let long = "a".repeat(URL_BYTES_MAX);
         let has = |depth: usize| {
             route.members.iter().flatten().any(|member| self.path.get(depth).is_some_and(|field| field.name() == member))
         };
@@ -121,7 +121,7 @@ impl Case {
             None if route.members.is_none() && self.path.len() == 1 => {
                 let name = if self.field().is_map() { format!("{name}[key]") } else { name.to_owned() };
                 let query = if self.is_list {
-                    format!("{name}=1&").repeat(LONGEST_ADDRESS / (name.len() + 8))
+                    format!("{name}=1&").repeat(URL_BYTES_MAX / (name.len() + 8))
                 } else {
                     format!("{name}={long}")
                 };
@@ -161,32 +161,39 @@ struct Meter<'a> {
 }
 
 impl Meter<'_> {
-    async fn check(&mut self, label: String, bytes: usize, send: impl AsyncFn() -> Answer, is_refusal: impl Fn(&Answer) -> bool) {
+    async fn check(
+        &mut self,
+        label: String,
+        bytes: usize,
+        send: impl AsyncFn() -> Response,
+        is_refusal: impl Fn(&Response) -> bool,
+    ) {
         self.requests += 1;
         let mut cost = String::new();
-        for _ in 0..TRIES {
-            // Resets the peak. Only root may, for a process that hides its memory; otherwise growth beyond the earlier peak is measured.
+        for _ in 0..ATTEMPTS_MAX {
+            // Resets the peak memory counter. For a non-dumpable process only root may do that; otherwise, only growth beyond the
+            // earlier peak is measured.
             let _ = std::fs::write(format!("/proc/{}/clear_refs", self.cluster.process_id(0)), "5");
             let before = (self.cluster.processor_time(0), self.cluster.peak_memory_bytes(0));
-            let answer = send().await;
+            let response = send().await;
             let cpu = self.cluster.processor_time(0) - before.0;
-            let grown = self.cluster.peak_memory_bytes(0).saturating_sub(before.1);
-            if !is_refusal(&answer) {
-                return self.failures.push(format!("{label}: {} {:.200}", answer.status, answer.text));
+            let growth = self.cluster.peak_memory_bytes(0).saturating_sub(before.1);
+            if !is_refusal(&response) {
+                return self.failures.push(format!("{label}: {} {:.200}", response.status, response.text));
             }
-            if cpu <= self.cpu_max && grown <= MEMORY_FACTOR * bytes as u64 + MEMORY_SLACK {
+            if cpu <= self.cpu_max && growth <= MEMORY_FACTOR * bytes as u64 + MEMORY_SLACK_BYTES {
                 self.slowest = self.slowest.clone().max((cpu, label));
                 return;
             }
-            cost = format!("{label}: {bytes} bytes took {cpu:?} and {grown} bytes of memory");
+            cost = format!("{label}: {bytes} bytes took {cpu:?} and {growth} bytes of memory");
         }
         self.failures.push(cost);
     }
 
     async fn grpc(&mut self, root: &Caller) {
-        let is_refusal = |answer: &Answer| {
-            answer.status == Code::OutOfRange as u16
-                || (answer.status == Code::InvalidArgument as u16 && answer.text.contains("too large"))
+        let is_refusal = |response: &Response| {
+            response.status == Code::OutOfRange as u16
+                || (response.status == Code::InvalidArgument as u16 && response.text.contains("too large"))
         };
         for method in methods() {
             for case in cases(&method.input(), &[]) {
@@ -202,22 +209,22 @@ impl Meter<'_> {
             for case in cases(&route.method.input(), &[]) {
                 let Some((path, body)) = case.rest(&route) else { continue };
                 let label = format!("REST {} {}", name_of(&route.method), case.label());
-                let is_refusal = |answer: &Answer| is_too_large(answer) || (body.is_empty() && answer.status == 400);
+                let is_refusal = |response: &Response| is_too_large(response) || (body.is_empty() && response.status == 400);
                 let send = async || root.http(&route.verb, &path, body.clone().into()).await;
                 self.check(label, path.len() + body.len(), send, is_refusal).await;
             }
         }
     }
 
-    /// These limits apply to a body whatever its fields are called, so one field of each shape stands for all.
+    /// These limits apply to a body regardless of its field names, so one field of each shape is enough.
     async fn vault(&mut self, root: &Caller) {
-        let bodies = [SETTINGS, VALUE, BATCH].map(|most| {
-            let depth = 10 * most.depth;
+        let bodies = [SETTINGS, VALUE, BATCH].map(|limits| {
+            let depth = 10 * limits.depth;
             let shapes = [
-                ("string", string(LARGEST_BODY.min(10 * most.bytes))),
-                ("list", items("0", 10 * most.items)),
-                ("map", members(10 * most.members)),
-                ("objects", items(&items(r#"{"":0}"#, 100), most.objects / 10)),
+                ("string", string(BODY_BYTES_MAX.min(10 * limits.bytes))),
+                ("list", items("0", 10 * limits.items)),
+                ("map", members(10 * limits.members)),
+                ("objects", items(&items(r#"{"":0}"#, 100), limits.objects / 10)),
                 ("depth", "[".repeat(depth) + &"]".repeat(depth)),
             ];
             shapes.map(|(shape, json)| (shape, format!(r#"{{"data":{json}}}"#)))
@@ -242,23 +249,23 @@ impl Meter<'_> {
     }
 }
 
-/// What the node takes to receive 8 MB: a gRPC message with one field that the contract lacks, and that is only skipped.
+/// The CPU time that the node needs to receive 8 MB: a gRPC message with one unknown field, which the node only skips.
 async fn time_to_receive(cluster: &ProcessCluster, root: &Caller) -> Duration {
     const REQUESTS: u32 = 10;
     let method = methods().into_iter().find(|method| name_of(method) == "Environments.List").unwrap();
     let message = delimited(1000, &vec![b'a'; 8_000_000]);
     let before = cluster.processor_time(0);
     for _ in 0..REQUESTS {
-        let answer = root.grpc(&method, &message).await;
-        assert_eq!(answer.status, Code::Ok as u16, "{answer:?}");
+        let response = root.grpc(&method, &message).await;
+        assert_eq!(response.status, Code::Ok as u16, "{response:?}");
     }
     (cluster.processor_time(0) - before) / REQUESTS
 }
 
-fn is_too_large(answer: &Answer) -> bool {
-    answer.status == 413
-        || ([400, 422].contains(&answer.status)
-            && ["too large", "a list can have at most"].iter().any(|why| answer.text.contains(why)))
+fn is_too_large(response: &Response) -> bool {
+    response.status == 413
+        || ([400, 422].contains(&response.status)
+            && ["too large", "a list can have at most"].iter().any(|message| response.text.contains(message)))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -268,7 +275,7 @@ async fn every_field_at_ten_times_its_limit_is_refused_cheaply() {
     // By default the allocator reserves 1 GiB at once, which the cap would not bound.
     cluster.set_variable("MIMALLOC_ARENA_RESERVE", Some("64MiB"));
     let root = start(&mut cluster).await;
-    let cap = Rlimit { current: Some(MEMORY_CAP), maximum: Some(MEMORY_CAP) };
+    let cap = Rlimit { current: Some(MEMORY_CAP_BYTES), maximum: Some(MEMORY_CAP_BYTES) };
     prlimit(Pid::from_raw(cluster.process_id(0).try_into().unwrap()), Resource::Data, cap).unwrap();
 
     let receiving = time_to_receive(&cluster, &root).await;

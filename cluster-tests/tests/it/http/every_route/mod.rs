@@ -1,7 +1,7 @@
-//! Guards over every route of gRPC, REST and Vault's API.
+//! Checks that cover every route of the gRPC, REST and Vault APIs.
 //!
-//! Methods and fields come from the descriptors of the contract, and REST routes from the node's OpenAPI document, so new ones are
-//! covered without a change here. Vault's API has no description of its own: its routes are listed in `vault_routes.txt`.
+//! Methods and fields come from the protobuf descriptors, and REST routes from the node's OpenAPI document, so new ones are
+//! covered automatically. The Vault API has no machine-readable description, so its routes are listed in `vault_routes.txt`.
 
 mod denials;
 mod invalid_paths;
@@ -16,10 +16,10 @@ use wire::Caller;
 /// A REST operation.
 struct RestRoute {
     verb: String,
-    /// With `{name}` for each parameter.
+    /// The path template, with `{name}` for each parameter.
     path: String,
     method: MethodDescriptor,
-    /// The members of its body. `None` if it has no body.
+    /// The field names of the JSON body, or `None` if the route has no body.
     members: Option<Vec<String>>,
 }
 
@@ -27,19 +27,19 @@ struct RestRoute {
 struct VaultRoute {
     verb: String,
     path: String,
-    /// The operation that a denial is recorded as, or `open`.
+    /// The operation that a denial is recorded as, or `open` if the route needs no permission.
     operation: String,
     body: String,
 }
 
-/// The methods of the contract that take one message.
+/// All gRPC methods except the client-streaming ones.
 fn methods() -> Vec<MethodDescriptor> {
     let pool = DescriptorPool::decode(proto::DESCRIPTORS).unwrap();
     let services = pool.services().filter(|service| service.package_name() == "holdfast.v1");
     services.flat_map(|service| service.methods().collect::<Vec<_>>()).filter(|method| !method.is_client_streaming()).collect()
 }
 
-/// `Secrets.Put`.
+/// The method's name with its service, such as `Secrets.Put`.
 fn name_of(method: &MethodDescriptor) -> String {
     format!("{}.{}", method.parent_service().name(), method.name())
 }
@@ -51,10 +51,10 @@ async fn rest_routes(caller: &Caller) -> Vec<RestRoute> {
     for (path, verbs) in document["paths"].as_object().unwrap() {
         for (verb, operation) in verbs.as_object().unwrap() {
             let id = operation["operationId"].as_str().unwrap();
-            let called = |id: &str| methods.iter().find(|method| name_of(method).replace('.', "") == id);
+            let find_method = |id: &str| methods.iter().find(|method| name_of(method).replace('.', "") == id);
             // The two routes for the caller's own token share their methods with others, and need no permission.
-            let Some(method) = called(id) else {
-                assert!(path.contains("/tokens/self"), "{id} is no method of the contract");
+            let Some(method) = find_method(id) else {
+                assert!(path.contains("/tokens/self"), "{id} is not a gRPC method");
                 continue;
             };
             let schema = operation["requestBody"]["content"]["application/json"]["schema"]["$ref"].as_str();
@@ -66,7 +66,7 @@ async fn rest_routes(caller: &Caller) -> Vec<RestRoute> {
             routes.push(RestRoute { verb: verb.to_uppercase(), path, method: method.clone(), members });
         }
     }
-    // In REST, it is the query parameters of each edit.
+    // `Edits.Apply` has no route: REST expresses it through the query parameters of each edit.
     let routed = methods.iter().filter(|method| name_of(method) != "Edits.Apply");
     assert_eq!(routes.len(), routed.count(), "every method has one route");
     routes
@@ -78,14 +78,14 @@ fn vault_routes() -> Vec<VaultRoute> {
         let mut next = || words.next().unwrap();
         VaultRoute { verb: next(), path: format!("/v1/{}", next()), operation: next(), body: words.collect::<Vec<_>>().join(" ") }
     };
-    data("vault_routes.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(route).collect()
+    read_fixture("vault_routes.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(route).collect()
 }
 
-fn data(name: &str) -> String {
+fn read_fixture(name: &str) -> String {
     std::fs::read_to_string(format!("{}/tests/it/http/every_route/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
-/// Starts a node with the mounts that `vault_routes.txt` names, and returns its root caller.
+/// Starts a node with the mounts that `vault_routes.txt` uses, and returns a caller with the root token.
 async fn start(cluster: &mut ProcessCluster) -> Caller {
     cluster.start_all();
     cluster.ready().await;
@@ -94,8 +94,8 @@ async fn start(cluster: &mut ProcessCluster) -> Caller {
     let engines = engines.map(|(path, kind)| (format!("mounts/{path}"), kind));
     let logins = ["ldap", "oidc"].map(|kind| (format!("auth/{kind}"), kind));
     for (path, kind) in engines.into_iter().chain(logins) {
-        let answer = root.http("POST", &format!("/v1/sys/{path}"), json!({ "type": kind }).to_string().into()).await;
-        assert!(answer.status < 300, "{path}: {answer:?}");
+        let response = root.http("POST", &format!("/v1/sys/{path}"), json!({ "type": kind }).to_string().into()).await;
+        assert!(response.status < 300, "{path}: {response:?}");
     }
     root
 }

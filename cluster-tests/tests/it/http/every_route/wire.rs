@@ -1,4 +1,4 @@
-//! Clients that send any bytes, and the encoding of protobuf fields.
+//! Clients that can send arbitrary bytes, and a minimal protobuf encoder.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,41 +12,43 @@ use tonic::codegen::{Bytes, Service, http};
 
 /// An HTTP status or a gRPC code, with the body or the message.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct Response {
     pub(super) status: u16,
     pub(super) text: String,
 }
 
-/// The holder of one token. It keeps its connections, so that handshakes are not measured.
+/// A client with one token. It reuses its connections, so that measurements do not include TLS handshakes.
 pub(super) struct Caller {
     pub(super) client: Client,
-    base: String,
+    base_url: String,
     token: String,
-    /// HTTP/1.1 takes long addresses. HTTP/2 delivers an answer that comes before the body has been sent.
-    versions: [reqwest::Client; 2],
+    /// An HTTP/1.1 client, which allows long URLs, and an HTTP/2 client, which delivers a response that arrives before the
+    /// request body has been sent.
+    http_clients: [reqwest::Client; 2],
 }
 
 impl Caller {
     pub(super) async fn new(cluster: &ProcessCluster, token: &str) -> Caller {
-        let authority = reqwest::Certificate::from_pem(&std::fs::read(cluster.kit().join("ca.pem")).unwrap()).unwrap();
-        let builder = || node_adapters::http_client::builder().tls_certs_only([authority.clone()]).no_proxy();
+        let ca = reqwest::Certificate::from_pem(&std::fs::read(cluster.kit().join("ca.pem")).unwrap()).unwrap();
+        let builder = || node_adapters::http_client::builder().tls_certs_only([ca.clone()]).no_proxy();
         Caller {
             client: cluster.client(None).await.with_token(&Token::parse(token).unwrap()).unwrap(),
-            base: format!("https://{}", cluster.client_address(0)),
+            base_url: format!("https://{}", cluster.client_address(0)),
             token: token.to_owned(),
-            versions: [builder().http1_only(), builder().http2_prior_knowledge()].map(|builder| builder.build().unwrap()),
+            http_clients: [builder().http1_only(), builder().http2_prior_knowledge()].map(|builder| builder.build().unwrap()),
         }
     }
 
-    pub(super) async fn http(&self, verb: &str, path: &str, body: Vec<u8>) -> Answer {
+    pub(super) async fn http(&self, verb: &str, path: &str, body: Vec<u8>) -> Response {
         let is_merge = verb == "PATCH" && path.starts_with("/v1/");
-        let request = self.versions[usize::from(!body.is_empty())].request(verb.parse().unwrap(), format!("{}{path}", self.base));
+        let request =
+            self.http_clients[usize::from(!body.is_empty())].request(verb.parse().unwrap(), format!("{}{path}", self.base_url));
         let request = request.header("content-type", if is_merge { "application/merge-patch+json" } else { "application/json" });
-        let answer = request.bearer_auth(&self.token).body(body).send().await.unwrap();
-        Answer { status: answer.status().as_u16(), text: answer.text().await.unwrap_or_default() }
+        let response = request.bearer_auth(&self.token).body(body).send().await.unwrap();
+        Response { status: response.status().as_u16(), text: response.text().await.unwrap_or_default() }
     }
 
-    pub(super) async fn grpc(&self, method: &MethodDescriptor, message: &[u8]) -> Answer {
+    pub(super) async fn grpc(&self, method: &MethodDescriptor, message: &[u8]) -> Response {
         let frame = [&[0][..], &u32::try_from(message.len()).unwrap().to_be_bytes(), message].concat();
         let request = http::Request::post(format!("/{}/{}", method.parent_service().full_name(), method.name()));
         let request = request.header("content-type", "application/grpc").header("te", "trailers");
@@ -60,11 +62,11 @@ impl Caller {
             Some(status) => status,
             None => Status::from_header_map(body.collect().await.unwrap().trailers().unwrap()).unwrap(),
         };
-        Answer { status: status.code() as u16, text: status.message().to_owned() }
+        Response { status: status.code() as u16, text: status.message().to_owned() }
     }
 }
 
-/// A string, bytes or message field.
+/// Encodes a length-delimited field: a string, bytes or a message.
 pub(super) fn delimited(number: u32, content: &[u8]) -> Vec<u8> {
     let mut field = Vec::with_capacity(content.len() + 8);
     prost::encoding::encode_varint(u64::from(number << 3 | 2), &mut field);
@@ -84,14 +86,16 @@ pub(super) fn map_entry(number: u32, key: &str, value: &[u8]) -> Vec<u8> {
     delimited(number, &[delimited(1, key.as_bytes()), delimited(2, value)].concat())
 }
 
-/// Encodes a message that is written as REST takes it.
+/// Encodes a protobuf message from its REST (JSON) form.
 pub(super) fn encode(message: &MessageDescriptor, sample: &Value) -> Vec<u8> {
-    let only = |name: &str| message.get_field_by_name(name).unwrap().number();
+    let field_number = |name: &str| message.get_field_by_name(name).unwrap().number();
     match message.name() {
-        "Value" => return delimited(only("bytes"), sample.as_str().unwrap().as_bytes()),
+        "Value" => return delimited(field_number("bytes"), sample.as_str().unwrap().as_bytes()),
         "Fields" => {
             let fields = sample.as_object().unwrap().iter();
-            return fields.flat_map(|(name, value)| map_entry(only("json"), name, value.to_string().as_bytes())).collect();
+            return fields
+                .flat_map(|(name, value)| map_entry(field_number("json"), name, value.to_string().as_bytes()))
+                .collect();
         }
         _ => {}
     }

@@ -1,4 +1,4 @@
-//! No field of a request is accepted and ignored: it has its effect, is refused, or is named in a warning.
+//! No request field is silently ignored: it takes effect, is rejected, or is named in a warning.
 
 use super::*;
 
@@ -8,24 +8,24 @@ pub(super) fn warnings(response: &Value) -> String {
 
 impl Client<'_> {
     pub(super) async fn post(&self, path: &str, body: Value) -> Value {
-        self.gets("POST", path, body, &[]).await
+        self.expect_ok("POST", path, body, &[]).await
     }
 
     pub(super) async fn data(&self, path: &str) -> Value {
-        self.gets("GET", path, Value::Null, &[]).await["data"].take()
+        self.expect_ok("GET", path, Value::Null, &[]).await["data"].take()
     }
 }
 
-/// A connection that is not tried, with these options in its URL.
+/// The configuration of a database connection with these URL options. The node does not verify it by connecting.
 fn database(options: &str, server_name: &str) -> Value {
     let url = format!("postgresql://admin:of-the-admin@127.0.0.1:1/shop{options}");
     json!({ "plugin_name": "postgresql-database-plugin", "connection_url": url, "tls_server_name": server_name, "verify_connection": false })
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
+async fn every_endpoint_warns_about_fields_that_it_ignores() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     for engine in ["pki", "ssh", "transit"] {
         root.post(&format!("sys/mounts/{engine}"), json!({ "type": engine })).await;
@@ -69,10 +69,10 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         let expected = "Endpoint ignored these unrecognized parameters: [renewabel token_tttl]\n";
         let found = warnings(&root.post(path, body).await);
         assert_eq!(found.replace("token_tttl renewabel", "renewabel token_tttl"), expected, "{path}");
-        let read = root.ask("GET", path, Value::Null, &[]).await.body;
+        let read = root.send("GET", path, Value::Null, &[]).await.body;
         assert!(!read.contains("renewabel") && !read.contains("token_tttl"), "{path} reads an ignored field back: {read}");
     }
-    for (path, body, named) in [
+    for (path, body, expected) in [
         ("secret/data/a", json!({ "data": {}, "options": { "cass": 0 } }), "options.cass"),
         ("sys/mounts/more", json!({ "type": "kv", "config": { "max_lease_tll": "1h" } }), "config.max_lease_tll"),
         ("sys/mounts/more/tune", json!({ "audit_non_hmac_request_keys": "a" }), "audit_non_hmac_request_keys"),
@@ -87,10 +87,10 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         ("auth/token/create", json!({ "policies": "app", "ttl": "40d" }), "not in the requested 40d"),
     ] {
         let found = warnings(&root.post(path, body).await);
-        assert!(found.contains(named), "{path}: {found}");
+        assert!(found.contains(expected), "{path}: {found}");
     }
-    assert!(warnings(&root.gets("GET", "secret/data/a?verison=1", Value::Null, &[]).await).contains("[verison]"));
-    assert_eq!(root.post("cubbyhole/a", json!({ "anything": 1 })).await, Value::Null, "all of it is the user's data");
+    assert!(warnings(&root.expect_ok("GET", "secret/data/a?verison=1", Value::Null, &[]).await).contains("[verison]"));
+    assert_eq!(root.post("cubbyhole/a", json!({ "anything": 1 })).await, Value::Null, "every field is user data");
 
     for (path, body) in [
         ("auth/token/create", json!({ "token_bound_cidrs": "10.0.0.0/8" })),
@@ -106,7 +106,7 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         ("pki/roles/web", json!({ "cn_validations": "hostname" })),
         ("sys/policies/acl/app", json!({ "policy": "path \"secret/*\" { capabilities = [\"read\"] }", "cas_required": true })),
     ] {
-        assert_eq!(root.is_refused("POST", path, body).await, 400, "{path}");
+        assert_eq!(root.expect_error("POST", path, body).await, 400, "{path}");
     }
 
     root.post("ssh/config/ca", json!({ "key_type": "ed25519" })).await;
@@ -114,7 +114,7 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
     root.post("sys/mounts/ssh/tune", json!({ "max_lease_ttl": "1m" })).await;
     let issue = |ttl: &str| json!({ "key_type": "ed25519", "valid_principals": "ana", "ttl": ttl });
     root.post("ssh/issue/ca", issue("1m")).await;
-    assert_eq!(root.is_refused("POST", "ssh/issue/ca", issue("2m")).await, 400);
+    assert_eq!(root.expect_error("POST", "ssh/issue/ca", issue("2m")).await, 400);
     assert_eq!(root.post("ssh/creds/otp", json!({ "ip": "10.0.0.1" })).await["lease_duration"], 60);
     the_ttls_of_a_mount_apply_through_grpc(&root).await;
 }
@@ -158,19 +158,19 @@ async fn the_ttls_of_a_mount_apply_through_grpc(root: &Client<'_>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_mount_is_never_another_name_for_an_existing_store() {
+async fn a_new_mount_never_aliases_an_existing_store() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let kv = json!({ "type": "kv-v2" });
     let value = |text: &str| json!({ "data": { "from": text } });
     root.post("secret/data/db", value("secret")).await;
-    assert_eq!(root.is_refused("POST", "sys/mounts/production", kv.clone()).await, 400);
-    root.gets("DELETE", "sys/mounts/production", Value::Null, &[]).await;
+    assert_eq!(root.expect_error("POST", "sys/mounts/production", kv.clone()).await, 400);
+    root.expect_ok("DELETE", "sys/mounts/production", Value::Null, &[]).await;
     root.post("sys/mounts/production", kv.clone()).await;
     root.post("production/data/db", value("production")).await;
     assert_eq!(root.data("secret/data/db").await["data"]["from"], "secret");
-    root.gets("DELETE", "sys/mounts/production", Value::Null, &[]).await;
+    root.expect_ok("DELETE", "sys/mounts/production", Value::Null, &[]).await;
     root.post("sys/mounts/production", json!({ "type": "kv-v2", "options": { "environment": "production" } })).await;
     assert_eq!(root.data("production/data/db").await["data"]["from"], "secret");
 
@@ -178,5 +178,5 @@ async fn a_new_mount_is_never_another_name_for_an_existing_store() {
     let id = root.post("sys/remount", json!({ "from": "old", "to": "new" })).await["data"]["migration_id"].take();
     let status = root.data(&format!("sys/remount/status/{}", id.as_str().unwrap())).await;
     assert_eq!(status["migration_info"], json!({ "source_mount": "old/", "target_mount": "new/", "status": "success" }));
-    assert_eq!(root.is_refused("GET", "sys/remount/status/unknown", Value::Null).await, 404);
+    assert_eq!(root.expect_error("GET", "sys/remount/status/unknown", Value::Null).await, 404);
 }

@@ -2,7 +2,7 @@
 
 mod api_server;
 
-use super::{Client, world};
+use super::{Client, start_node};
 use api_server::{API_AUDIENCE, ApiServer, ISSUER};
 use cluster_tests::waiting::until;
 use serde_json::{Value, json};
@@ -10,26 +10,26 @@ use serde_json::{Value, json};
 impl Client<'_> {
     /// Enables a mount with the roles `any`, which has no audience, and `own`, for the audience `holdfast`.
     async fn mount_kubernetes(&self, path: &str, config: Value) {
-        self.gets("POST", &format!("sys/auth/{path}"), json!({ "type": "kubernetes" }), &[]).await;
-        self.gets("POST", &format!("auth/{path}/config"), config, &[]).await;
+        self.expect_ok("POST", &format!("sys/auth/{path}"), json!({ "type": "kubernetes" }), &[]).await;
+        self.expect_ok("POST", &format!("auth/{path}/config"), config, &[]).await;
         let mut role = json!({ "bound_service_account_names": "web,delegated", "bound_service_account_namespaces": "shop" });
-        self.gets("POST", &format!("auth/{path}/role/any"), role.clone(), &[]).await;
+        self.expect_ok("POST", &format!("auth/{path}/role/any"), role.clone(), &[]).await;
         role["audience"] = "holdfast".into();
-        self.gets("POST", &format!("auth/{path}/role/own"), role, &[]).await;
+        self.expect_ok("POST", &format!("auth/{path}/role/own"), role, &[]).await;
     }
 
-    /// The status of a login by `mount/role`.
+    /// Logs in and returns the HTTP status. `role` has the form `mount/role`.
     async fn pod_login(&self, role: &str, jwt: &str) -> u16 {
         let (path, role) = role.rsplit_once('/').unwrap();
         let pod = Client { cluster: self.cluster, token: String::new() };
-        pod.ask("POST", &format!("auth/{path}/login"), json!({ "role": role, "jwt": jwt }), &[]).await.code
+        pod.send("POST", &format!("auth/{path}/login"), json!({ "role": role, "jwt": jwt }), &[]).await.code
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_review_a_token_is_valid_only_as_long_as_its_pod_asked_for() {
+async fn without_token_review_a_token_is_valid_only_for_the_lifetime_that_its_pod_requested() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let key = rcgen::KeyPair::generate().unwrap();
     let host = format!("https://127.0.0.1:{}", cluster_tests::ports::free());
@@ -42,9 +42,10 @@ async fn without_a_review_a_token_is_valid_only_as_long_as_its_pod_asked_for() {
 
     let now = jsonwebtoken::get_current_timestamp();
     let token = |issuer: &str, warn_after: u64| {
-        let about = json!({ "namespace": "shop", "serviceaccount": { "name": "web", "uid": "1" }, "warnafter": warn_after });
+        let pod_claims = json!({ "namespace": "shop", "serviceaccount": { "name": "web", "uid": "1" }, "warnafter": warn_after });
         let subject = "system:serviceaccount:shop:web";
-        let claims = json!({ "iss": issuer, "aud": [API_AUDIENCE], "sub": subject, "exp": now + 86_400, "kubernetes.io": about });
+        let claims =
+            json!({ "iss": issuer, "aud": [API_AUDIENCE], "sub": subject, "exp": now + 86_400, "kubernetes.io": pod_claims });
         let key = jsonwebtoken::EncodingKey::from_ec_der(key.serialized_der());
         jsonwebtoken::encode(&jsonwebtoken::Header::new(jsonwebtoken::Algorithm::ES256), &claims, &key).unwrap()
     };
@@ -58,8 +59,8 @@ async fn without_a_review_a_token_is_valid_only_as_long_as_its_pod_asked_for() {
     ] {
         assert_eq!(root.pod_login(role, &token).await, expected, "{role}");
     }
-    assert_eq!(root.gets("GET", "auth/named/config", Value::Null, &[]).await["data"]["disable_iss_validation"], false);
-    let written = root.gets("POST", "auth/keys/role/own", json!({ "audience": "holdfast" }), &[]).await;
+    assert_eq!(root.expect_ok("GET", "auth/named/config", Value::Null, &[]).await["data"]["disable_iss_validation"], false);
+    let written = root.expect_ok("POST", "auth/keys/role/own", json!({ "audience": "holdfast" }), &[]).await;
     assert!(written["warnings"][0].as_str().unwrap().contains("token_reviewer_jwt"), "{written}");
 }
 
@@ -80,15 +81,15 @@ mod kube_apiserver {
             ["web", "other", "delegated", "reviewer"].map(|name| api.pod_token(name, name, API_AUDIENCE));
         let custom = api.pod_token("web", "custom", "holdfast");
 
-        let (cluster, header) = world(directory.path()).await;
+        let (cluster, header) = start_node(directory.path()).await;
         let root = Client::new(&cluster, &header);
-        let config = |more: Value| {
+        let config = |extra: Value| {
             let mut config = json!({ "kubernetes_host": api.host, "kubernetes_ca_cert": api.ca_pem });
-            config.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+            config.as_object_mut().unwrap().extend(extra.as_object().unwrap().clone());
             config
         };
         let foreign_ca = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap().cert.pem();
-        for (path, more) in [
+        for (path, extra) in [
             ("kubernetes", json!({ "token_reviewer_jwt": format!("{reviewer}\n") })),
             ("both", json!({ "token_reviewer_jwt": reviewer, "pem_keys": [api.key_pem], "issuer": ISSUER })),
             ("keys", json!({ "pem_keys": [api.key_pem] })),
@@ -97,10 +98,10 @@ mod kube_apiserver {
             ("wrong-issuer", json!({ "token_reviewer_jwt": reviewer, "issuer": "https://other.example.org" })),
             ("wrong-ca", json!({ "token_reviewer_jwt": reviewer, "pem_keys": [api.key_pem], "kubernetes_ca_cert": foreign_ca })),
         ] {
-            root.mount_kubernetes(path, config(more)).await;
+            root.mount_kubernetes(path, config(extra)).await;
         }
-        let shown = root.gets("GET", "auth/kubernetes/config", Value::Null, &[]).await;
-        assert!(shown["data"]["token_reviewer_jwt_set"] == true && !shown.to_string().contains(&reviewer));
+        let read_back = root.expect_ok("GET", "auth/kubernetes/config", Value::Null, &[]).await;
+        assert!(read_back["data"]["token_reviewer_jwt_set"] == true && !read_back.to_string().contains(&reviewer));
 
         let accepted = [
             ("kubernetes/any", &web),
@@ -114,7 +115,7 @@ mod kube_apiserver {
         for (role, token) in accepted {
             assert_eq!(root.pod_login(role, token).await, 200, "{role}");
         }
-        for (at, (role, token, expected)) in [
+        for (index, (role, token, expected)) in [
             ("kubernetes/any", &other, 400),
             ("kubernetes/any", &custom, 400),
             ("kubernetes/own", &web, 400),
@@ -130,7 +131,7 @@ mod kube_apiserver {
         .into_iter()
         .enumerate()
         {
-            assert_eq!(root.pod_login(role, token).await, expected, "case {at}: {role}");
+            assert_eq!(root.pod_login(role, token).await, expected, "case {index}: {role}");
         }
 
         for pod in ["web", "custom", "delegated"] {
@@ -146,7 +147,7 @@ mod kube_apiserver {
             (200, 400)
         );
 
-        root.gets("POST", "auth/kubernetes/config", config(json!({})), &[]).await;
+        root.expect_ok("POST", "auth/kubernetes/config", config(json!({})), &[]).await;
         assert_eq!(root.pod_login("kubernetes/any", &replacement).await, 403, "the reviewer token was removed");
         assert!(!std::fs::read_to_string(cluster.log(0)).unwrap().contains(&reviewer));
     }

@@ -1,6 +1,6 @@
-//! People who log in in a browser (OpenID Connect), with an issuer that says of them what a test wants.
+//! Browser logins with OpenID Connect (OIDC), against a fake identity provider whose claims the test controls.
 
-use super::access_control::line_of_manual;
+use super::access_control::manual_example;
 use super::*;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
@@ -12,13 +12,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 pub(super) struct Issuer {
     pub(super) url: String,
-    /// What it signs with, and the public half of that.
+    /// The signing key. `point` is the matching public key.
     key: EncodingKey,
     point: Vec<u8>,
     /// The claims in each token that it signs.
     pub(super) claims: Mutex<Value>,
-    /// The last request in which a code was traded.
-    traded: Mutex<String>,
+    /// The most recent request to the token endpoint, which exchanges an authorization code.
+    last_token_request: Mutex<String>,
 }
 
 impl Issuer {
@@ -28,26 +28,26 @@ impl Issuer {
         let key = KeyPair::generate().unwrap();
         let point = key.public_key_raw().to_vec();
         let key = EncodingKey::from_ec_der(&key.serialize_der());
-        let issuer = Arc::new(Issuer { url, key, point, claims: Mutex::default(), traded: Mutex::default() });
+        let issuer = Arc::new(Issuer { url, key, point, claims: Mutex::default(), last_token_request: Mutex::default() });
         let serving = issuer.clone();
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                let mut asked = Vec::new();
-                while !is_whole(&asked) {
+                let mut request = Vec::new();
+                while !is_complete(&request) {
                     let Ok(byte) = stream.read_u8().await else { break };
-                    asked.push(byte);
+                    request.push(byte);
                 }
-                let told = serving.answer(&String::from_utf8_lossy(&asked)).to_string();
-                let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", told.len());
-                let _ = stream.write_all(format!("{head}{told}").as_bytes()).await;
+                let response = serving.respond(&String::from_utf8_lossy(&request)).to_string();
+                let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", response.len());
+                let _ = stream.write_all(format!("{head}{response}").as_bytes()).await;
             }
         });
         issuer
     }
 
-    fn answer(&self, asked: &str) -> Value {
+    fn respond(&self, request: &str) -> Value {
         let url = &self.url;
-        match asked.split(' ').nth(1) {
+        match request.split(' ').nth(1) {
             Some("/.well-known/openid-configuration") => json!({
                 "issuer": url,
                 "jwks_uri": format!("{url}/keys"),
@@ -55,11 +55,11 @@ impl Issuer {
                 "token_endpoint": format!("{url}/token"),
             }),
             Some("/token") => {
-                *self.traded.lock().unwrap() = asked.to_owned();
+                *self.last_token_request.lock().unwrap() = request.to_owned();
                 json!({ "id_token": self.signed() })
             }
             _ => {
-                let [x, y] = [1..33, 33..65].map(|part| URL_SAFE_NO_PAD.encode(&self.point[part]));
+                let [x, y] = [1..33, 33..65].map(|range| URL_SAFE_NO_PAD.encode(&self.point[range]));
                 json!({ "keys": [{ "kty": "EC", "crv": "P-256", "use": "sig", "alg": "ES256", "x": x, "y": y }] })
             }
         }
@@ -73,77 +73,82 @@ impl Issuer {
     }
 }
 
-/// Whether a request is there with its body.
-fn is_whole(asked: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(asked);
+/// Whether the buffer holds a complete HTTP request, including its body.
+fn is_complete(request: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(request);
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return false };
     let length = head.lines().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok());
     body.len() >= length.unwrap_or(0)
 }
 
-/// A part of what is asked at an address, or in a form.
-pub(super) fn part(text: &str, name: &str) -> String {
-    let found = text.split(['?', '&', '\n']).find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
+/// The value of a parameter in a query string or a form body.
+pub(super) fn parameter(text: &str, name: &str) -> String {
+    let found = text.split(['?', '&', '\n']).find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
     found.unwrap_or_else(|| panic!("no {name} in {text}")).to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_log_in_in_a_browser_at_the_issuer_that_knows_them() {
+async fn an_oidc_browser_login_checks_the_redirect_uri_nonces_and_pkce() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let issuer = Issuer::start().await;
-    let stranger = Client { cluster: &cluster, token: String::new() };
-    root.gets("POST", "sys/auth/oidc", json!({ "type": "oidc" }), &[]).await;
-    let (path, mut about) = line_of_manual("vault write auth/oidc/config ");
-    about["oidc_discovery_url"] = issuer.url.as_str().into();
-    // So the command line sends what is typed.
-    about["oidc_client_secret"] = "hunter2\n".into();
-    root.gets("PUT", &path, about, &[]).await;
-    // This has no client secret, and is rejected only when it is stored. The logins below still need the secret.
+    let anonymous = Client { cluster: &cluster, token: String::new() };
+    root.expect_ok("POST", "sys/auth/oidc", json!({ "type": "oidc" }), &[]).await;
+    let (path, mut config) = manual_example("vault write auth/oidc/config ");
+    config["oidc_discovery_url"] = issuer.url.as_str().into();
+    // Vault's CLI sends typed input with its trailing newline.
+    config["oidc_client_secret"] = "hunter2\n".into();
+    root.expect_ok("PUT", &path, config, &[]).await;
+    // This configuration has no client secret, and is rejected only when it is stored. The logins below check that the old secret
+    // survives.
     let rejected = json!({ "oidc_discovery_url": issuer.url, "default_role": "r".repeat(600) });
-    assert_eq!(root.is_refused("PUT", &path, rejected).await, 400);
-    let shown = root.gets("GET", &path, Value::Null, &[]).await;
-    assert!(!shown.to_string().contains("hunter2"), "{shown}");
-    let (path, role) = line_of_manual("vault write auth/oidc/role/people ");
-    root.gets("PUT", &path, role, &[]).await;
+    assert_eq!(root.expect_error("PUT", &path, rejected).await, 400);
+    let read_back = root.expect_ok("GET", &path, Value::Null, &[]).await;
+    assert!(!read_back.to_string().contains("hunter2"), "{read_back}");
+    let (path, role) = manual_example("vault write auth/oidc/role/people ");
+    root.expect_ok("PUT", &path, role, &[]).await;
 
-    let begin = async |to: &str, word: &str| {
-        let asked = json!({ "redirect_uri": to, "client_nonce": word });
-        let told = stranger.gets("POST", "auth/oidc/oidc/auth_url", asked, &[]).await;
-        told["data"]["auth_url"].as_str().unwrap().to_owned()
+    let begin = async |redirect_uri: &str, client_nonce: &str| {
+        let request = json!({ "redirect_uri": redirect_uri, "client_nonce": client_nonce });
+        let response = anonymous.expect_ok("POST", "auth/oidc/oidc/auth_url", request, &[]).await;
+        response["data"]["auth_url"].as_str().unwrap().to_owned()
     };
-    let end = async |url: &str, word: &str| {
-        let path = format!("auth/oidc/oidc/callback?state={}&code=abc&client_nonce={word}", part(url, "state"));
-        stranger.ask("GET", &path, Value::Null, &[]).await
+    let finish = async |url: &str, client_nonce: &str| {
+        let path = format!("auth/oidc/oidc/callback?state={}&code=abc&client_nonce={client_nonce}", parameter(url, "state"));
+        anonymous.send("GET", &path, Value::Null, &[]).await
     };
-    let word = "a-word-of-the-program";
-    assert_eq!(begin("https://eve.example.org/oidc/callback", word).await, "", "the role names no such address");
-    let url = begin("http://localhost:49152/oidc/callback", word).await;
+    let client_nonce = "a-word-of-the-program";
+    assert_eq!(
+        begin("https://eve.example.org/oidc/callback", client_nonce).await,
+        "",
+        "the role does not allow this redirect URI"
+    );
+    let url = begin("http://localhost:49152/oidc/callback", client_nonce).await;
     assert!(url.starts_with(&format!("{}/authorize?client_id=holdfast&", issuer.url)), "{url}");
-    *issuer.claims.lock().unwrap() = json!({ "sub": "7", "nonce": part(&url, "nonce") });
-    assert_eq!(end(&url, "another").await.code, 400, "whoever saw the address in the browser does not know the word");
-    let made = end(&url, word).await.json()["auth"].clone();
-    assert_eq!((&made["policies"], &made["metadata"]), (&json!(["default", "reader"]), &json!({ "role": "people" })), "{made}");
-    let asked = issuer.traded.lock().unwrap().clone();
-    assert!(asked.contains(&format!("Basic {}\r\n", STANDARD.encode("holdfast:hunter2"))), "{asked}");
-    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(part(&asked, "code_verifier")));
-    assert_eq!(challenge, part(&url, "code_challenge"), "who has the code alone has nothing: {asked}");
-    let entity = format!("identity/entity/id/{}", made["entity_id"].as_str().unwrap());
-    assert_eq!(root.gets("GET", &entity, Value::Null, &[]).await["data"]["aliases"][0]["name"], "7");
+    *issuer.claims.lock().unwrap() = json!({ "sub": "7", "nonce": parameter(&url, "nonce") });
+    assert_eq!(finish(&url, "another").await.code, 400, "the URL alone is not enough: the client nonce must match");
+    let auth = finish(&url, client_nonce).await.json()["auth"].clone();
+    assert_eq!((&auth["policies"], &auth["metadata"]), (&json!(["default", "reader"]), &json!({ "role": "people" })), "{auth}");
+    let token_request = issuer.last_token_request.lock().unwrap().clone();
+    assert!(token_request.contains(&format!("Basic {}\r\n", STANDARD.encode("holdfast:hunter2"))), "{token_request}");
+    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(parameter(&token_request, "code_verifier")));
+    assert_eq!(challenge, parameter(&url, "code_challenge"), "PKCE protects the authorization code: {token_request}");
+    let entity = format!("identity/entity/id/{}", auth["entity_id"].as_str().unwrap());
+    assert_eq!(root.expect_ok("GET", &entity, Value::Null, &[]).await["data"]["aliases"][0]["name"], "7");
 
-    let other = begin("http://localhost:8250/oidc/callback", word).await;
-    assert_eq!(end(&other, word).await.code, 400, "the token is of the first login");
-    let by_itself = json!({ "role": "people", "jwt": issuer.signed() });
-    assert_eq!(stranger.is_refused("POST", "auth/oidc/login", by_itself).await, 400);
+    let other = begin("http://localhost:8250/oidc/callback", client_nonce).await;
+    assert_eq!(finish(&other, client_nonce).await.code, 400, "the ID token has the nonce of the first login");
+    let direct_login = json!({ "role": "people", "jwt": issuer.signed() });
+    assert_eq!(anonymous.expect_error("POST", "auth/oidc/login", direct_login).await, 400);
     let client = cluster.client(None).await;
-    let kept = proto::v1::GetRequest { environment: "vault".into(), path: "~directories/oidc".into(), version: 1 };
-    client.secrets().get(kept.clone()).await.unwrap();
-    // A page can send a browser to the program that waits there, with a code that is right.
-    let of_page = begin("http://localhost:8250/oidc/callback", "").await;
-    issuer.claims.lock().unwrap()["nonce"] = part(&of_page, "nonce").into();
-    assert_eq!(end(&of_page, word).await.code, 400, "the program has begun another login");
-    assert_eq!(end(&of_page, "").await.code, 200);
-    root.gets("DELETE", "sys/auth/oidc", Value::Null, &[]).await;
-    assert!(client.secrets().get(kept).await.is_err(), "the secret of the client is destroyed");
+    let client_secret = proto::v1::GetRequest { environment: "vault".into(), path: "~directories/oidc".into(), version: 1 };
+    client.secrets().get(client_secret.clone()).await.unwrap();
+    // Login CSRF: a web page can redirect the browser to the waiting CLI with a valid code from another login.
+    let attacker_url = begin("http://localhost:8250/oidc/callback", "").await;
+    issuer.claims.lock().unwrap()["nonce"] = parameter(&attacker_url, "nonce").into();
+    assert_eq!(finish(&attacker_url, client_nonce).await.code, 400, "the CLI started a different login");
+    assert_eq!(finish(&attacker_url, "").await.code, 200);
+    root.expect_ok("DELETE", "sys/auth/oidc", Value::Null, &[]).await;
+    assert!(client.secrets().get(client_secret).await.is_err(), "the client secret is destroyed");
 }

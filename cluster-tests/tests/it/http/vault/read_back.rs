@@ -20,7 +20,7 @@ impl Client<'_> {
 #[tokio::test(flavor = "multi_thread")]
 async fn mounts_and_engines_read_back_what_was_written() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     mounts(&root).await;
     databases(&root).await;
@@ -42,10 +42,10 @@ async fn mounts(root: &Client<'_>) {
     }
     root.round_trip("staging/transit/cache-config", json!({ "size": 500 })).await;
     root.post("staging/sys/plugins/reload/backend", json!({ "mounts": ["transit/"] })).await;
-    assert_eq!(root.is_refused("POST", "sys/plugins/reload/backend", json!({ "mounts": ["absent/"] })).await, 400);
+    assert_eq!(root.expect_error("POST", "sys/plugins/reload/backend", json!({ "mounts": ["absent/"] })).await, 400);
 
     root.post("staging/transit/keys/cards", json!({})).await;
-    let disabled = root.gets("DELETE", "staging/sys/mounts/transit", Value::Null, &[]).await;
+    let disabled = root.expect_ok("DELETE", "staging/sys/mounts/transit", Value::Null, &[]).await;
     assert!(warnings(&disabled).contains("keys were not deleted"), "{disabled}");
     assert_eq!(root.data("staging/transit/keys/cards").await["name"], "cards");
     assert_eq!(root.data("staging/transit/cache-config").await["size"], 0);
@@ -65,10 +65,10 @@ async fn rejected_connections(root: &Client<'_>) {
         })
     };
     let path = "database/config/cache";
-    assert_eq!(root.is_refused("POST", path, connection("first", json!(true))).await, 400);
+    assert_eq!(root.expect_error("POST", path, connection("first", json!(true))).await, 400);
     root.post(path, connection("second", json!(false))).await;
-    assert_eq!(root.is_refused("POST", path, connection("third", json!(true))).await, 400);
-    assert_eq!(root.is_refused("POST", path, connection("fourth", json!("perhaps"))).await, 400);
+    assert_eq!(root.expect_error("POST", path, connection("third", json!(true))).await, 400);
+    assert_eq!(root.expect_error("POST", path, connection("fourth", json!("perhaps"))).await, 400);
     let client = root.cluster.client(None).await;
     let mut values = Vec::new();
     // Version 0 is the newest.
@@ -79,14 +79,14 @@ async fn rejected_connections(root: &Client<'_>) {
     assert_eq!(values.iter().map(Option::is_some).collect::<Vec<_>>(), [true, false, true, false]);
     assert!(values[0] == values[2], "the accepted password is current");
 
-    // A caller who may not destroy the password is told that it remains.
+    // If the caller has no permission to destroy the password, the error says that it remains stored.
     let capabilities = ["governance", "read", "list", "create", "update", "metadata"].map(str::to_owned).to_vec();
     let rule = v1::Rule { environment: "*".into(), path: "*".into(), capabilities, ..Default::default() };
     let policy = Some(v1::Policy { name: "dba".into(), rules: vec![rule], ..Default::default() });
     client.policies().put(v1::PutPolicyRequest { policy, ..Default::default() }).await.unwrap();
     let request = v1::CreateTokenRequest { principal: "dba".into(), policies: vec!["dba".into()], ..Default::default() };
     let dba = Client::new(root.cluster, &client.tokens().create(request).await.unwrap().token);
-    let errors = dba.ask("POST", "database/config/queue", connection("fifth", json!(true)), &[]).await.json().to_string();
+    let errors = dba.send("POST", "database/config/queue", connection("fifth", json!(true)), &[]).await.json().to_string();
     assert!(errors.contains("version 1 of production:~connections/queue remains stored"), "{errors}");
 }
 
@@ -97,8 +97,8 @@ async fn databases(root: &Client<'_>) {
             "username": "admin", "password": "hunter22", "verify_connection": false, "max_open_connections": 5,
         })
     };
-    let warned = warnings(&root.post("database/config/shop", connection("{{username}}:{{password}}")).await);
-    assert!(warned.contains("max_open_connections is stored but has no effect"), "{warned}");
+    let warning_text = warnings(&root.post("database/config/shop", connection("{{username}}:{{password}}")).await);
+    assert!(warning_text.contains("max_open_connections is stored but has no effect"), "{warning_text}");
     let details = root.data("database/config/shop").await["connection_details"].take();
     let url = "postgres://{{username}}:{{password}}@127.0.0.1:1/shop";
     assert_eq!(details, json!({ "connection_url": url, "username": "admin", "max_open_connections": 5 }));
@@ -111,7 +111,7 @@ async fn databases(root: &Client<'_>) {
     root.round_trip("database/roles/readers", role).await;
     root.round_trip("database/roles/readers", json!({ "default_ttl": 7_776_000 })).await;
     let read = root.data("database/roles/readers").await;
-    assert_eq!((&read["creation_statements"], &read["max_ttl"]), (&statements, &json!(0)), "an update keeps the rest");
+    assert_eq!((&read["creation_statements"], &read["max_ttl"]), (&statements, &json!(0)), "an update keeps the other fields");
 
     let environment = "production".into();
     let name = "readers".into();
@@ -125,8 +125,8 @@ async fn certificates(root: &Client<'_>) {
     root.post("staging/sys/mounts/pki", json!({ "type": "pki", "config": { "max_lease_ttl": "8760h" } })).await;
     let ca =
         json!({ "common_name": "root", "organization": "Shop, Inc.", "key_type": "ec", "issuer_name": "root", "ttl": "8000h" });
-    let made = root.post("staging/pki/root/generate/internal", ca).await["data"].take();
-    let key = format!("staging/pki/key/{}", made["key_id"].as_str().unwrap());
+    let created = root.post("staging/pki/root/generate/internal", ca).await["data"].take();
+    let key = format!("staging/pki/key/{}", created["key_id"].as_str().unwrap());
     root.round_trip(&key, json!({ "key_name": "first" })).await;
     assert_eq!(root.post("staging/pki/key/first", json!({})).await["data"]["key_name"], "first");
 
@@ -139,12 +139,12 @@ async fn certificates(root: &Client<'_>) {
     // Both are settings of the mount, and neither may overwrite the other.
     tokio::join!(root.round_trip("staging/pki/config/cluster", cluster), root.round_trip("staging/pki/issuer/root", issuer));
     root.round_trip("staging/pki/config/urls", urls).await;
-    assert_eq!(root.data("staging/pki/issuer/default").await["issuer_name"], "root", "it keeps its name");
+    assert_eq!(root.data("staging/pki/issuer/default").await["issuer_name"], "root", "the issuer keeps its name");
     for refused in [json!({ "usage": "read-only" }), json!({ "revocation_signature_algorithm": "SHA256WithRSA" })] {
-        assert_eq!(root.is_refused("POST", "staging/pki/issuer/root", refused).await, 400);
+        assert_eq!(root.expect_error("POST", "staging/pki/issuer/root", refused).await, 400);
     }
-    let warned = root.round_trip("staging/pki/config/crl", json!({ "expiry": "1440m", "ocsp_disable": false })).await;
-    assert!(warned.contains("no OCSP responder"), "{warned}");
+    let warning_text = root.round_trip("staging/pki/config/crl", json!({ "expiry": "1440m", "ocsp_disable": false })).await;
+    assert!(warning_text.contains("no OCSP responder"), "{warning_text}");
 
     let role = json!({
         "allow_any_name": true, "key_type": "ec", "key_usage": ["KeyAgreement", "DigitalSignature"],
@@ -152,14 +152,14 @@ async fn certificates(root: &Client<'_>) {
     });
     root.round_trip("staging/pki/roles/web", role).await;
     let template = json!({ "allowed_domains": "{{identity.entity.name}}", "allowed_domains_template": true });
-    assert_eq!(root.is_refused("POST", "staging/pki/roles/own", template).await, 400);
+    assert_eq!(root.expect_error("POST", "staging/pki/roles/own", template).await, 400);
 
     let issue = async || root.post("staging/pki/issue/web", json!({ "common_name": "a", "remove_roots_from_chain": true })).await;
     let own = issue().await["data"].take();
     let other = issue().await["data"].take();
     assert_eq!(own["ca_chain"], json!([]));
     let revoke = |holder: &Value| json!({ "serial_number": own["serial_number"], "private_key": holder["private_key"] });
-    assert_eq!(root.is_refused("POST", "staging/pki/revoke-with-key", revoke(&other)).await, 400);
+    assert_eq!(root.expect_error("POST", "staging/pki/revoke-with-key", revoke(&other)).await, 400);
     assert_eq!(root.post("staging/pki/revoke-with-key", revoke(&own)).await["data"]["state"], "revoked");
 
     // The mount's maximum and the issuer's URLs apply through gRPC too.
@@ -190,17 +190,17 @@ async fn password_policies(root: &Client<'_>) {
     let generated = root.data("staging/sys/policies/password/bits/generate").await;
     let password = generated["password"].as_str().unwrap();
     assert!(password.len() == 12 && password.chars().all(|digit| "01".contains(digit)), "{password}");
-    assert_eq!(root.gets("LIST", "staging/sys/policies/password", Value::Null, &[]).await["data"]["keys"], json!(["bits"]));
-    assert_eq!(root.is_refused("LIST", "sys/policies/password", Value::Null).await, 404, "it belongs to the namespace");
-    assert_eq!(root.is_refused("POST", "sys/policies/password/short", json!({ "policy": "length = 2" })).await, 400);
-    root.gets("DELETE", "staging/sys/policies/password/bits", Value::Null, &[]).await;
-    assert_eq!(root.is_refused("GET", "staging/sys/policies/password/bits/generate", Value::Null).await, 404);
+    assert_eq!(root.expect_ok("LIST", "staging/sys/policies/password", Value::Null, &[]).await["data"]["keys"], json!(["bits"]));
+    assert_eq!(root.expect_error("LIST", "sys/policies/password", Value::Null).await, 404, "the policy belongs to the namespace");
+    assert_eq!(root.expect_error("POST", "sys/policies/password/short", json!({ "policy": "length = 2" })).await, 400);
+    root.expect_ok("DELETE", "staging/sys/policies/password/bits", Value::Null, &[]).await;
+    assert_eq!(root.expect_error("GET", "staging/sys/policies/password/bits/generate", Value::Null).await, 404);
 }
 
 async fn quota_of_a_nested_namespace(root: &Client<'_>) {
     root.post("staging/sys/namespaces/app", json!({})).await;
     root.round_trip("sys/quotas/rate-limit/app", json!({ "path": "staging/app/", "rate": 1.0, "interval": 3600 })).await;
     let inside = ["--header", "x-vault-namespace: staging/app"];
-    root.gets("GET", "sys/mounts", Value::Null, &inside).await;
-    assert_eq!(root.ask("GET", "sys/mounts", Value::Null, &inside).await.code, 429);
+    root.expect_ok("GET", "sys/mounts", Value::Null, &inside).await;
+    assert_eq!(root.send("GET", "sys/mounts", Value::Null, &inside).await.code, 429);
 }

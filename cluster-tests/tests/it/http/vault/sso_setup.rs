@@ -1,40 +1,40 @@
 //! An administrator without root sets up single sign-on, and a login page finds it.
 
-use super::oidc::{Issuer, part};
+use super::oidc::{Issuer, parameter};
 use super::*;
 
 const REDIRECT: &str = "http://localhost:8250/oidc/callback";
 
-/// A client that holds only these native rules.
-async fn holder<'a>(root: &Client<'a>, name: &str, rules: Value) -> Client<'a> {
+/// Returns a client whose token has only these native rules.
+async fn client_with_rules<'a>(root: &Client<'a>, name: &str, rules: Value) -> Client<'a> {
     let token = format!("authorization: Bearer {}", root.token);
     let arguments = [&["--request", "PUT", "--header", &token][..], &crate::http::JSON].concat();
     let body = json!({ "rules": rules }).to_string();
-    let answer = curl(root.cluster, 0, &format!("/api/v1/policies/{name}"), &arguments, body.as_bytes()).await;
-    assert_eq!(answer.code, 200, "{answer:?}");
-    let made = root.gets("POST", "auth/token/create", json!({ "policies": [name], "ttl": "1h" }), &[]).await;
-    Client { cluster: root.cluster, token: made["auth"]["client_token"].as_str().unwrap().to_owned() }
+    let response = curl(root.cluster, 0, &format!("/api/v1/policies/{name}"), &arguments, body.as_bytes()).await;
+    assert_eq!(response.code, 200, "{response:?}");
+    let created = root.expect_ok("POST", "auth/token/create", json!({ "policies": [name], "ttl": "1h" }), &[]).await;
+    Client { cluster: root.cluster, token: created["auth"]["client_token"].as_str().unwrap().to_owned() }
 }
 
 async fn log_in<'a>(anonymous: &Client<'a>, issuer: &Issuer) -> Client<'a> {
-    let started = anonymous.gets("POST", "auth/oidc/oidc/auth_url", json!({ "redirect_uri": REDIRECT }), &[]).await;
+    let started = anonymous.expect_ok("POST", "auth/oidc/oidc/auth_url", json!({ "redirect_uri": REDIRECT }), &[]).await;
     let url = started["data"]["auth_url"].as_str().unwrap();
-    *issuer.claims.lock().unwrap() = json!({ "sub": "7", "groups": ["staff"], "nonce": part(url, "nonce") });
-    let callback = format!("auth/oidc/oidc/callback?state={}&code=abc", part(url, "state"));
-    let made = anonymous.gets("GET", &callback, Value::Null, &[]).await;
-    Client { cluster: anonymous.cluster, token: made["auth"]["client_token"].as_str().unwrap().to_owned() }
+    *issuer.claims.lock().unwrap() = json!({ "sub": "7", "groups": ["staff"], "nonce": parameter(url, "nonce") });
+    let callback = format!("auth/oidc/oidc/callback?state={}&code=abc", parameter(url, "state"));
+    let created = anonymous.expect_ok("GET", &callback, Value::Null, &[]).await;
+    Client { cluster: anonymous.cluster, token: created["auth"]["client_token"].as_str().unwrap().to_owned() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_role_without_policies_needs_none_and_grants_none() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let issuer = Issuer::start().await;
     let anonymous = Client { cluster: &cluster, token: String::new() };
-    root.gets("POST", "sys/mounts/team", json!({ "type": "kv" }), &[]).await;
-    root.gets("POST", "team/db", json!({ "password": "one" }), &[]).await;
-    root.gets("POST", "secret/data/default/db", json!({ "data": { "password": "two" } }), &[]).await;
+    root.expect_ok("POST", "sys/mounts/team", json!({ "type": "kv" }), &[]).await;
+    root.expect_ok("POST", "team/db", json!({ "password": "one" }), &[]).await;
+    root.expect_ok("POST", "secret/data/default/db", json!({ "data": { "password": "two" } }), &[]).await;
     let settings =
         |path: &str| json!({ "environment": "vault", "path": path, "capabilities": ["read", "create", "update", "metadata"] });
     let rules = json!([
@@ -44,42 +44,42 @@ async fn a_role_without_policies_needs_none_and_grants_none() {
         settings("roles-elsewhere/oidc/*"),
         { "environment": "vault", "path": "~directories/oidc", "capabilities": ["create", "update"] },
     ]);
-    let admin = holder(&root, "sso-setup", rules).await;
+    let admin = client_with_rules(&root, "sso-setup", rules).await;
 
-    admin.gets("POST", "sys/auth/oidc", json!({ "type": "oidc" }), &[]).await;
+    admin.expect_ok("POST", "sys/auth/oidc", json!({ "type": "oidc" }), &[]).await;
     let config = json!({ "oidc_discovery_url": issuer.url, "oidc_client_id": "holdfast", "oidc_client_secret": "hunter2", "default_role": "people" });
-    admin.gets("POST", "auth/oidc/config", config.clone(), &[]).await;
+    admin.expect_ok("POST", "auth/oidc/config", config.clone(), &[]).await;
     let role = json!({ "user_claim": "sub", "groups_claim": "groups", "allowed_redirect_uris": [REDIRECT] });
-    admin.gets("POST", "auth/oidc/role/people", role.clone(), &[]).await;
-    assert_eq!(admin.is_refused("GET", "team/db", Value::Null).await, 403);
+    admin.expect_ok("POST", "auth/oidc/role/people", role.clone(), &[]).await;
+    assert_eq!(admin.expect_error("GET", "team/db", Value::Null).await, 403);
 
     // The administrator does not hold `default`, so its rules never reach the role, not even when root writes the role again.
     root.put_native_policy("default").await;
-    root.gets("POST", "auth/oidc/config", config, &[]).await;
-    admin.gets("POST", "auth/oidc/role/people", role, &[]).await;
+    root.expect_ok("POST", "auth/oidc/config", config, &[]).await;
+    admin.expect_ok("POST", "auth/oidc/role/people", role, &[]).await;
     let colleague = log_in(&anonymous, &issuer).await;
-    colleague.gets("GET", "auth/token/lookup-self", Value::Null, &[]).await;
-    assert_eq!(colleague.is_refused("GET", "secret/data/default/db", Value::Null).await, 403);
-    assert_eq!(admin.is_refused("POST", "auth/oidc/role/people", json!({ "token_policies": ["default"] })).await, 403);
+    colleague.expect_ok("GET", "auth/token/lookup-self", Value::Null, &[]).await;
+    assert_eq!(colleague.expect_error("GET", "secret/data/default/db", Value::Null).await, 403);
+    assert_eq!(admin.expect_error("POST", "auth/oidc/role/people", json!({ "token_policies": ["default"] })).await, 403);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_without_a_token_sees_only_the_auth_methods_that_are_tuned_to_be_listed() {
+async fn an_unauthenticated_client_sees_only_auth_methods_with_unauth_listing_visibility() {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, header) = world(directory.path()).await;
+    let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let anonymous = Client { cluster: &cluster, token: String::new() };
     let path = "sys/internal/ui/mounts";
-    root.gets("POST", "sys/auth/hidden", json!({ "type": "ldap" }), &[]).await;
-    assert_eq!(anonymous.gets("GET", path, Value::Null, &[]).await["data"], json!({ "auth": {}, "secret": {} }));
+    root.expect_ok("POST", "sys/auth/hidden", json!({ "type": "ldap" }), &[]).await;
+    assert_eq!(anonymous.expect_ok("GET", path, Value::Null, &[]).await["data"], json!({ "auth": {}, "secret": {} }));
 
     let mount = json!({ "type": "oidc", "description": "Okta", "config": { "listing_visibility": "unauth" } });
-    assert_eq!(root.gets("POST", "sys/auth/corp", mount, &[]).await, Value::Null, "there is no warning");
+    assert_eq!(root.expect_ok("POST", "sys/auth/corp", mount, &[]).await, Value::Null, "there is no warning");
     let listed = json!({ "auth": { "corp/": { "type": "oidc", "description": "Okta", "options": null } }, "secret": {} });
-    assert_eq!(anonymous.gets("GET", path, Value::Null, &[]).await["data"], listed);
+    assert_eq!(anonymous.expect_ok("GET", path, Value::Null, &[]).await["data"], listed);
     for other in ["sys/internal/ui/mounts/secret", "production/sys/internal/ui/mounts", "unknown/sys/internal/ui/mounts"] {
-        assert_eq!(anonymous.is_refused("GET", other, Value::Null).await, 403, "{other}");
+        assert_eq!(anonymous.expect_error("GET", other, Value::Null).await, 403, "{other}");
     }
-    root.gets("POST", "sys/auth/corp/tune", json!({ "listing_visibility": "hidden" }), &[]).await;
-    assert_eq!(anonymous.gets("GET", path, Value::Null, &[]).await["data"]["auth"], json!({}));
+    root.expect_ok("POST", "sys/auth/corp/tune", json!({ "listing_visibility": "hidden" }), &[]).await;
+    assert_eq!(anonymous.expect_ok("GET", path, Value::Null, &[]).await["data"]["auth"], json!({}));
 }

@@ -22,7 +22,7 @@ pub(super) struct ApiServer {
 }
 
 impl ApiServer {
-    /// Starts the programs in the folder `KUBERNETES_BIN`; `None` if it is not set.
+    /// Starts the binaries in the directory `KUBERNETES_BIN`. Returns `None` if that variable is not set.
     pub(super) async fn start(directory: &Path) -> Option<ApiServer> {
         let programs = PathBuf::from(std::env::var_os("KUBERNETES_BIN")?);
         let signer = rcgen::KeyPair::generate().unwrap();
@@ -76,7 +76,7 @@ impl ApiServer {
         self.try_call(method, path, &body).unwrap_or_else(|| panic!("{method} {path} failed"))
     }
 
-    /// Creates a service account in the namespace `shop`, which may review tokens or not.
+    /// Creates a service account in the namespace `shop`. With `may_review`, it has permission to call the TokenReview API.
     pub(super) fn create_account(&self, name: &str, may_review: bool) {
         self.call("POST", "/api/v1/namespaces/shop/serviceaccounts", json!({ "metadata": { "name": name } }));
         if may_review {
@@ -96,7 +96,7 @@ impl ApiServer {
         self.call("POST", "/api/v1/namespaces/shop/pods", json!({ "metadata": { "name": pod }, "spec": spec }));
         let bound = json!({ "apiVersion": "v1", "kind": "Pod", "name": pod });
         let request = json!({ "spec": { "audiences": [audience], "expirationSeconds": 3607, "boundObjectRef": bound } });
-        let answer = self.call("POST", &format!("/api/v1/namespaces/shop/serviceaccounts/{account}/token"), request);
-        answer["status"]["token"].as_str().unwrap().to_owned()
+        let response = self.call("POST", &format!("/api/v1/namespaces/shop/serviceaccounts/{account}/token"), request);
+        response["status"]["token"].as_str().unwrap().to_owned()
     }
 }
