@@ -9,7 +9,7 @@ mod bad_input;
 mod break_glass_failover;
 mod certificates;
 mod command_line;
-mod daily;
+mod developer_workflows;
 mod development;
 mod disk_full;
 mod encryption;

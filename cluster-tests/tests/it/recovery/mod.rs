@@ -1,13 +1,13 @@
 //! Losing everything, and coming back.
 
-mod damage;
+mod damaged_snapshots;
 mod drill;
 mod in_place;
-mod interrupted;
-mod loss;
+mod interrupted_drill;
 mod moto;
 mod new_cluster;
 mod point_in_time;
+mod quorum_loss;
 mod reporting;
 
 use cluster_tests::processes::{ProcessCluster, binary};
